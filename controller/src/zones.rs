@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use crate::image::{MetadataImage, PartitionRegistration};
 
@@ -35,7 +36,7 @@ pub struct Zones<'z>(BTreeSet<Option<&'z str>>);
 impl<'z> Zones<'z> {
     /// Collects the distinct zones among the racks of brokers.
     pub fn new(racks: impl IntoIterator<Item = Option<&'z str>>) -> Self {
-        Self(racks.into_iter().collect())
+        Self(racks.into_iter().into_set())
     }
 
     /// Collects the zones of all brokers registered in `image`.

@@ -118,7 +118,8 @@ run_release() {
   say "release: clients"
   run_clients clients
   say "release: schemas and deliveries"
-  begin release-deliveries run_pytest deliveries deliveries "test_tables or test_files or test_http" -m "not debug_build and not engines"
+  begin release-deliveries run_pytest deliveries deliveries "test_columns.py or test_commands.py or test_source.py" \
+    -m "not debug_build and not engines"
   run_rust schemas
   finish release-deliveries
 }

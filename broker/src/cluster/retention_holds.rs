@@ -22,6 +22,7 @@ use weir_controller::image::MetadataImage;
 use weir_coordinator::group::GroupCoordinator;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 use weir_storage::config::LogConfig;
 use weir_storage::manager::LogManager;
 use weir_storage::retention_hold::RetentionHold;
@@ -146,7 +147,7 @@ pub(crate) async fn refresh(
                     .map(|(group, told)| (group, told.starts))
                     .or_else(|| known.remove_entry(group))
             };
-            let latest = delaying_groups(&image).filter_map(latest).collect();
+            let latest = delaying_groups(&image).filter_map(latest).into_map();
             *known = latest;
         }
         if !asked.is_empty() {

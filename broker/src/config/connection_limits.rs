@@ -1,8 +1,9 @@
 //! Limits of connections, from the settings that may change while connections run (`max.connections` and the like).
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
+
+use weir_protocol::ordered::Ordered;
 
 use super::definition::{ConfigError, list};
 use super::effective::Layers;
@@ -55,7 +56,7 @@ pub fn connection_limits(
 /// Only the limits with the prefix of a listener.
 pub fn listener_limits(layers: Layers<'_>) -> ConnectionLimits {
     let names = layers.keys().filter_map(|key| key.strip_prefix("listener.name.")?.split_once('.'));
-    let names: BTreeSet<_> = names.filter(|(_, key)| LISTENER_LIMIT_KEYS.contains(key)).map(|(name, _)| name).collect();
+    let names = names.filter(|(_, key)| LISTENER_LIMIT_KEYS.contains(key)).map(|(name, _)| name).into_set();
     let of_listener = |name: &str| {
         let own = |key| layers.text_with_prefix_of(name, key).and_then(|it| it.parse().ok()).unwrap_or(i32::MAX as u32);
         (name.to_owned(), ListenerLimits { max: own(&MAX_KEY) as usize, creation_rate: own(&RATE_KEY) })

@@ -15,6 +15,8 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 
+use weir_protocol::ordered::Ordered;
+
 use super::definition::{Definition, list};
 use super::properties;
 
@@ -86,7 +88,7 @@ impl Providers {
             }
         };
         let names = list(values.get(PROVIDERS).map_or("", |names| names));
-        Self(names.map(|name| (name.to_owned(), provider(name))).collect())
+        Self(names.map(|name| (name.to_owned(), provider(name))).into_map())
     }
 
     /// Whether `text` has a placeholder that [`Self::resolve`] leaves as it is: a reference to a provider that is not listed,

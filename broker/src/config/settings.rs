@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use weir_protocol::ordered::Ordered;
+
 use super::broker_keys::{BROKER_KEYS, broker_key, is_inapplicable};
 use super::bucket::plugin;
 use super::connection_limits::LISTENER_LIMIT_KEYS;
@@ -137,7 +139,7 @@ pub enum SettingsWarning {
     Capitals(String),
     /// Variables of Kafka's container images with backslashes that those images would drop, and that are kept here.
     Backslashes(Vec<String>),
-    /// Settings of tiered storage that do not give what they ask for, with the reason and the way out.
+    /// Settings of tiered storage that do not give what they ask for, with the reason and the remedy.
     Bucket(String),
     /// Keys of other versions and of plugins, which Kafka itself does not list.
     Inapplicable(Vec<String>),
@@ -227,7 +229,7 @@ impl Settings {
         environment: impl Iterator<Item = (String, String)>,
         overrides: &[String],
     ) -> Result<(Self, Vec<SettingsWarning>), SettingsError> {
-        let environment: BTreeMap<_, _> = environment.filter(|(name, value)| !is_service_link(name, value)).collect();
+        let environment = environment.filter(|(name, value)| !is_service_link(name, value)).into_map();
         let image = ImageSettings::read(&environment, Path::new("/"))?;
         let file = file.or(image.file.as_deref());
         let (from_file, no_settings) = file.map(read_file).transpose()?.unwrap_or_default();
@@ -243,7 +245,7 @@ impl Settings {
             let (key, value) = pair.split_once('=').ok_or_else(not_a_pair)?;
             pairs.push((key.trim().to_owned(), value.to_owned()));
         }
-        let values = pairs.into_iter().collect();
+        let values = pairs.into_iter().into_map();
         let zookeeper = ZooKeeperSettings::find(&values, image.zookeeper_variable, image.is_image);
         let (mut settings, mut warnings) = Self::from_values(values, &environment)?;
         settings.zookeeper = zookeeper;

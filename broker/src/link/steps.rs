@@ -14,6 +14,7 @@ use weir_private::{Outcome, Question, Refused};
 use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
+use weir_protocol::ordered::Ordered;
 
 use super::copy::Standing;
 use super::{LinkName, Links, commands, refused};
@@ -118,7 +119,7 @@ async fn ask_leaders(links: &Arc<Links>, name: &LinkName, step: Step) -> Vec<Don
     let Some(link) = name.find(&image) else { return Vec::new() };
     let topics = image.topics_of(&link).filter(|(_, it)| !it.is_promoted());
     let partitions = topics.flat_map(|(topic, _)| topic.partitions()).filter(|(_, it)| it.has_leader());
-    let leaders = std::collections::BTreeSet::from_iter(partitions.map(|(_, it)| it.leader));
+    let leaders = partitions.map(|(_, it)| it.leader).into_set();
     let answers = join_all(leaders.into_iter().map(|leader| ask(links, leader, step.clone(), PATIENCE))).await;
     answers.into_iter().flatten().collect()
 }

@@ -1,7 +1,6 @@
 //! Reports replicas whose log is gone or unusable, and logs that the metadata have forgotten, as troubles. The metadata may not
 //! show the former: the last replica in sync still leads.
 
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -9,6 +8,7 @@ use weir_controller::image::MetadataImage;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use crate::broker::Broker;
 
@@ -63,7 +63,7 @@ fn forgotten(strays: &[PathBuf]) -> Option<Trouble> {
 
 /// Partitions whose only replica is here, and has lost its folder.
 fn gone(broker: &Broker, image: &MetadataImage) -> Vec<TopicPartition> {
-    let mut gone = BTreeSet::from_iter(broker.logs.vanished_logs().iter().cloned());
+    let mut gone = broker.logs.vanished_logs().iter().cloned().into_set();
     if broker.lifecycle.may_be_restored {
         // Restored checkpoints do not name the partitions that came later, so the metadata are asked.
         let (online, dirs) = (broker.logs.online_directories(), broker.logs.usage());

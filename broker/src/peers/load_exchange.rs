@@ -11,6 +11,7 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use weir_controller::autoscale::{BrokerLoad, Claims, Status};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 /// Age from which a report no longer counts.
 const MAX_AGE: Duration = Duration::from_secs(5);
@@ -98,7 +99,7 @@ impl LoadExchange {
     pub fn reports(&self, now: Instant) -> BTreeMap<BrokerId, Arc<BrokerLoad>> {
         let heard = self.heard.lock();
         let fresh = heard.iter().filter(|(_, (arrived, _))| now.saturating_duration_since(*arrived) < MAX_AGE);
-        fresh.map(|(id, (_, load))| (*id, load.clone())).collect()
+        fresh.map(|(id, (_, load))| (*id, load.clone())).into_map()
     }
 }
 

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use weir_coordinator::share::MemberNumber;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::share::{CLOSING_EPOCH, OPENING_EPOCH};
 
 use super::table::Table;
@@ -119,7 +120,7 @@ impl Sessions {
     pub(super) fn members_of(&self, group: &str) -> BTreeMap<MemberNumber, String> {
         let open = self.open.lock();
         let of_group = open.sessions.iter().filter(|(id, _)| *id.group == *group);
-        of_group.map(|(id, session)| (session.member.number, id.member.to_string())).collect()
+        of_group.map(|(id, session)| (session.member.number, id.member.to_string())).into_map()
     }
 
     /// Opens, continues or closes a session for a ShareFetch that came over `connection`.

@@ -12,6 +12,7 @@ use std::time::Duration;
 use uuid::Uuid;
 use weir_controller::decide::Defaults;
 use weir_private::troubles::{Facts, Severity, Trouble};
+use weir_protocol::ordered::Ordered;
 use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 use weir_quorum::forward::MAX_FORWARDED_BYTES;
 use weir_quorum::{
@@ -190,8 +191,8 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
             replication_follows_brokers: default_replication.is_none(),
             internal_replication: internal_replication(settings),
             delete_topic_enable: settings.flag(key!("delete.topic.enable")),
-            supported_features: supported.collect(),
-            automatic_features: automatic.collect(),
+            supported_features: supported.into_map(),
+            automatic_features: automatic.into_set(),
             auto_finalize_features: settings.flag(key!("auto.finalize.features.enable")),
             mutation_window: crate::metering::quota::window(
                 settings,
@@ -236,7 +237,7 @@ fn internal_replication(settings: &Settings) -> BTreeMap<Arc<str>, i16> {
         TOPIC_KEYS.into_iter().map(|keys| (keys.topic.name.into(), settings.get(keys.replication_factor)));
     let of_weir =
         [USAGE_TOPIC, DELIVERIES_TOPIC].map(|name| (name.into(), settings.get(OFFSETS_KEYS.replication_factor)));
-    of_coordinators.chain(of_weir).collect()
+    of_coordinators.chain(of_weir).into_map()
 }
 
 fn leader_rebalance_interval(settings: &Settings) -> Option<Duration> {

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 use weir_storage::identity::{IdentityError, META_PROPERTIES_FILE, Owner, inspect};
 
 use super::StartError;
@@ -87,7 +88,7 @@ fn data_beside(dirs: &[PathBuf], node_id: BrokerId) -> BTreeSet<PathBuf> {
     let owner = Owner { node_id, cluster_id: None, boot_id: None };
     let is_left_out =
         |path: &PathBuf| !dirs.contains(path) && holds_data(path) && matches!(inspect(path, &owner), Ok(Some(_)));
-    candidates.filter(is_left_out).collect()
+    candidates.filter(is_left_out).into_set()
 }
 
 #[cfg(test)]

@@ -3,7 +3,6 @@
 //! It runs only while this node is the active controller. Its requests go to this node's own controller and are never
 //! forwarded, so a node that has been replaced changes nothing. A call of the provisioner runs beside the loop.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,6 +13,7 @@ use weir_controller::decide::ControllerResponse::NoteFleet;
 use weir_controller::image::MetadataImage;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset};
+use weir_protocol::ordered::Ordered;
 
 use super::earlier_topics::tiering_request;
 use super::orders::order;
@@ -179,8 +179,8 @@ fn has_replicas(image: &MetadataImage, broker: BrokerId) -> bool {
 }
 
 fn roster(image: &MetadataImage) -> Roster {
-    let added: BTreeSet<_> = Fleet::of(image).0.into_keys().collect();
-    let those = |is_one: &dyn Fn(BrokerId) -> bool| added.iter().copied().filter(|id| is_one(*id)).collect();
+    let added = Fleet::of(image).0.into_keys().into_set();
+    let those = |is_one: &dyn Fn(BrokerId) -> bool| added.iter().copied().filter(|id| is_one(*id)).into_set();
     Roster {
         registered: those(&|id| image.broker(id).is_some()),
         in_service: those(&|id| image.is_active(id)),

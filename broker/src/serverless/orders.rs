@@ -2,10 +2,10 @@
 //!
 //! So an added broker has the same listeners, logins, rights and defaults as the nodes that an operator started.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::provisioner::Order;
 use crate::config::restore::FIRST_START_KEYS;
@@ -46,8 +46,7 @@ pub(super) fn order(
     let is_derived = |key: &str| key == "min.insync.replicas" && own.derives_min_insync_replicas();
     let inherited =
         own.keys().filter(|key| !OWN_KEYS.contains(key) && !FIRST_START_KEYS.contains(key) && !is_derived(key));
-    let mut settings: BTreeMap<_, _> =
-        inherited.filter_map(|key| Some((key.to_owned(), own.passed_on(key)?.to_owned()))).collect();
+    let mut settings = inherited.filter_map(|key| Some((key.to_owned(), own.passed_on(key)?.to_owned()))).into_map();
     let mut set = |key: &str, value: String| settings.insert(key.to_owned(), value);
     set("node.id", broker.to_string());
     set("process.roles", "broker".to_owned());
@@ -76,7 +75,7 @@ pub(super) fn order(
             broker,
             zone,
             has_replicas,
-            settings: settings.into_iter().filter(|(key, _)| key != "listeners").collect(),
+            settings: settings.into_iter().filter(|(key, _)| key != "listeners").into_map(),
         });
     }
     set("listeners", bound.join(","));

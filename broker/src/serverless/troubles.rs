@@ -56,7 +56,7 @@ impl ScalingTroubles {
         self.troubles.raise_unlogged(OUTDATED, trouble);
     }
 
-    /// Takes the failure to start a broker that has replicas. A provisioner's error is a cause, a semicolon and a way out.
+    /// Takes the failure to start a broker that has replicas. A provisioner's error is a cause, a semicolon and a remedy.
     pub(super) fn on_failed_start(&mut self, broker: BrokerId, error: &str) {
         let (cause, way_out) = error.split_once("; ").unwrap_or((error, "see `weir cluster autoscale`"));
         let trouble = Trouble {

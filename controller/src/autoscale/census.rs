@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_protocol::ids::{BrokerId, Offset, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::{Fleet, Policy, Stage};
 use crate::image::{BrokerRegistration, MetadataImage};
@@ -54,7 +55,7 @@ impl LastCensus {
         }
         let known = image.brokers().map(|broker| broker.id).chain(fleet.0.keys().chain(&policy.nodes).copied());
         let away = known.filter(|id| !image.is_active(*id));
-        self.absences = away.map(|id| (id, self.absences.get(&id).copied().unwrap_or(now_ms))).collect();
+        self.absences = away.map(|id| (id, self.absences.get(&id).copied().unwrap_or(now_ms))).into_map();
         Census { now_ms, image, policy, fleet, replicas: self.replicas.clone(), absences: self.absences.clone() }
     }
 }

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::census::Census;
 use super::target::Target;
@@ -51,7 +52,7 @@ pub(super) struct Disks {
 /// The brokers that are short of disk, by the configs of all brokers.
 pub fn short_of_disk(cluster: &ResourceConfigs) -> BTreeSet<BrokerId> {
     let ids = cluster.get(SHORT_OF_DISK).into_iter().flat_map(|list| list.split(','));
-    ids.filter_map(|id| id.parse().ok().map(BrokerId)).collect()
+    ids.filter_map(|id| id.parse().ok().map(BrokerId)).into_set()
 }
 
 /// The same, by the metadata.
@@ -65,7 +66,7 @@ impl Disks {
         let can_add = census.policy.adds_disks && census.staff().count() < census.policy.ceiling;
         let short_s = if can_add { VERY_SHORT_S } else { SHORT_S };
         let short = reports.iter().filter(|(_, load)| load.full_in_s.is_some_and(|left_s| left_s <= short_s));
-        self.alarms = short.map(|(id, _)| (*id, self.alarms.get(id).map_or(1, |count| count + 1))).collect();
+        self.alarms = short.map(|(id, _)| (*id, self.alarms.get(id).map_or(1, |count| count + 1))).into_map();
         self.short_ms.extend(self.alarms.iter().filter(|(_, count)| **count >= SAMPLES).map(|(id, _)| (*id, now_ms)));
         self.short_ms.retain(|id, short_ms| now_ms - *short_ms < RELIEF_MS && census.image.broker(*id).is_some());
         let allowed = reports.values().try_fold(0, |sum, load| Some(load.growth_bytes?.saturating_add(sum)));
@@ -96,7 +97,7 @@ impl Disks {
 
     /// The brokers that are short of disk.
     pub(super) fn short(&self) -> BTreeSet<BrokerId> {
-        self.short_ms.keys().copied().collect()
+        self.short_ms.keys().copied().into_set()
     }
 
     /// The fewest brokers whose disks hold the data and a day of its growth.

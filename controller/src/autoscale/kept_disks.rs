@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::{Fleet, Reports, Stage};
 use crate::image::MetadataImage;
@@ -28,7 +29,7 @@ impl KeptDisks {
             |id: &BrokerId| reports.get(id).filter(|load| !load.is_counting_strays).map(|load| load.stray_logs);
         self.strays.extend(fleet.0.keys().filter_map(|id| Some((*id, counted(id)?))));
         self.strays.retain(|id, logs| *logs > 0 && fleet.stage(*id).is_some());
-        self.unheard = fleet.0.keys().copied().filter(|id| image.is_active(*id) && counted(id).is_none()).collect();
+        self.unheard = fleet.0.keys().copied().filter(|id| image.is_active(*id) && counted(id).is_none()).into_set();
     }
 
     /// Whether the disk of an empty broker may be released.

@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
+use weir_protocol::ordered::Ordered;
 
 use super::census::Census;
 use super::kept_disks::KeptDisks;
@@ -170,7 +171,7 @@ impl Provisioning {
 
     /// The next call, if one is due. Its outcome must go to [`Provisioning::on_outcome`].
     pub(super) fn next_call(&mut self, census: &Census<'_>, kept: &KeptDisks) -> Option<ProvisionerCall> {
-        let retired: BTreeSet<_> = census.fleet.in_stage(Stage::Retired).collect();
+        let retired = census.fleet.in_stage(Stage::Retired).into_set();
         let mut errands = self.errands(census);
         errands.retain(|errand| !matches!(errand, Errand::Remove(id) if !kept.may_release(id.0)));
         self.attempts.retain(|errand, _| matches!(errand, Errand::Remove(_)) || errands.contains(errand));
@@ -238,7 +239,7 @@ impl Provisioning {
             (ProvisionerCall::List, Ok(instances)) => {
                 let own = instances.iter().filter(|instance| instance.broker >= first_id);
                 let has_outdated = own.clone().any(|instance| instance.is_outdated);
-                let instances = own.map(|it| (it.broker, it.clone())).collect();
+                let instances = own.map(|it| (it.broker, it.clone())).into_map();
                 self.listing = Some(Listing { time_ms: now_ms, instances, retired });
                 self.list_ms = now_ms + if has_outdated { OUTDATED_LIST_INTERVAL_MS } else { LIST_INTERVAL_MS };
                 self.attempts.remove(&errand);

@@ -11,6 +11,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::Reports;
 use super::census::{Census, zone_count};
@@ -93,7 +94,7 @@ impl Spreading {
 
     /// Returns the next requests for the controller. `census` must already show the outcome of the previous requests.
     pub(super) fn next(&mut self, census: &Census<'_>, reports: &Reports, traffic: &Traffic) -> Vec<ControllerRequest> {
-        let takers: BTreeSet<_> = census.staff().filter(|id| takes_replicas(census, reports, *id)).collect();
+        let takers = census.staff().filter(|id| takes_replicas(census, reports, *id)).into_set();
         let stalled = self.stalled(census, reports);
         self.watch_progress(census);
         self.plan(census, reports, traffic, &takers);
@@ -147,13 +148,13 @@ impl Spreading {
     fn watch_progress(&mut self, census: &Census<'_>) {
         let counts = census.fleet.departing().map(|id| (id, census.replicas.on(id))).filter(|(_, count)| *count > 0);
         let unchanged = |id, count| self.left.get(&id).copied().filter(|(before, _)| *before == count);
-        self.left = counts.map(|(id, count)| (id, unchanged(id, count).unwrap_or((count, census.now_ms)))).collect();
+        self.left = counts.map(|(id, count)| (id, unchanged(id, count).unwrap_or((count, census.now_ms)))).into_map();
     }
 
     /// Replaces the waiting moves by those of a new plan, if one is due.
     fn plan(&mut self, census: &Census<'_>, reports: &Reports, traffic: &Traffic, takers: &BTreeSet<BrokerId>) {
         let now_ms = census.now_ms;
-        let leaving: BTreeSet<_> = census.fleet.departing().collect();
+        let leaving = census.fleet.departing().into_set();
         if (takers, &leaving) != (&self.planned_for.0, &self.planned_for.1) {
             self.run.replace_waiting(Vec::new());
             self.planned_for = (takers.clone(), leaving.clone());

@@ -7,10 +7,11 @@
 //! In a stack ([`Policy::is_stacked`](super::Policy::is_stacked)) a broker is retired only once all above it are, and none
 //! is added above a retired one. Otherwise the retired one could neither be removed nor serve again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::census::Census;
 use super::kept_disks::KeptDisks;
@@ -122,7 +123,7 @@ fn indispensable(census: &Census<'_>) -> Option<BrokerId> {
     let mut leaving = leaving.filter(|it| it.is_active() && !it.is_cordoned()).peekable();
     leaving.peek()?;
     let staff = zones(census, &census.fleet);
-    let zones: BTreeSet<_> = staff.values().collect();
+    let zones = staff.values().into_set();
     let (lacks_broker, lacks_zone) =
         (staff.len() < census.replicas.widest.0, zones.len() < census.replicas.most_zones.0);
     leaving.find(|it| lacks_broker || (lacks_zone && !zones.contains(&it.rack))).map(|it| it.id)
@@ -187,8 +188,8 @@ pub(super) fn zones(census: &Census<'_>, fleet: &Fleet) -> Zones {
 /// The same, after some of those brokers were `started` in a zone. They stay there, unless it is no choice any more.
 pub(super) fn zones_after(started: &Zones, census: &Census<'_>, fleet: &Fleet) -> Zones {
     let fixed = census.fixed().filter(|it| fleet.stage(it.id).is_none());
-    let mut zones: Zones = fixed.map(|broker| (broker.id, broker.rack.clone())).collect();
-    let mut choice: BTreeSet<Arc<str>> = census.policy.zones.iter().cloned().collect();
+    let mut zones = fixed.map(|broker| (broker.id, broker.rack.clone())).into_map();
+    let mut choice = census.policy.zones.iter().cloned().into_set();
     if choice.is_empty() {
         choice.extend(zones.values().flatten().cloned());
     }
@@ -221,7 +222,7 @@ pub(super) fn fewest_to_restore(census: &Census<'_>) -> Target {
 pub(super) fn fewest_safe(census: &Census<'_>) -> Target {
     let ((replicas, widest), (zones, most_spread)) = (&census.replicas.widest, &census.replicas.most_zones);
     let fixed = census.fixed().count();
-    let fixed_zones: BTreeSet<_> = census.fixed().map(|broker| &broker.rack).collect();
+    let fixed_zones = census.fixed().map(|broker| &broker.rack).into_set();
     let mut for_zones = fixed + zones.saturating_sub(fixed_zones.len());
     if census.policy.is_stacked {
         // A broker that brings a zone keeps all those below it.

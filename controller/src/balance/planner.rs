@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::busy_topics::BusyTopics;
 use super::load::{ClusterLoad, PartitionLoad};
@@ -79,7 +80,7 @@ impl<'a> Planner<'a> {
         let (totals, busy) = measure(load, goals, &replicas);
         // A tenth of the free space is kept for records that arrive while replicas are copied.
         let room = load.brokers.iter().filter_map(|(id, broker)| Some((*id, broker.free_bytes? / 10 * 9)));
-        let room = room.collect();
+        let room = room.into_map();
         Self { load, goals, totals, busy, replicas, room, steps: Vec::new(), stuck: Vec::new() }
     }
 
@@ -319,7 +320,7 @@ impl<'a> Planner<'a> {
     }
 
     fn summary(&self) -> Vec<BrokerSummary> {
-        let mut totals: BTreeMap<BrokerId, Load> = self.load.brokers.keys().map(|id| (*id, Load::default())).collect();
+        let mut totals = self.load.brokers.keys().map(|id| (*id, Load::default())).into_map();
         for (partition, replicas) in self.load.partitions.iter().zip(&self.replicas) {
             for (load, id) in loads(partition, replicas) {
                 let total = totals.entry(id).or_default();

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::resource::{Load, RESOURCES, Resource};
 
@@ -19,7 +20,7 @@ pub(super) struct Totals {
 impl Totals {
     /// Starts with no load on `brokers`, over which `total` is to be spread.
     pub(super) fn new(brokers: impl Iterator<Item = BrokerId>, total: &Load) -> Self {
-        let loads: BTreeMap<_, _> = brokers.map(|broker| (broker, Load::default())).collect();
+        let loads = brokers.map(|broker| (broker, Load::default())).into_map();
         let count = loads.len().max(1) as f64;
         Self { loads, means: total.map(|amount| amount / count) }
     }

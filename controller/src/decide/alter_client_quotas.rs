@@ -3,11 +3,12 @@
 //! Unlike Kafka, this refuses a host name as an `ip`, a value that is not a number, and all changes of an entity that
 //! the request repeats.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, QuotaValue, USER, entity_address};
 
 use super::security_version::{check_lengths, check_record_count, check_security_version};
@@ -47,7 +48,7 @@ pub(super) fn decide(
     let mut by_entity = BTreeMap::new();
     for alteration in &request.alterations {
         let QuotaAlteration { entity, changes } = alteration;
-        let keys: BTreeSet<_> = changes.iter().map(|(key, _)| key).collect();
+        let keys = changes.iter().map(|(key, _)| key).into_set();
         // Kafka reports a repeated key with this text too.
         let outcome = if by_entity.contains_key(entity) || keys.len() < changes.len() {
             Err(invalid(format!("Ignoring duplicate entity {entity}")))

@@ -10,6 +10,7 @@ use super::{ApiError, Context, Decision, HELD_FEATURES, REMOVED_VOTERS, config_e
 use crate::image::{ConfigResource, DELETION_HOLD, FLEET, MetadataImage, ResourceConfigs, SHORT_OF_DISK};
 use crate::record::ConfigRecord;
 use serde::{Deserialize, Serialize};
+use weir_protocol::ordered::Ordered;
 
 /// Replaces all configs of resources.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,7 +49,7 @@ impl ResourceChanges for ResourceConfigValues {
         let resource = &self.resource;
         let existing = config_changes::existing(image, resource);
         let mut configs: ResourceConfigs =
-            self.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).collect();
+            self.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).into_map();
         config_changes::complete(image, resource, &mut configs, context);
         config_changes::check(image, resource, &configs, Existence::Required, context)?;
         let set = configs

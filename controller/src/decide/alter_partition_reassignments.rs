@@ -113,8 +113,8 @@ fn start_target(image: &MetadataImage, partition: &PartitionRegistration, wanted
     let is_original = |id: &BrokerId| partition.replicas.contains(id) && !partition.adding_replicas().contains(id);
     let mut removing = without(&partition.replicas, wanted);
     let mut adding: Vec<_> = wanted.iter().copied().filter(|id| !is_original(id)).collect();
-    removing.sort();
-    adding.sort();
+    removing.sort_unstable();
+    adding.sort_unstable();
     let joining = adding.iter().filter(|id| !partition.replicas.contains(id));
     // A broker that is away may still have a log of an earlier replica. Without a directory, it does not continue that
     // log where it must not.

@@ -7,6 +7,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use weir_protocol::ordered::Ordered;
+
 use super::common_bucket::has_any_bucket;
 use super::{Defaults, FeatureUpdate, FeatureUpdateType, config_changes};
 use crate::image::{
@@ -74,7 +76,7 @@ pub fn is_held(image: &MetadataImage, feature: &str) -> bool {
 
 fn held_features(image: &MetadataImage) -> BTreeSet<&str> {
     let list = image.configs(&ConfigResource::default_broker()).and_then(|configs| configs.get(HELD_FEATURES));
-    list.into_iter().flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).collect()
+    list.into_iter().flat_map(|list| list.split(',')).map(str::trim).filter(|name| !name.is_empty()).into_set()
 }
 
 /// The highest level of this build that the cluster has a use for. A cluster without a range in an ACL, a bucket, a

@@ -18,7 +18,7 @@ pub fn bucket_feature(url: &str) -> BrokerFeature {
     BrokerFeature { name: format!("{FEATURE_PREFIX}{url}").into(), min_supported_level: 0, max_supported_level: 0 }
 }
 
-/// The bucket of every registered broker. The error is a sentence with the way out, without its full stop.
+/// The bucket of every registered broker. The error is a sentence with the remedy, without its full stop.
 pub fn common_bucket(image: &MetadataImage) -> Result<&str, String> {
     let Some((first, url)) = image.brokers().find_map(|broker| Some((broker.id, bucket_of(broker)?))) else {
         return Err("Set bucket.url on every broker".to_owned());

@@ -3,9 +3,8 @@
 //!
 //! Kafka instead looks every five minutes for partitions that wait for `unclean.leader.election.enable`.
 
-use std::collections::BTreeSet;
-
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 
 use super::catalog::UNCLEAN_ELECTION;
 use super::config_changes::AlterConfigsResponse;
@@ -58,7 +57,7 @@ fn effects(image: &MetadataImage, changes: &[ConfigRecord], context: &Context<'_
     if changes.iter().any(of_all) {
         return election::arrival_updates(image, context.of_elections());
     }
-    let names: BTreeSet<_> = changes.iter().map(|change| &change.resource_name).collect();
+    let names = changes.iter().map(|change| &change.resource_name).into_set();
     let topics = names.into_iter().filter_map(|name| image.topic_by_name(name));
     topics.flat_map(|topic| election::topic_updates(image, topic, context.of_elections())).collect()
 }
@@ -76,7 +75,7 @@ pub(super) fn of_reassignments(
         }
         _ => None,
     });
-    let resized: BTreeSet<_> = resized.collect();
+    let resized = resized.into_set();
     if resized.is_empty() || !eligible::is_enabled(image) {
         return Vec::new();
     }

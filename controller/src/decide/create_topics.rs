@@ -10,6 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicId};
+use weir_protocol::ordered::Ordered;
 
 use super::config_changes::{self, Existence, trimmed};
 use super::placement::ReplicaPlacer;
@@ -173,7 +174,7 @@ fn check_configs(image: &MetadataImage, topic: &NewTopic, context: &Context<'_>)
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     }
     let mut configs: ResourceConfigs =
-        topic.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).collect();
+        topic.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).into_map();
     let resource = ConfigResource::topic(topic.name.clone());
     config_changes::complete(image, &resource, &mut configs, context);
     if !configs.is_empty() {

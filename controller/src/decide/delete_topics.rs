@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicId;
+use weir_protocol::ordered::Ordered;
 
 use super::{ApiError, Context, Decision};
 use crate::image::MetadataImage;
@@ -77,7 +78,7 @@ pub(super) fn decide(
         *counts.entry(topic).or_default() += 1;
     }
     let ids = request.topics.iter().filter(|topic| topic.name.is_none() && counts[topic] == 1);
-    let by_id: BTreeSet<TopicId> = ids.map(|topic| topic.topic_id).collect();
+    let by_id = ids.map(|topic| topic.topic_id).into_set();
     let mut answered = BTreeSet::new();
     let mut records = Vec::new();
     let mut topics = Vec::with_capacity(request.topics.len());

@@ -30,7 +30,7 @@ pub(super) fn check(
         return refuse("The manual partition assignment includes an empty replica list.".to_owned());
     }
     let mut sorted = brokers.to_vec();
-    sorted.sort();
+    sorted.sort_unstable();
     let fleet = Fleet::of(image);
     for (position, broker) in sorted.iter().enumerate() {
         if image.broker(*broker).is_none() {

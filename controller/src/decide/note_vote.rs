@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::{Context, Decision, config_changes};
 use crate::image::{ConfigResource, MetadataImage};
@@ -48,5 +49,5 @@ pub(super) fn decide(
 pub fn removed_voters(image: &MetadataImage) -> BTreeSet<BrokerId> {
     let set = image.configs(&ConfigResource::default_broker()).and_then(|configs| configs.get(REMOVED_VOTERS));
     let ids = set.into_iter().flat_map(|list| list.split(','));
-    ids.filter_map(|id| id.trim().parse().ok().map(BrokerId)).collect()
+    ids.filter_map(|id| id.trim().parse().ok().map(BrokerId)).into_set()
 }

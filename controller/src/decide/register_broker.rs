@@ -9,13 +9,13 @@
 //! restart of a single node writes one record. A broker whose logs may have lost their ends is treated as in Kafka:
 //! that raises the leader epoch, by which consumers detect the loss (KIP-320).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
+use weir_protocol::ordered::Ordered;
 
 use super::election::{self, Departure, Logs};
 use super::lost_directories;
@@ -207,7 +207,7 @@ fn check_directories(image: &MetadataImage, request: &RegisterBrokerRequest) -> 
     if request.log_dirs.iter().copied().any(is_reserved) {
         return invalid("Reserved directory ID in request".to_owned());
     }
-    if request.log_dirs.iter().collect::<BTreeSet<_>>().len() != request.log_dirs.len() {
+    if request.log_dirs.iter().into_set().len() != request.log_dirs.len() {
         return invalid("Duplicate directory ID in request".to_owned());
     }
     for other in image.brokers().filter(|broker| broker.id != request.broker) {

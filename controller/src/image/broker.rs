@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
+use weir_protocol::ordered::Ordered;
 
 use super::partition::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED};
 use crate::record::{BrokerEndpoint, BrokerFeature, RegisterBrokerRecord};
@@ -76,7 +77,7 @@ impl BrokerRegistration {
             endpoints: record.endpoints.clone(),
             features: (record.features.iter())
                 .map(|feature| (feature.name.clone(), (feature.min_supported_level, feature.max_supported_level)))
-                .collect(),
+                .into_map(),
             rack: record.rack.clone(),
             fenced: record.fenced,
             in_controlled_shutdown: record.in_controlled_shutdown,

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};
+use weir_protocol::ordered::Ordered;
 
 use super::{ConfigResource, MetadataImage, PartitionRegistration, ReplayError, Topic};
 use crate::record::MetadataRecord;
@@ -124,11 +125,11 @@ impl MetadataDelta {
             cluster_id_changed: before.cluster_id != after.cluster_id,
             access_changed: before.acls != after.acls || before.accounts != after.accounts,
             quotas_changed: before.client_quotas != after.client_quotas,
-            pointers: before.bucket.differences(&after.bucket).collect(),
+            pointers: before.bucket.differences(&after.bucket).into_set(),
             bucket_changed: before.bucket.state != after.bucket.state
                 || before.bucket.backups != after.bucket.backups
                 || before.bucket.origins != after.bucket.origins,
-            linked_topics: after.links.topics_changed_since(&before.links).collect(),
+            linked_topics: after.links.topics_changed_since(&before.links).into_set(),
             links_changed: before.links != after.links,
             ..Self::default()
         };

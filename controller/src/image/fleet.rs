@@ -13,6 +13,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::{ConfigResource, MetadataImage};
 
@@ -51,7 +52,7 @@ impl Fleet {
             let stage = [Stage::Serving, Stage::Leaving, Stage::Retired].into_iter().find(|it| it.name() == stage)?;
             Some((BrokerId(id.parse().ok()?), stage))
         };
-        Self(text.split(',').filter_map(member).collect())
+        Self(text.split(',').filter_map(member).into_map())
     }
 
     /// The stage of a broker; `None` for one that an operator started.

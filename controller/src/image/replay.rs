@@ -255,7 +255,7 @@ impl MetadataImage {
             let names =
                 self.colliding_names.entry(unify_collision_chars(&record.name).into()).or_insert_with(|| [].into());
             let mut sorted: Vec<_> = names.iter().cloned().chain([record.name.clone()]).collect();
-            sorted.sort();
+            sorted.sort_unstable();
             *names = sorted.into();
         }
         Ok(())

@@ -15,6 +15,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use weir_protocol::ordered::Ordered;
+
 /// The most tenants that one broker names in its claims for one resource.
 const MAX_CLAIMING_TENANTS: usize = 256;
 /// The longest name of a tenant in a claim.
@@ -111,7 +113,7 @@ pub fn claim(resource: &str, demands: &Demands, claims: &mut Claims) {
 fn unnamed(demands: &Demands) -> BTreeSet<Arc<str>> {
     let (mut fitting, long): (Vec<_>, Vec<_>) = demands.iter().partition(|(name, _)| name.len() <= MAX_NAME_BYTES);
     fitting.sort_by_key(|(_, demand)| Reverse(**demand));
-    fitting.into_iter().skip(MAX_CLAIMING_TENANTS).chain(long).map(|(name, _)| name.clone()).collect()
+    fitting.into_iter().skip(MAX_CLAIMING_TENANTS).chain(long).map(|(name, _)| name.clone()).into_set()
 }
 
 /// The sums in the claims for `resource`, by tenant.
@@ -151,7 +153,7 @@ impl Division {
             let wanted = sum.wanted(own_limit(&tenant).map_or(f64::INFINITY, |own| own * part));
             (tenant, wanted)
         });
-        let wanted: BTreeMap<_, _> = wanted.collect();
+        let wanted = wanted.into_map();
         let limit = limit.map(|limit| limit * part - nameless.used.min(limit * MAX_UNNAMED_SHARE));
         let levels = Levels::new(wanted.values().copied(), nameless.hungry);
         Self { limit, brokers, is_heard, elsewhere, wanted, unnamed: unnamed(here), levels }

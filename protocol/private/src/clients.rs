@@ -124,7 +124,7 @@ impl Client {
         self.last_request_ms = self.last_request_ms.max(other.last_request_ms);
         self.requests_per_second += other.requests_per_second;
         self.throttled_by.extend(other.throttled_by);
-        self.throttled_by.sort();
+        self.throttled_by.sort_unstable();
         self.throttled_by.dedup();
         self.writes.extend(other.writes.0);
         self.reads.extend(other.reads.0);
@@ -216,7 +216,7 @@ impl Flows {
     pub fn cut_to(&mut self, topics: usize) {
         if self.0.len() > topics {
             let mut kept = Vec::from_iter(self.ranked().iter().take(topics).filter_map(|flow| flow.topic.clone()));
-            kept.sort();
+            kept.sort_unstable();
             self.hide_unless(|topic| kept.binary_search(topic).is_ok());
         }
     }

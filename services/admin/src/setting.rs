@@ -12,6 +12,7 @@ use weir_controller::record::ConfigResourceType;
 use weir_protocol::messages::DescribeConfigsRequest;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use weir_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
+use weir_protocol::ordered::Ordered;
 
 use crate::failure::Failed;
 use crate::text::nearest::nearest;
@@ -128,7 +129,7 @@ pub async fn meanings(client: &Client, topic: &str) -> Result<BTreeMap<String, S
         .with_configuration_keys(None);
     let request = DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_documentation(true);
     let configs = client.ask_any(&request).await?.results.into_iter().flat_map(|result| result.configs);
-    Ok(configs.filter_map(|it| Some((it.name.to_string(), it.documentation?.to_string()))).collect())
+    Ok(configs.filter_map(|it| Some((it.name.to_string(), it.documentation?.to_string()))).into_map())
 }
 
 /// Suggests the known names that may have been meant by unknown ones; `None` if there is nothing to suggest.

@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use weir_client::{Client, Isolation};
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use crate::log_position::{LogPosition, PositionError, resolve};
 
@@ -32,7 +33,7 @@ impl Barriers {
         let (ends, stable) = (end(Isolation::ReadUncommitted).await?, end(Isolation::ReadCommitted).await?);
         let withheld =
             stable.into_iter().zip(ends.into_values()).map(|((it, stable), end)| (it, stable..end.max(stable)));
-        Ok(Self(withheld.collect()))
+        Ok(Self(withheld.into_map()))
     }
 
     /// The offsets from the last stable one to the end.

@@ -14,7 +14,7 @@ use weir_services::web::Refusal;
 #[error("{message}")]
 pub(crate) struct Problem {
     pub(super) status: StatusCode,
-    /// The cause and the way out.
+    /// The cause and the remedy.
     pub(super) message: String,
     /// A `weir` command that mends it.
     pub(super) command: Option<String>,

@@ -86,7 +86,7 @@ pub struct Incompatibility {
     pub rule: &'static str,
     /// The field or type that breaks it.
     pub path: String,
-    /// The fault and the way out, in terms of "the reader" and "the writer".
+    /// The fault and the remedy, in terms of "the reader" and "the writer".
     pub description: String,
 }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use uuid::Uuid;
 use weir_json::tree::{self, Tree};
+use weir_protocol::ordered::Ordered;
 
 /// The media type of requests and answers.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
@@ -91,5 +92,5 @@ fn texts<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>,
         Value::String(text) => Some((name, text)),
         other => Some((name, other.to_string())),
     };
-    Ok(values.into_iter().filter_map(text).collect())
+    Ok(values.into_iter().filter_map(text).into_map())
 }

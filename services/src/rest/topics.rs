@@ -8,6 +8,7 @@ use tokio::time::sleep;
 use weir_client::{Admin, Client, ConfigResource, Isolation, Metadata, OffsetSpec, PartitionMetadata};
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::refusals::{self, of_client};
 use super::{Call, formats};
@@ -98,7 +99,7 @@ impl<'a> Topic<'a> {
         indexes.iter().try_for_each(|&index| self.partition(index).map(drop))?;
         let wanted: Vec<_> = indexes.iter().map(|&index| (TopicPartition::new(self.name, index), spec)).collect();
         let listed = client.list_offsets(&wanted, isolation).await.map_err(|error| of_client(&error))?;
-        Ok(listed.into_iter().filter_map(|(key, listed)| Some((key.partition, listed.offset?))).collect())
+        Ok(listed.into_iter().filter_map(|(key, listed)| Some((key.partition, listed.offset?))).into_map())
     }
 }
 

@@ -1,4 +1,4 @@
-//! The errors of a bucket. Each message names the cause and the way out, and none holds a secret.
+//! The errors of a bucket. Each message names the cause and the remedy, and none holds a secret.
 
 /// The reason why an operation on the bucket has failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -10,7 +10,7 @@
 //! | `store` | bytes under names, in S3 or in a directory; the sources of credentials |
 //! | `check` | the trial of a store behind `weir bucket check` |
 //! | [`layout`] | the names of objects that hold logs, and the formats of their content |
-//! | `config`, `error` | where the bucket is; what can go wrong, with the way out |
+//! | `config`, `error` | where the bucket is; what can go wrong, with the remedy |
 //!
 //! No request is conditional, so any store with S3's API will do.
 //!

@@ -23,6 +23,7 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use uuid::Uuid;
+use weir_protocol::ordered::Ordered;
 
 use crate::blocks::{Decoder, KeyId, RingKey, encode};
 use crate::error::{BucketError, Fault};
@@ -268,7 +269,7 @@ impl Ring {
 /// The number of ring keys in the bucket, for a node without a master key.
 pub(crate) async fn count_without_master(store: &Store) -> Result<RingKeys, BucketError> {
     let entries = retrying(|| store.list(FOLDER, Some)).await?;
-    let total = entries.into_iter().filter_map(|entry| parse_name(entry.name)).collect::<BTreeMap<_, _>>().len();
+    let total = entries.into_iter().filter_map(|entry| parse_name(entry.name)).into_map().len();
     Ok(RingKeys { total, unreadable: total })
 }
 

@@ -191,7 +191,7 @@ impl Target {
         let entries = fs::read_dir(path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
         let mut folders: Vec<PathBuf> = entries.map_err(unreadable)?;
         folders.retain(|folder| is_named_like_partition(folder) && folder.is_dir());
-        folders.sort();
+        folders.sort_unstable();
         if is_directory || !folders.is_empty() {
             Ok(Self { directory: canonical, folders, chosen: None })
         } else if is_partition {

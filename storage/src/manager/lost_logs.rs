@@ -40,7 +40,7 @@ pub(super) fn vanished(shared: &Shared) -> Vec<TopicPartition> {
         }
     }
     let mut vanished = Vec::from_iter(expected);
-    vanished.sort();
+    vanished.sort_unstable();
     vanished
 }
 
@@ -60,7 +60,7 @@ pub(super) fn broken(shared: &Shared) -> Vec<(TopicPartition, String)> {
         Some((partition, reason))
     };
     let mut broken: Vec<_> = slots.into_iter().filter_map(reason).collect();
-    broken.sort();
+    broken.sort_unstable();
     broken
 }
 
@@ -72,7 +72,7 @@ pub(super) fn strays(shared: &Shared) -> io::Result<Vec<PathBuf>> {
         let paths = set_aside.map(|(name, _)| directory.path.join(name));
         strays.extend(paths.filter(|path| has_records(path).unwrap_or(true)));
     }
-    strays.sort();
+    strays.sort_unstable();
     Ok(strays)
 }
 

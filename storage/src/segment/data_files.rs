@@ -25,7 +25,7 @@ pub fn data_files(dir: &Path) -> io::Result<Vec<(Offset, PathBuf)>> {
             files.push((base_offset, entry.path()));
         }
     }
-    files.sort();
+    files.sort_unstable();
     let mut segments: Vec<(Offset, PathBuf)> = Vec::with_capacity(files.len());
     for (base_offset, path) in files {
         match segments.last_mut().filter(|(last, _)| *last == base_offset) {

@@ -23,6 +23,7 @@ use weir_protocol::messages::describe_share_group_offsets_response::{
     DescribeShareGroupOffsetsResponseTopic as TopicAnswer,
 };
 use weir_protocol::messages::{DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse};
+use weir_protocol::ordered::Ordered;
 
 use crate::api::call::Call;
 use crate::api::wire::{text, topic_name};
@@ -74,7 +75,7 @@ pub(in crate::api) fn handle(call: Call, request: DescribeShareGroupOffsetsReque
         return call.ready(&DescribeShareGroupOffsetsResponse::default().with_groups(groups));
     }
     call.later(async move |call| {
-        let questions = lagging.iter().map(|it| it.question).collect();
+        let questions = lagging.iter().map(|it| it.question).into_set();
         let answers = call.node.surveys.ask_leaders(image, questions).await;
         for Lagging { place: (group, topic, partition), progress, question } in lagging {
             let mut answer = answers.get(&question).copied().unwrap_or_default();

@@ -3,7 +3,7 @@
 //! A salted password suffices to log in, so it goes no further than this node: the controller gets the keys that follow
 //! from it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, ControllerResponse, CredentialChange};
 use weir_controller::image::Accounts;
@@ -16,6 +16,7 @@ use weir_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, DescribeUserScramCredentialsRequest,
     DescribeUserScramCredentialsResponse,
 };
+use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use crate::api::call::Call;
@@ -92,12 +93,12 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramC
             Ok(()) => call.node.submit(AlterScramCredentialsRequest { changes: changes.clone() }).await,
             Err(code) => Err(code),
         };
-        let outcomes: BTreeMap<_, _> = match submitted {
-            Ok(ControllerResponse::AlterScramCredentials(outcomes)) => outcomes.into_iter().collect(),
+        let outcomes = match submitted {
+            Ok(ControllerResponse::AlterScramCredentials(outcomes)) => outcomes.into_iter().into_map(),
             failed => {
                 let error = ApiError::from(failed.err().unwrap_or(ErrorCode::UnknownServerError));
-                let users: BTreeSet<_> = changes.iter().map(|change| change.user.clone()).collect();
-                users.into_iter().map(|user| (user, Err(error.clone()))).collect()
+                let users = changes.iter().map(|change| change.user.clone()).into_set();
+                users.into_iter().map(|user| (user, Err(error.clone()))).into_map()
             }
         };
         for change in changes.iter().filter(|change| outcomes.get(&change.user) == Some(&Ok(()))) {

@@ -18,6 +18,7 @@ use weir_protocol::messages::incremental_alter_configs_response::AlterConfigsRes
 use weir_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
+use weir_protocol::ordered::Ordered;
 
 use crate::api::call::Call;
 use crate::api::table::ListenerKind;
@@ -181,7 +182,7 @@ fn replaced(_: &Administration, image: &MetadataImage, asked: &ResourceConfigVal
     let before = image.configs(&asked.resource).into_iter().flat_map(|set| set.keys());
     let before = before.filter(|key| is_about_certificates(key));
     let keys = judged(asked.configs.iter().map(|(key, _)| key).chain(before))?;
-    let configs = asked.configs.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))).collect();
+    let configs = asked.configs.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))).into_map();
     Some(Proposal { resource: asked.resource.clone(), configs, keys })
 }
 

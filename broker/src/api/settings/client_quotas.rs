@@ -11,6 +11,7 @@ use weir_protocol::messages::{
     alter_client_quotas_request as asked, alter_client_quotas_response as altered,
     describe_client_quotas_response as described,
 };
+use weir_protocol::ordered::Ordered;
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
 use crate::api::call::Call;
@@ -117,7 +118,7 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterClientQuot
         return call.ready(&answer(alterations.iter().map(|it| (it.entity.clone(), Err(error.clone())))));
     }
     let made = alterations.iter().filter(|_| !request.validate_only);
-    let mut details: BTreeMap<_, _> = made.map(|it| (it.entity.clone(), audit_detail(it))).collect();
+    let mut details = made.map(|it| (it.entity.clone(), audit_detail(it))).into_map();
     let decide = Decide { alterations, validate_only: request.validate_only };
     call.later(async move |call| match call.node.submit(decide).await {
         Ok(ControllerResponse::AlterClientQuotas(results)) => {

@@ -15,6 +15,7 @@ use weir_protocol::messages::describe_configs_response::{
     DescribeConfigsResourceResult, DescribeConfigsResult, DescribeConfigsSynonym,
 };
 use weir_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, StrBytes};
+use weir_protocol::ordered::Ordered;
 
 use super::alter_configs::guarded_by;
 use crate::api::call::Call;
@@ -45,7 +46,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: DescribeConfig
                 let origin = image.topic_link(&resource.resource_name).filter(|_| is_asked_for);
                 let provenance = origin.and_then(|origin| serde_json::to_vec(&origin.provenance()).ok());
                 let result = result.with_unknown_tagged_fields(
-                    provenance.map(|json| (PROVENANCE_TAG, json.into())).into_iter().collect(),
+                    provenance.map(|json| (PROVENANCE_TAG, json.into())).into_iter().into_map(),
                 );
                 let asked = values.into_iter().filter(|value| is_asked(resource, &value.name));
                 result.with_configs(asked.map(|value| config(value, &request)).collect())

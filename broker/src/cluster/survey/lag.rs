@@ -14,6 +14,7 @@ use weir_private::groups::PartitionLag;
 use weir_private::next_record::NextRecord;
 use weir_private::share::Backlog;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
+use weir_protocol::ordered::Ordered;
 
 use crate::partition::{Isolation, PartitionKey};
 
@@ -121,7 +122,7 @@ impl Known {
             };
             committed.positions().filter_map(question).collect::<Vec<_>>()
         };
-        committed.iter().flat_map(of_group).collect()
+        committed.iter().flat_map(of_group).into_set()
     }
 
     pub(super) fn learn(&mut self, question: Question, answer: Answer) {

@@ -26,6 +26,7 @@ use tokio::time::{Instant, timeout};
 use weir_controller::image::MetadataImage;
 use weir_private::groups::{GroupList, Groups};
 use weir_private::next_record::encode_numbers;
+use weir_protocol::ordered::Ordered;
 
 pub(crate) use disks::Place;
 pub(crate) use lag::{Answer, GroupLag, Question};
@@ -110,7 +111,7 @@ impl Surveys {
         let Some(thread) = self.thread.start() else { return BTreeMap::new() };
         let (leaders, disks) = (self.surveyor.leaders.clone(), self.disks.clone());
         let answers = thread.spawn(async move { leaders.ask(&image, questions, &disks).await });
-        answers.await.into_iter().flatten().collect()
+        answers.await.into_iter().flatten().into_map()
     }
 
     /// The groups that this broker coordinates, with their present lag; `None` while the node stops.

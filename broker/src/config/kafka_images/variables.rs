@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use weir_protocol::ordered::Ordered;
+
 use super::below;
 use crate::config::settings::{SettingsError, key_of_variable};
 
@@ -100,8 +102,8 @@ pub(super) fn with_files(
     environment: &BTreeMap<String, String>,
     root: &Path,
 ) -> Result<BTreeMap<String, String>, SettingsError> {
-    let mut variables: BTreeMap<String, String> =
-        environment.iter().filter(|(name, _)| meaning(name).is_some()).map(|(n, v)| (n.clone(), v.clone())).collect();
+    let mut variables =
+        environment.iter().filter(|(name, _)| meaning(name).is_some()).map(|(n, v)| (n.clone(), v.clone())).into_map();
     for (name, path) in environment {
         // The name of a trust store, which is no secret, ends so too.
         if let Some(variable) = name.strip_suffix("_FILE").filter(|it| !it.ends_with("_TRUSTSTORE"))

@@ -23,6 +23,7 @@ use weir_private::numbers::OPEN_TRANSACTIONS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::ListTransactionsRequest;
+use weir_protocol::ordered::Ordered;
 use weir_storage::log::ProducerSnapshotView;
 
 use super::Transactions;
@@ -134,7 +135,7 @@ async fn unclaimed(node: &Transactions, found: Vec<Found>, is_final: bool) -> Ve
 async fn ask_all(node: &Transactions, question: &Question) -> Option<BTreeSet<usize>> {
     let image = node.image();
     let topic = image.topic_by_name(TRANSACTION_STATE.name)?;
-    let mut unanswered: BTreeSet<_> = (0..topic.partition_count() as i32).collect();
+    let mut unanswered = (0..topic.partition_count() as i32).into_set();
     let with_leader = |index: &i32| Some((topic.partition(PartitionIndex(*index))?.leader, PartitionIndex(*index)));
     let leaders = unanswered.iter().map(with_leader).collect::<Option<BTreeMap<_, _>>>()?;
     let mut request = ListTransactionsRequest::default();

@@ -4,7 +4,7 @@
 //! tombstones and markers after a copy stay for `delete.retention.ms`. After that time a copy is continued only by batches
 //! without a gap, and otherwise the log is copied anew.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use ahash::AHashMap;
@@ -14,6 +14,7 @@ use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use weir_protocol::ordered::Ordered;
 use weir_protocol::records::{EndTransactionMarker, RecordIter, batches};
 use weir_storage::log::Log;
 
@@ -341,7 +342,7 @@ pub(super) struct Scanned {
 
 /// Reads the headers of the batches from `start` on, before which the transactions `open` had no marker.
 pub(super) fn scan(start: Offset, open: impl Iterator<Item = Uncommitted>, bytes: &Bytes) -> Result<Scanned, String> {
-    let mut open: BTreeMap<_, _> = open.map(|transaction| (transaction.producer_id, transaction)).collect();
+    let mut open = open.map(|transaction| (transaction.producer_id, transaction)).into_map();
     let mut scanned =
         Scanned { last_epoch: LeaderEpoch::NONE, last_crc: None, transactions: Vec::new(), has_gap: false };
     let mut next = start.get();

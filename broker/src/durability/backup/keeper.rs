@@ -3,8 +3,8 @@
 //!
 //! A head that has vanished or cannot be read is no reason to delete: whatever it may name stays until it would have expired.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use ahash::AHashSet;
@@ -17,6 +17,7 @@ use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::TopicId;
+use weir_protocol::ordered::Ordered;
 
 use super::head::{Head, HeadName, Pin};
 use super::history::History;
@@ -80,7 +81,7 @@ impl Keeper {
             return Ok(());
         }
         let Written { heads: listed, pins, objects, before } = written;
-        let heads = &Vec::from_iter(listed.iter().chain(self.named.keys()).copied().collect::<BTreeSet<_>>());
+        let heads = &Vec::from_iter(listed.iter().chain(self.named.keys()).copied().into_set());
         let borrowed: Vec<HeadName> = image.bucket().backups().borrowed.iter().map(|it| it.backup.into()).collect();
         let hold = image.deletion_hold(now_ms());
         let history = History { heads, retention_ms: backups.retention_ms(), pins, borrowed: &borrowed, hold };

@@ -7,7 +7,7 @@
 //! It writes nothing: `backup::lost` repairs and reports what it finds. Segments that still hold the lost offsets stay on this
 //! broker's disk.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,6 +22,7 @@ use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::ObjectId;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::ordered::Ordered;
 
 use super::parts::{Parts, Unreadable};
 use super::round::{Round, SAVE_INTERVAL, Span};
@@ -62,7 +63,7 @@ struct Objects {
 pub(super) async fn run(scrub: Arc<Scrub>, tiering: Arc<Tiering>) {
     let path = scrub.path_of(FILE);
     let Some(round) = on_disk(move || Round::load(path.as_deref())).await else { return };
-    let (losses, mut switch) = (round.damaged.iter().map(|span| (*span, None)).collect(), scrub.settings.subscribe());
+    let (losses, mut switch) = (round.damaged.iter().map(|span| (*span, None)).into_map(), scrub.settings.subscribe());
     let (settings, saved, verdicts) = (switch.clone(), Instant::now(), AHashMap::new());
     let mut objects = Objects { scrub, tiering, settings, round, saved, parts: None, verdicts, losses };
     loop {
@@ -264,7 +265,7 @@ impl Objects {
             BucketError::Missing { name } | BucketError::Damaged { name, .. } => Some(name),
             _ => None,
         });
-        let objects = names.collect::<BTreeSet<_>>().len();
+        let objects = names.into_set().len();
         self.scrub.figures.damaged_objects.store(objects as u64, Ordering::Relaxed);
     }
 

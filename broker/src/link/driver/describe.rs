@@ -1,4 +1,4 @@
-//! A driver's view in words: the states of topics and partitions, each problem with its way out, and the line of
+//! A driver's view in words: the states of topics and partitions, each problem with its remedy, and the line of
 //! `weir health`.
 
 use std::borrow::Cow;

@@ -16,6 +16,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicPartition};
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use weir_protocol::messages::{GroupId, OffsetCommitRequest, OffsetCommitResponse, StrBytes};
+use weir_protocol::ordered::Ordered;
 
 use super::Selection;
 use super::describe::quoted;
@@ -226,7 +227,7 @@ async fn commit(
         OffsetCommitRequestTopic::default()
             .with_name(topic_name(name))
             .with_partitions(partitions.collect())
-            .with_unknown_tagged_fields(tag.into_iter().collect())
+            .with_unknown_tagged_fields(tag.into_iter().into_map())
     });
     let id = GroupId(StrBytes::from_string(group.to_owned()));
     let request = OffsetCommitRequest::default().with_group_id(id).with_topics(topics.collect());

@@ -170,7 +170,7 @@ impl Facts<'_> {
     }
 }
 
-/// The reason and the way out for a topic whose name is taken here.
+/// The reason and the remedy for a topic whose name is taken here.
 fn clash(facts: &Facts<'_>, name: &str, is_original: bool) -> (String, String) {
     // The option replaces the link's list.
     let excluded =

@@ -1,6 +1,5 @@
 //! The promotion of a link's topics. Each request takes it as far as it can go now, and keeps no state.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +10,7 @@ use weir_controller::record::{Link, LinkStage};
 use weir_private::Refused;
 use weir_private::links::{LinkAnswer, Promote, Promotion, Remark};
 use weir_protocol::ids::{Offset, PartitionIndex};
+use weir_protocol::ordered::Ordered;
 
 use super::view::View;
 use super::{Driver, describe};
@@ -95,7 +95,7 @@ pub(super) fn chosen_topics(
     link: &Link,
     names: &[String],
 ) -> Result<Vec<Arc<Topic>>, Refused> {
-    let mut own: BTreeMap<_, _> = image.topics_of(link).map(|(topic, _)| (&*topic.name, topic.clone())).collect();
+    let mut own = image.topics_of(link).map(|(topic, _)| (&*topic.name, topic.clone())).into_map();
     if let Some(other) = names.iter().find(|it| !own.contains_key(it.as_str())) {
         let link = &name.name;
         return Err(refused(format!("link {link} has no topic {other}: `weir link describe {link}` lists its topics")));

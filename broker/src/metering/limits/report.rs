@@ -7,6 +7,7 @@ use std::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::is_internal;
 use weir_private::usage::{LimitUse, PresentUse, TenantUse};
+use weir_protocol::ordered::Ordered;
 
 use super::{Bound, Limits, Shared};
 
@@ -36,7 +37,7 @@ impl Limits {
 
     /// The limits, and the tenants that are not idle.
     pub(crate) fn present_use(&self, image: &MetadataImage) -> PresentUse {
-        let limits = self.uses(image).into_iter().map(|(bound, used)| (bound.name().to_owned(), used)).collect();
+        let limits = self.uses(image).into_iter().map(|(bound, used)| (bound.name().to_owned(), used)).into_map();
         let (tenants, now_ns) = (self.tenants.lock(), self.nanos(Instant::now()));
         let active = tenants.all().filter(|tenant| !tenant.is_idle(now_ns)).map(|tenant| {
             let quota = |shared: Shared| {
@@ -49,7 +50,7 @@ impl Limits {
             let throttled_by = tenant.throttled_by(now_ns).map(|bound| bound.name().to_owned()).collect();
             (tenant.principal.to_string(), TenantUse { quotas: Shared::ALL.map(quota).into(), throttled_by })
         });
-        PresentUse { limits, tenants: active.collect() }
+        PresentUse { limits, tenants: active.into_map() }
     }
 
     /// The time in milliseconds for which each limit has made each tenant wait, where it has.

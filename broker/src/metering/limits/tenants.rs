@@ -6,6 +6,7 @@ use std::sync::Arc;
 use weir_controller::autoscale::Claims;
 use weir_controller::image::ClientQuotas;
 use weir_controller::quota::{Demands, Division, Others, claim};
+use weir_protocol::ordered::Ordered;
 use weir_protocol::quota::{QuotaEntity, USER};
 
 use super::{Shared, Tenant};
@@ -88,7 +89,7 @@ impl Tenants {
         let mut claims = Claims::new();
         for shared in Shared::ALL {
             let demand = |it: &Arc<Tenant>| Some((it.principal.clone(), it.end_round(shared, seconds, now_ns)?));
-            self.demands[shared as usize] = self.all().filter_map(demand).collect();
+            self.demands[shared as usize] = self.all().filter_map(demand).into_map();
             claim(shared.claim(), &self.demands[shared as usize], &mut claims);
         }
         if self.by_principal.len() > MAX_KEPT_TENANTS {

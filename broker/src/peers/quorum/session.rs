@@ -4,12 +4,13 @@
 //! It has sessions with all controllers and not only with the active one, so that the next active controller reaches it
 //! at once. A session ends when neither the configuration nor the membership names the controller any more.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use weir_private::numbers::PrivateApi;
+use weir_protocol::ordered::Ordered;
 use weir_quorum::{Controller, ControllerEndpoint, PeerError, PeerService, RaftNodeId};
 
 use super::links::{Lane, PeerLinks};
@@ -44,8 +45,8 @@ impl Sessions {
     /// Keeps sessions with the controllers at these endpoints, and no others. Must be called on the controller's
     /// runtime.
     pub(crate) fn keep(self: &Arc<Self>, endpoints: impl IntoIterator<Item = ControllerEndpoint>) {
-        let wanted: BTreeMap<_, _> = endpoints.into_iter().map(|it| ((it.host.clone(), it.port), it)).collect();
-        let before = std::mem::replace(&mut *self.open.lock(), wanted.keys().cloned().collect());
+        let wanted = endpoints.into_iter().map(|it| ((it.host.clone(), it.port), it)).into_map();
+        let before = std::mem::replace(&mut *self.open.lock(), wanted.keys().cloned().into_set());
         wanted.into_iter().filter(|(at, _)| !before.contains(at)).for_each(|(_, endpoint)| self.begin(&endpoint));
     }
 

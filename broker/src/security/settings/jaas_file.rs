@@ -2,6 +2,7 @@
 //!
 //! Only a listener with SASL reads it, for each mechanism that has no JAAS line.
 
+use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::Mechanism;
 use weir_protocol::sasl::jaas::{self, LoginModule, Sections};
 
@@ -16,7 +17,7 @@ pub(super) fn module(text: &str, listener: &str, mechanism: Mechanism) -> Result
         section.ok_or_else(|| format!("The file has neither a section {} nor {SECTION}", own_section(listener)))?;
     // Of two modules with one option, the first holds.
     let modules = section.into_iter().rev().filter(|module| is_of(module, mechanism));
-    let merged = LoginModule { options: modules.flat_map(|module| module.options).collect(), ..Default::default() };
+    let merged = LoginModule { options: modules.flat_map(|module| module.options).into_map(), ..Default::default() };
     // The name of the property would be the password.
     if merged.options.values().any(|value| value.contains("${")) {
         Err("Java replaces ${…} in a JAAS file with a property, and Weir does not: write the value".to_owned())

@@ -1,4 +1,4 @@
-//! Settings that are refused, each with its way out and without its secret.
+//! Settings that are refused, each with its remedy and without its secret.
 
 use weir_controller::decide::ConfigCatalog;
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};

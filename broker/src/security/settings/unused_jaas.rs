@@ -2,8 +2,9 @@
 //!
 //! Without a warning, such a user would only be told "no such user". No warning quotes a line or a file.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::Mechanism;
 use weir_protocol::sasl::jaas::{self, LoginModule};
 
@@ -44,7 +45,7 @@ fn of_line(key: &str, line: &str, readers: &[Keys<'_>]) -> Option<String> {
     if readers.is_empty() {
         return Some(format!("{key} has no effect: no listener of this node has SASL"));
     }
-    let read: BTreeSet<_> = readers.iter().map(|reader| reader.own_name(JAAS)).collect();
+    let read = readers.iter().map(|reader| reader.own_name(JAAS)).into_set();
     Some(format!(
         "{key} has no effect: a JAAS line needs the prefix of a SASL listener and of one of its mechanisms, in lower \
          case; this node reads {}",
@@ -63,7 +64,7 @@ fn of_file(key: &str, place: &str, readers: &[Keys<'_>]) -> Vec<String> {
     // A file that is read and has a fault has stopped the start.
     let sections = read_jaas_file(place).ok().and_then(|text| jaas::parse_file(&text).ok()).unwrap_or_default();
     let of_plain = readers.iter().filter(|reader| reader.mechanism == Some(Mechanism::Plain));
-    let used: BTreeSet<_> = of_plain.map(|reader| jaas_file::section_of(&sections, reader.listener)).collect();
+    let used = of_plain.map(|reader| jaas_file::section_of(&sections, reader.listener)).into_set();
     let mut reasons = BTreeMap::new();
     for (name, modules) in sections.iter().filter(|(name, _)| jaas_file::is_meant_for_broker(name)) {
         for module in modules.iter().filter(|module| has_users(module)) {

@@ -89,7 +89,7 @@ impl Kubernetes {
         format!("/api/v1/namespaces/{}/persistentvolumeclaims", self.namespace)
     }
 
-    /// Sends a request; the statuses with a known way out are errors.
+    /// Sends a request; the statuses with a known remedy are errors.
     async fn send(&self, method: Method, path: &str, body: Option<Value>, action: &str) -> Result<Answer<'_>, String> {
         let answer = self.api.send(method, path, body).await?;
         let way_out = match answer.status {

@@ -25,7 +25,7 @@ use weir_protocol::ids::BrokerId;
 use crate::config::{BrokerConfig, ConfigError, key};
 pub use kubernetes::zone::{KUBERNETES_NODE, zone_of_kubernetes_node};
 
-/// The outcome of a call. An error is a sentence for the operator, with cause and way out, and without secrets.
+/// The outcome of a call. An error is a sentence for the operator, with cause and remedy, and without secrets.
 pub type Call<'a, T> = Pin<Box<dyn Future<Output = Result<T, String>> + Send + 'a>>;
 
 /// Starts and removes brokers.

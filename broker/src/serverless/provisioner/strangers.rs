@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use parking_lot::Mutex;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::{Instance, Roster};
 
@@ -32,7 +33,7 @@ impl Strangers {
             added.as_ref().is_some_and(|ids| !ids.contains(&it.broker)) || handles.get(&it.broker) == Some(&it.handle)
         };
         let (strangers, known): (Vec<_>, Vec<_>) = instances.into_iter().partition(is_stranger);
-        *handles = strangers.into_iter().map(|it| (it.broker, it.handle)).collect();
+        *handles = strangers.into_iter().map(|it| (it.broker, it.handle)).into_map();
         known
     }
 

@@ -4,7 +4,6 @@
 //! acknowledged. Meanwhile the open interval grows, so nothing piles up and nothing is dropped. The last interval is
 //! written when clients are served no more; what the topic does not take then waits in a file for the next start.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
@@ -19,6 +18,7 @@ use weir_private::numbers::LEADER_INCARNATION_TAG;
 use weir_protocol::backoff::Backoff;
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::own_topics::USAGE_TOPIC;
 
 use super::unsent::Unsent;
@@ -83,7 +83,7 @@ impl UsageWriter {
 pub(crate) fn producer(broker: Arc<Broker>, client: Client) -> Producer {
     let proof = move |leader| {
         let id = broker.image().broker(leader).map(|it| Bytes::copy_from_slice(it.incarnation_id.as_bytes()));
-        BTreeMap::from_iter(id.map(|id| (LEADER_INCARNATION_TAG, id)))
+        id.map(|id| (LEADER_INCARNATION_TAG, id)).into_iter().into_map()
     };
     let config = ProducerConfig {
         codec: Codec::Lz4,

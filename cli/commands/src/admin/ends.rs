@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 
 use weir_client::{Admin, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use crate::error::CommandError;
 
@@ -13,7 +14,7 @@ pub(crate) async fn ends(
     partitions: &BTreeSet<&TopicPartition>,
 ) -> Result<HashMap<TopicPartition, i64>, CommandError> {
     let failed = |error| CommandError::client("get the end offsets of the partitions", error);
-    let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
+    let topics = partitions.iter().map(|partition| &*partition.topic).into_set();
     let topics: Vec<&str> = topics.into_iter().collect();
     let metadata = admin.client().refresh(Some(&topics), false).await.map_err(failed)?;
     let is_led = |partition: &TopicPartition| {

@@ -7,6 +7,7 @@ use weir_admin::moves::any_has_left;
 use weir_client::{Admin, ConfigResource, LogDir};
 use weir_controller::balance::{BrokerCapacity, ClusterLoad, PartitionLoad, PartitionSizes};
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use crate::error::CommandError;
 
@@ -75,7 +76,7 @@ async fn survey_once(admin: &Admin, sample: Duration) -> Result<ClusterLoad, Com
 /// The partitions that move, each with the brokers that lose their replica when the move ends.
 async fn removing(admin: &Admin) -> Result<BTreeMap<TopicPartition, Vec<BrokerId>>, CommandError> {
     let moves = admin.list_reassignments().await.map_err(|error| CommandError::client("list the moves", error))?;
-    Ok(moves.into_iter().map(|it| (it.partition, it.removing)).collect())
+    Ok(moves.into_iter().map(|it| (it.partition, it.removing)).into_map())
 }
 
 /// The directories of each broker, including those that failed.

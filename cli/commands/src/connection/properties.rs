@@ -9,6 +9,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use weir_broker::config::properties;
+use weir_protocol::ordered::Ordered;
 
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
@@ -81,7 +82,7 @@ impl Properties {
     pub(super) fn below(&self, prefix: &str) -> Self {
         let values =
             self.values.iter().filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone())));
-        Self { values: values.collect(), file: self.file.clone() }
+        Self { values: values.into_map(), file: self.file.clone() }
     }
 
     pub(super) fn is_empty(&self) -> bool {

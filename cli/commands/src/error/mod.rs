@@ -73,7 +73,7 @@ pub(crate) enum CommandError {
 
 /// An error that says why a command failed, and what to do next.
 pub(crate) trait Failure: std::error::Error + Send {
-    /// A hint at the way out, if there is one.
+    /// A remedy, if there is one.
     fn hint(&self) -> Option<String> {
         None
     }

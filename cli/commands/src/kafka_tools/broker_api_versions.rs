@@ -1,10 +1,9 @@
 //! `kafka-broker-api-versions`: the most common health check, because it succeeds as soon as the brokers answer.
 
-use std::collections::BTreeMap;
-
 use clap::Parser;
 use weir_client::{Address, Client, ClientError};
 use weir_protocol::messages::{ApiKey, ApiVersionsResponse};
+use weir_protocol::ordered::Ordered;
 
 use super::connection::Connection;
 use super::{Words, parse};
@@ -48,7 +47,7 @@ async fn ask(client: &Client, address: &Address) -> Result<ApiVersionsResponse, 
 
 /// A text for each API, in the order of their numbers.
 fn versions(response: &ApiVersionsResponse) -> Vec<String> {
-    let texts: BTreeMap<i16, String> = response
+    let texts = response
         .api_keys
         .iter()
         .map(|api| {
@@ -65,7 +64,7 @@ fn versions(response: &ApiVersionsResponse) -> Vec<String> {
             };
             (api.api_key, text)
         })
-        .collect();
+        .into_map();
     texts.into_values().collect()
 }
 

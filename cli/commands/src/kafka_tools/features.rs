@@ -9,6 +9,7 @@ use weir_controller::image::{
     STREAMS_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE,
 };
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::connection::Connection;
 use super::{ToolError, Words, in_words_of_kafka, metadata_version, parse};
@@ -107,7 +108,7 @@ async fn run(arguments: &Arguments) -> Result<(), CommandError> {
             ("downgrade", levels.named(false)?, down(*is_unsafe), levels.dry_run)
         }
         Action::Disable { feature, is_unsafe, dry_run } => {
-            ("disable", feature.iter().map(|name| (name.as_str(), 0)).collect(), down(*is_unsafe), *dry_run)
+            ("disable", feature.iter().map(|name| (name.as_str(), 0)).into_map(), down(*is_unsafe), *dry_run)
         }
     };
     let updated = admin.update_features(levels.clone(), change, dry_run).await;

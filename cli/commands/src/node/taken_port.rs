@@ -1,4 +1,4 @@
-//! The way out for a broker that cannot start because another process listens on its port: the option to type, with a
+//! The remedy for a broker that cannot start because another process listens on its port: the option to type, with a
 //! port that is free.
 
 use std::net::{SocketAddr, TcpListener};

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value, json};
 use weir_json::tree::Tree;
+use weir_protocol::ordered::Ordered;
 use weir_schema::frame::SchemaId;
 use weir_schema::limits::{MAX_IMPORTED_BYTES, MAX_IMPORTS};
 
@@ -70,7 +71,7 @@ impl Registry {
     /// Every version of these subjects, the soft-deleted ones too.
     pub(crate) async fn catalog(&self, subjects: &BTreeSet<String>) -> Result<Catalog, RegistryError> {
         let histories = stream::iter(subjects).map(|subject| self.history(subject)).buffer_unordered(Self::AT_ONCE);
-        Ok(Catalog { versions: histories.try_concat().await?.into_iter().collect() })
+        Ok(Catalog { versions: histories.try_concat().await?.into_iter().into_map() })
     }
 
     async fn history(&self, subject: &str) -> Result<Vec<(Place, Stored)>, RegistryError> {

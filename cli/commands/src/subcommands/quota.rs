@@ -7,6 +7,7 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use weir_admin::access::quotas::{self, DEFAULT, in_words, key, readable};
 use weir_client::Admin;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
 use crate::connection::ClusterOptions;
@@ -107,7 +108,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::List { owner } => list(&connect().await?, &owner.entity(), format).await,
         Action::Set { owner, quotas } => {
             let entity = owner.owning(quotas.iter().map(|(key, _)| *key))?;
-            let changes: BTreeMap<_, _> = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).collect();
+            let changes = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).into_map();
             change(&connect().await?, &entity, changes, "set", format).await
         }
         Action::Delete { owner, quotas } => {
@@ -139,7 +140,7 @@ async fn delete(admin: &Admin, entity: &QuotaEntity, named: &[QuotaKey], format:
         return Err(NotSet { owner: in_words(entity), quota }.into());
     }
     let is_meant = |name: &&String| named.is_empty() || named.iter().any(|key| key.name() == *name);
-    let changes = existing.keys().filter(is_meant).map(|name| (name.as_str(), None)).collect();
+    let changes = existing.keys().filter(is_meant).map(|name| (name.as_str(), None)).into_map();
     change(admin, entity, changes, "deleted", format).await
 }
 

@@ -1,11 +1,10 @@
 //! `weir recover-quorum`: the last resort after the majority of the controllers is lost for good.
 
-use std::collections::BTreeSet;
-
 use clap::Args;
 use weir_broker::config::BrokerConfig;
 use weir_broker::server::recover_quorum;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use crate::error::CommandError;
 use crate::input::help::examples;
@@ -32,7 +31,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<(), CommandError> {
     if let Err(error) = data_owner::become_owner(&config) {
         output::remark(&format!("this runs as root, as the broker does: {error}"));
     }
-    let lost: BTreeSet<BrokerId> = arguments.lost.iter().copied().map(BrokerId).collect();
+    let lost = arguments.lost.iter().copied().map(BrokerId).into_set();
     recover_quorum(&config, &lost).map_err(|error| failed(error.to_string()))?;
     output::print(&format!(
         "node {} is the only voter; start it, and then the other controllers, each with an empty metadata log directory",

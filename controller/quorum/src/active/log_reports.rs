@@ -4,12 +4,13 @@
 //! Decides nothing. The reports on a partition are dropped once it has a leader; until then brokers repeat them. If
 //! partitions wait for long because brokers are away, the log says so.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use weir_controller::decide::{ElectLeadersRequest, Report, ReportLogsRequest, awaits_reports, missing_reports};
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{PartitionIndex, TopicId};
+use weir_protocol::ordered::Ordered;
 
 /// Largest number of reports kept. A broker repeats a report for which there was no room.
 const MAX_REPORTS: usize = 1_000_000;
@@ -67,8 +68,7 @@ impl LogReports {
         }
         let missing =
             waiting.iter().flat_map(|(partition, reports)| missing_reports(image, **partition, &reports.logs));
-        let mut missing =
-            missing.collect::<BTreeSet<_>>().iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let mut missing = missing.into_set().iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         if missing.is_empty() {
             missing.push_str("none, but no log is known to have everything");
         }

@@ -32,6 +32,7 @@ use openraft::{ChangeMembers, ServerState};
 use tokio::sync::{Mutex, mpsc};
 use weir_controller::decide::removed_voters;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use self::queue::{Joining, MembershipQueue, Request, VoterChangeError};
 use self::silence::SilentMembers;
@@ -198,7 +199,7 @@ impl MembershipChanges {
         if is_voter || !join.to_vote {
             return JoinAnswer::Joined;
         }
-        let replaced = membership.voter_ids().filter(|voter| voter.node_id == node.node_id).collect::<BTreeSet<_>>();
+        let replaced = membership.voter_ids().filter(|voter| voter.node_id == node.node_id).into_set();
         if replaced.is_empty() && !self.gets_vote_automatically(node.node_id) {
             // The node can vote, but only an operator may give it a vote.
             return JoinAnswer::Joined;
@@ -211,7 +212,7 @@ impl MembershipChanges {
             ChangeMembers::RemoveVoters(replaced.clone()),
         ]);
         let others = membership.voter_ids().filter(|voter| !replaced.contains(voter));
-        let checked = self.check_majority(others.chain([node]).collect());
+        let checked = self.check_majority(others.chain([node]).into_set());
         let replaced = replaced.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let changed = match checked {
             // The replaced directory is lost for good, so it does not stay as a learner.
@@ -232,7 +233,7 @@ impl MembershipChanges {
 
     /// Removes the vote of a node that came back as a broker only: no node could dial it if it became leader.
     async fn retire(&self, node: RaftNodeId) -> JoinAnswer {
-        let others = self.membership().voter_ids().filter(|voter| *voter != node).collect::<BTreeSet<_>>();
+        let others = self.membership().voter_ids().filter(|voter| *voter != node).into_set();
         let majority = match self.check_majority(others) {
             Ok(majority) => majority,
             Err(error) => {
@@ -301,20 +302,20 @@ impl MembershipChanges {
         };
         let behind = |_| VoterChangeError::TimedOut(format!("node {learner} does not answer, or does not catch up"));
         tokio::time::timeout(CHANGE_TIMEOUT, caught_up).await.map_err(behind)??;
-        let majority = self.check_majority(self.membership().voter_ids().chain([learner]).collect())?;
+        let majority = self.check_majority(self.membership().voter_ids().chain([learner]).into_set())?;
         self.change_voters(ChangeMembers::AddVoterIds(BTreeSet::from([learner])), false, majority).await
     }
 
     async fn remove(&self, voter: RaftNodeId) -> Result<(), VoterChangeError> {
         self.check_leads()?;
-        let voters = self.membership().voter_ids().collect::<BTreeSet<_>>();
+        let voters = self.membership().voter_ids().into_set();
         if !voters.contains(&voter) {
             return Err(VoterChangeError::VoterNotFound(voter));
         }
         if voters.len() == 1 {
             return Err(VoterChangeError::LastVoter(voter));
         }
-        let majority = self.until_majority(voters.into_iter().filter(|other| *other != voter).collect()).await?;
+        let majority = self.until_majority(voters.into_iter().filter(|other| *other != voter).into_set()).await?;
         if voter == self.own_id() {
             // A leader without a vote would go on leading. So this node first hands over: its successor takes the vote,
             // and this node stays a member throughout.

@@ -9,6 +9,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use weir_protocol::ordered::Ordered;
+
 use crate::raft::types::RaftNodeId;
 
 /// A leader's record of silent members.
@@ -45,7 +47,7 @@ impl SilentMembers {
             let seen = *self.seen.entry(*member).or_insert(now);
             acknowledged_ago.unwrap_or(now.saturating_duration_since(seen)) >= self.patience
         });
-        silent.map(|(member, _)| *member).collect()
+        silent.map(|(member, _)| *member).into_set()
     }
 }
 

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use crate::peers::rpc::ProbeAnswer;
 use crate::peers::transport::PeerAddress;
@@ -72,7 +73,7 @@ impl ConfiguredVoters {
             Self::Named(voters) => voters.keys().map(ToString::to_string).collect::<Vec<_>>(),
             Self::Bootstrap(servers) => servers.iter().map(ToString::to_string).collect(),
         };
-        words.sort();
+        words.sort_unstable();
         words.dedup();
         words.join(",")
     }
@@ -186,7 +187,7 @@ pub(crate) fn missing_cluster_id(local: &LocalNode, voters: &ConfiguredVoters, f
     let others = found.iter().filter(|found| found.responder != local.id && found.answer.may_vote);
     let others = others.map(|found| (found.responder.node_id, found.answer.cluster_id.as_deref()));
     let own = local.may_vote.then_some((local.id.node_id, local.cluster_id.as_deref()));
-    let cluster_ids: BTreeMap<BrokerId, Option<&str>> = others.chain(own).collect();
+    let cluster_ids = others.chain(own).into_map();
     let forms = match voters {
         ConfiguredVoters::Named(named) => named.keys().next()?,
         // A server that did not answer may have the lowest id, so the node that would form the cluster is unknown.

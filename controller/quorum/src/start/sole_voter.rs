@@ -12,6 +12,7 @@ use std::io;
 
 use openraft::vote::RaftLeaderId;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::error::StartError;
 use super::{Opened, open};
@@ -59,7 +60,7 @@ impl Controller {
         let membership = last_membership(&log)?.unwrap_or_else(|| machine.membership().membership().clone());
         let own = member.id;
         let others = membership.voter_ids().filter(|voter| *voter != own).map(|voter| voter.node_id);
-        let others = others.collect::<BTreeSet<_>>();
+        let others = others.into_set();
         if others.is_empty() {
             return Err(SoleVoterError::Alone(config.node_id));
         }

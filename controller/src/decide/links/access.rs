@@ -1,10 +1,11 @@
 //! Copies the ACLs and the quotas of a source. A link changes or removes only those that it has copied itself.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_protocol::acl::Acl;
+use weir_protocol::ordered::Ordered;
 
 use super::{Changes, put, refused};
 use crate::decide::security_version::check_security_version;
@@ -26,7 +27,7 @@ pub(super) fn acls(
     if wanted.len() > MAX_ACLS {
         return Err(refused(format!("a link copies at most {MAX_ACLS} ACLs")));
     }
-    let (mark, wanted) = (link.id.as_u64_pair().0, BTreeSet::from_iter(wanted));
+    let (mark, wanted) = (link.id.as_u64_pair().0, wanted.iter().into_set());
     let gone = image.acls().iter().filter(|stored| stored.id.as_u64_pair().0 == mark && !wanted.contains(&stored.acl));
     let mut changes: Changes = gone.map(|stored| RemoveAccessControlEntryRecord { id: stored.id }.into()).collect();
     for acl in wanted.into_iter().filter(|acl| !image.acls().contains(acl)) {

@@ -43,7 +43,7 @@ impl Admin {
                 })
             });
             let mut acls: Vec<Acl> = known.collect();
-            acls.sort();
+            acls.sort_unstable();
             Ok(acls)
         })
     }

@@ -16,6 +16,7 @@ use weir_protocol::messages::{
     ApiKey, OffsetCommitRequest, OffsetCommitResponse, OffsetDeleteRequest, OffsetDeleteResponse, OffsetFetchRequest,
     StrBytes, TopicName,
 };
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::groups::group_id;
 use crate::cluster::by_topic;
@@ -57,7 +58,7 @@ impl CommittedOffset {
 }
 
 fn bare(offsets: WholeOffsets) -> CommittedOffsets {
-    offsets.into_iter().map(|(partition, committed)| (partition, committed.offset)).collect()
+    offsets.into_iter().map(|(partition, committed)| (partition, committed.offset)).into_map()
 }
 
 /// The first code that tells of the coordinator rather than of the request.
@@ -74,7 +75,7 @@ impl Admin {
     pub fn committed_offsets<'a>(&'a self, groups: &'a [&'a str]) -> BoxFuture<'a, GroupResults<CommittedOffsets>> {
         Box::pin(async move {
             let offsets = self.whole_offsets(groups).await;
-            offsets.into_iter().map(|(group, offsets)| (group, offsets.map(bare))).collect()
+            offsets.into_iter().map(|(group, offsets)| (group, offsets.map(bare))).into_map()
         })
     }
 
@@ -127,7 +128,7 @@ impl Admin {
                 let offsets = self.offsets_in(&group, response.error_code, partitions);
                 Ok::<_, ClientError>((group, offsets))
             });
-            return Ok(try_join_all(each).await?.into_iter().collect());
+            return Ok(try_join_all(each).await?.into_iter().into_map());
         }
         let topic =
             |(name, indexes)| OffsetFetchRequestTopics::default().with_name(name).with_partition_indexes(indexes);
@@ -150,7 +151,7 @@ impl Admin {
             let offsets = self.offsets_in(&name, group.error_code, partitions);
             (name, offsets)
         };
-        Ok(response.groups.into_iter().map(offsets).collect())
+        Ok(response.groups.into_iter().map(offsets).into_map())
     }
 
     /// The offsets in an answer about a group: topic, index, offset and error code of each partition. The offset is

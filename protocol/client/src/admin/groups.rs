@@ -14,6 +14,7 @@ use weir_protocol::messages::{
     ApiKey, ConsumerGroupDescribeRequest, DeleteGroupsRequest, DescribeGroupsRequest, GroupId, ListGroupsRequest,
     StrBytes,
 };
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::consumer_protocol::assigned_partitions;
 use crate::{Admin, ClientError, GroupResults, StreamsDetails};
@@ -108,7 +109,7 @@ impl Admin {
         // A group of a broker that has gone is listed by another, so a second attempt asks all again.
         let metadata = self.client().refresh(Some(&[]), false).await?;
         let lists = try_join_all(metadata.brokers.keys().map(|broker| self.groups_of(*broker))).await?;
-        Ok(lists.into_iter().flatten().collect())
+        Ok(lists.into_iter().flatten().into_map())
     }
 
     async fn groups_of(&self, broker: BrokerId) -> Result<Vec<(String, GroupListing)>, ClientError> {
@@ -171,7 +172,7 @@ impl Admin {
             let checked = self.check_code(ApiKey::DescribeGroups, &name, code, group.error_message.as_ref());
             (name, checked.map(|()| classic_group(coordinator, group)))
         };
-        Ok(response.groups.into_iter().map(describe).collect())
+        Ok(response.groups.into_iter().map(describe).into_map())
     }
 
     async fn describe_consumer_groups(
@@ -188,7 +189,7 @@ impl Admin {
             let checked = self.check_code(ApiKey::ConsumerGroupDescribe, &name, group.error_code, message);
             (name, checked.map(|()| consumer_group(coordinator, group)))
         };
-        Ok(response.groups.into_iter().map(describe).collect())
+        Ok(response.groups.into_iter().map(describe).into_map())
     }
 
     /// DeleteGroups: forgets groups without members, and their offsets. A repetition that finds no group has succeeded.
@@ -216,7 +217,7 @@ impl Admin {
             let done = self.check_code(ApiKey::DeleteGroups, &name, group.error_code, group.error_message.as_ref());
             (name, done)
         };
-        Ok(response.results.into_iter().map(result).collect())
+        Ok(response.results.into_iter().map(result).into_map())
     }
 }
 

@@ -38,6 +38,7 @@ use weir_protocol::messages::{
     DeleteTopicsRequest, DescribeClusterRequest, DescribeClusterResponse, DescribeConfigsRequest,
     DescribeConfigsResponse, IncrementalAlterConfigsRequest, ListConfigResourcesRequest, StrBytes,
 };
+use weir_protocol::ordered::Ordered;
 
 use crate::cluster::topic_name;
 use crate::connection::retry;
@@ -274,7 +275,7 @@ impl Admin {
         }
         let answer = self.values_set_on_topics(&[name], &configs).await.unwrap_or_default();
         let set = answer.get(name).into_iter().flatten();
-        let set: BTreeMap<&str, Option<&str>> = set.map(|config| (&*config.name, config.value.as_deref())).collect();
+        let set = set.map(|config| (&*config.name, config.value.as_deref())).into_map();
         wanted.configs.iter().all(|(name, value)| set.get(&**name) == Some(&Some(&**value)))
     }
 

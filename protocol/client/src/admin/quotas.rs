@@ -7,6 +7,7 @@ use weir_protocol::messages::alter_client_quotas_request::{EntityData, EntryData
 use weir_protocol::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, ApiKey, DescribeClientQuotasRequest,
 };
+use weir_protocol::ordered::Ordered;
 use weir_protocol::quota::QuotaEntity;
 
 use crate::admin::{retry_code, text};
@@ -24,9 +25,9 @@ impl Admin {
             self.check_code(ApiKey::DescribeClientQuotas, "the quotas", code, message)?;
             let entries = response.entries.iter().flatten().map(|entry| {
                 let entity = entry.entity.iter().map(|part| (&*part.entity_type, part.entity_name.as_deref()));
-                (entity.collect(), entry.values.iter().map(|it| (it.key.to_string(), it.value)).collect())
+                (entity.collect(), entry.values.iter().map(|it| (it.key.to_string(), it.value)).into_map())
             });
-            Ok(entries.collect())
+            Ok(entries.into_map())
         })
     }
 

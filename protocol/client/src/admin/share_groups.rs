@@ -19,6 +19,7 @@ use weir_protocol::messages::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsResponse, ApiKey, DeleteShareGroupOffsetsRequest,
     DeleteShareGroupOffsetsResponse, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
 };
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::groups::{ask_for_cause, cause, group_id, host};
 use crate::cluster::{by_topic, topic_name};
@@ -65,7 +66,7 @@ impl Admin {
             let checked = self.check_code(ApiKey::ShareGroupDescribe, &name, group.error_code, message);
             (name, checked.map(|()| share_group(coordinator, group)))
         };
-        Ok(response.groups.into_iter().map(describe).collect())
+        Ok(response.groups.into_iter().map(describe).into_map())
     }
 
     /// DescribeShareGroupOffsets: the progress of each group, in all topics. A group that does not exist has none.
@@ -91,7 +92,7 @@ impl Admin {
             let checked = self.check_code(ApiKey::DescribeShareGroupOffsets, &name, group.error_code, message);
             (name, checked.map(|()| offsets_in(&group)))
         };
-        Ok(response.groups.into_iter().map(offsets).collect())
+        Ok(response.groups.into_iter().map(offsets).into_map())
     }
 
     /// AlterShareGroupOffsets: lets a group without members begin anew at these offsets. The group is created if it does not

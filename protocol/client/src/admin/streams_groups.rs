@@ -6,6 +6,7 @@ use futures_util::future::BoxFuture;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::streams_group_describe_response::{self as wire, DescribedGroup, Member, TaskIds};
 use weir_protocol::messages::{ApiKey, StreamsGroupDescribeRequest};
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::groups::{ask_for_cause, cause, group_id, host};
 use crate::{Admin, ClientError, GroupDescription, GroupMember, GroupResults, MemberProgress};
@@ -70,7 +71,7 @@ impl Admin {
             let checked = self.check_code(ApiKey::StreamsGroupDescribe, &name, group.error_code, message);
             (name, checked.map(|()| streams_group(coordinator, group)))
         };
-        Ok(response.groups.into_iter().map(describe).collect())
+        Ok(response.groups.into_iter().map(describe).into_map())
     }
 }
 
@@ -101,7 +102,7 @@ fn streams_group(coordinator: BrokerId, group: DescribedGroup) -> GroupDescripti
         rebalance_cause: cause(&group.unknown_tagged_fields),
         coordinator,
         members,
-        streams: Some(StreamsDetails { subtopologies, members: threads.collect() }),
+        streams: Some(StreamsDetails { subtopologies, members: threads.into_map() }),
     }
 }
 

@@ -14,6 +14,7 @@ use weir_protocol::messages::alter_user_scram_credentials_request::{
 use weir_protocol::messages::{
     AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, ApiKey, DescribeUserScramCredentialsRequest,
 };
+use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::{ScramMechanism, Secret, scram};
 
 use crate::admin::{code_of_change, retry_code, text};
@@ -60,7 +61,7 @@ impl Admin {
                 let credentials = user.credential_infos.iter();
                 let known =
                     credentials.filter_map(|it| Some((ScramMechanism::from_code(it.mechanism)?, it.iterations)));
-                users.insert(user.user.to_string(), known.collect());
+                users.insert(user.user.to_string(), known.into_map());
             }
             Ok(users)
         })

@@ -6,6 +6,7 @@
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::{ApiKey, FindCoordinatorRequest, StrBytes};
+use weir_protocol::ordered::Ordered;
 
 use super::{Client, CoordinatorKind, lock};
 use crate::ClientError;
@@ -52,7 +53,7 @@ impl Client {
         let ask_one = async |broker: BrokerId, groups: &[String]| {
             let mut answers = match ask(broker, groups.to_vec()).await {
                 Ok(answers) => answers,
-                Err(error) => groups.iter().map(|group| (group.clone(), Err(error.clone()))).collect(),
+                Err(error) => groups.iter().map(|group| (group.clone(), Err(error.clone()))).into_map(),
             };
             for group in groups {
                 let missing = || ClientError::Missing { address: self.address_of(broker), api, subject: group.clone() };
@@ -115,7 +116,7 @@ impl Client {
         for groups in unknown.chunks(GROUPS_PER_REQUEST) {
             let looked_up = match self.find_coordinators(groups).await {
                 Ok(looked_up) => looked_up,
-                Err(error) => groups.iter().map(|group| (group.clone(), Err(error.clone()))).collect(),
+                Err(error) => groups.iter().map(|group| (group.clone(), Err(error.clone()))).into_map(),
             };
             for (group, coordinator) in looked_up {
                 match coordinator {

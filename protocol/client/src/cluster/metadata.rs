@@ -4,6 +4,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 use weir_protocol::messages::MetadataResponse;
 use weir_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use weir_protocol::ordered::Ordered;
 
 use crate::Address;
 use std::collections::BTreeMap;
@@ -77,7 +78,7 @@ impl Metadata {
                 let rack = broker.rack.as_ref().map(|rack| rack.to_string());
                 Some((id, BrokerMetadata { id, address, rack }))
             })
-            .collect();
+            .into_map();
         if all_topics {
             self.topics.clear();
         }

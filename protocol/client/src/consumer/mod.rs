@@ -18,6 +18,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 use weir_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use weir_protocol::messages::{ApiKey, FetchRequest};
+use weir_protocol::ordered::Ordered;
 use weir_protocol::records::{Record, TimestampType};
 
 use crate::cluster::offsets::{Isolation, OffsetSpec};
@@ -178,7 +179,7 @@ impl Consumer {
         let (found, too_young): (Vec<_>, Vec<_>) = listed.into_iter().partition(|(_, listed)| listed.offset.is_some());
         let too_young: Vec<_> = too_young.into_iter().map(|(partition, _)| (partition, OffsetSpec::Latest)).collect();
         let ends = self.client.list_offsets(&too_young, isolation).await?;
-        Ok(found.into_iter().chain(ends).map(|(partition, listed)| (partition, listed.offset.unwrap_or(0))).collect())
+        Ok(found.into_iter().chain(ends).map(|(partition, listed)| (partition, listed.offset.unwrap_or(0))).into_map())
     }
 
     /// Waits up to `wait` for the answer of one leader, and returns its records, if any.

@@ -5,6 +5,7 @@
 
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 use super::subscription::Subscription;
 use std::cmp::Reverse;
@@ -47,7 +48,7 @@ impl Assignor {
     }
 
     pub(super) fn assign(self, members: &[Member], counts: &PartitionCounts) -> Assignment {
-        let mut assignment: Assignment = members.iter().map(|member| (member.id.clone(), BTreeSet::new())).collect();
+        let mut assignment = members.iter().map(|member| (member.id.clone(), BTreeSet::new())).into_map();
         let assigned = match self {
             Self::Range => range(members, counts),
             Self::CooperativeSticky => cooperative_sticky(members, counts),

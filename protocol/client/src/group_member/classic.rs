@@ -19,6 +19,7 @@ use weir_protocol::messages::{
     GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest, StrBytes,
     SyncGroupRequest, SyncGroupResponse,
 };
+use weir_protocol::ordered::Ordered;
 
 use super::assignor::{Assignor, Member, PartitionCounts};
 use super::config::MemberConfig;
@@ -148,7 +149,7 @@ impl MemberState for ClassicMember {
                 Next::Ask(Request::Join(self.join_request()))
             }
             Phase::Leading { members, .. } => {
-                let topics = members.iter().flat_map(|member| &member.subscription.topics).cloned().collect();
+                let topics = members.iter().flat_map(|member| &member.subscription.topics).cloned().into_set();
                 Next::Ask(Request::Count(topics))
             }
             Phase::Syncing { assignor, assignments } => {
@@ -243,7 +244,7 @@ impl ClassicMember {
                     SyncGroupRequestAssignment::default().with_member_id(member).with_assignment(assignment)
                 });
                 let assignments = assignments.collect();
-                let topics = members.iter().flat_map(|member| &member.subscription.topics).cloned().collect();
+                let topics = members.iter().flat_map(|member| &member.subscription.topics).cloned().into_set();
                 self.watched = Some(Watched { counts, topics, recount_at: now + RECOUNT_INTERVAL });
                 self.phase = Phase::Syncing { assignor: *assignor, assignments };
                 None
@@ -263,7 +264,7 @@ impl ClassicMember {
         }
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {
-                let assigned = assigned_partitions(response.assignment).into_iter().collect();
+                let assigned = assigned_partitions(response.assignment).into_iter().into_set();
                 self.phase = Phase::Stable;
                 self.heartbeat_at = now + self.config.heartbeat_interval;
                 Ok(Some(GroupEvent::Assigned(assigned)))

@@ -13,6 +13,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
 use weir_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use weir_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, GroupId, StrBytes};
+use weir_protocol::ordered::Ordered;
 
 use super::config::MemberConfig;
 use super::state::{
@@ -116,7 +117,7 @@ impl ConsumerMember {
             }
             Phase::Joining | Phase::Released if self.is_settled => {
                 let named = wanted.iter().flat_map(|(id, indexes)| indexes.iter().map(move |index| (id, *index)));
-                let assigned = named.map(|(id, index)| TopicPartition::new(self.names[id].clone(), index)).collect();
+                let assigned = named.map(|(id, index)| TopicPartition::new(self.names[id].clone(), index)).into_set();
                 (self.phase, self.owned, self.heartbeat_at) = (Phase::Stable, wanted, now);
                 Some(Next::Tell(GroupEvent::Assigned(assigned)))
             }
@@ -129,7 +130,7 @@ impl ConsumerMember {
         self.heartbeat_at = now + interval.max(MIN_HEARTBEAT_INTERVAL);
         if let Some(assignment) = response.assignment {
             let topics = assignment.topic_partitions.into_iter().filter(|topic| !topic.partitions.is_empty());
-            self.target = topics.map(|topic| (topic.topic_id, topic.partitions.into_iter().collect())).collect();
+            self.target = topics.map(|topic| (topic.topic_id, topic.partitions.into_iter().into_set())).into_map();
         }
         if let Some(id) = response.member_id.filter(|id| !id.is_empty()) {
             self.member_id = id;

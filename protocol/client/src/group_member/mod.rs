@@ -19,6 +19,7 @@ pub use state::GroupEvent;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::{ApiKey, OffsetCommitResponse, Request};
+use weir_protocol::ordered::Ordered;
 
 use crate::{Admin, Client, ClientError, CoordinatorKind, Metadata};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
@@ -159,7 +160,7 @@ async fn ask(client: Client, group: String, request: state::Request) -> Result<A
         state::Request::TopicIds(topics) => {
             let metadata = metadata_of(&client, &topics).await?;
             let named = |topic: Arc<str>| Some((metadata.topics.get(&topic)?.id?, topic));
-            Answer::TopicIds(topics.into_iter().filter_map(named).collect())
+            Answer::TopicIds(topics.into_iter().filter_map(named).into_map())
         }
         state::Request::Count(topics) => {
             let metadata = metadata_of(&client, &topics).await?;
@@ -167,7 +168,7 @@ async fn ask(client: Client, group: String, request: state::Request) -> Result<A
                 let partitions = &metadata.topics.get(&topic)?.partitions;
                 Some((topic, partitions.len() as i32)).filter(|(_, count)| *count > 0)
             };
-            Answer::Count(topics.into_iter().filter_map(count).collect())
+            Answer::Count(topics.into_iter().filter_map(count).into_map())
         }
     })
 }

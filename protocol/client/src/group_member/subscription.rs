@@ -13,6 +13,7 @@ use weir_protocol::messages::{
     ConsumerProtocolAssignment, ConsumerProtocolSubscription, Decodable, Encodable, Message, StrBytes,
     consumer_protocol_assignment as assignment,
 };
+use weir_protocol::ordered::Ordered;
 
 use crate::cluster::topic_name;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -54,8 +55,8 @@ impl Subscription {
         // Until version 2, Kafka's cooperative assignor wrote the generation into the user data.
         let in_user_data = message.user_data.as_ref().filter(|_| version < 2).and_then(|data| data.first_chunk::<4>());
         Some(Self {
-            topics: message.topics.iter().map(|name| Arc::from(&**name)).collect(),
-            owned: owned.collect(),
+            topics: message.topics.iter().map(|name| Arc::from(&**name)).into_set(),
+            owned: owned.into_set(),
             generation: in_user_data.map_or(message.generation_id, |bytes| i32::from_be_bytes(*bytes)),
         })
     }

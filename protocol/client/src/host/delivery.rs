@@ -32,7 +32,7 @@ pub enum Identity {
     ReadOnly,
 }
 
-/// A running broker. Each error is one line for the user, with the way out.
+/// A running broker. Each error is one line for the user, with the remedy.
 pub trait DeliveryHost: Send + Sync + 'static {
     /// `node.id`.
     fn node_id(&self) -> BrokerId;

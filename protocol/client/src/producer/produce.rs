@@ -5,6 +5,7 @@ use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId, TopicPartition};
 use weir_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use weir_protocol::messages::produce_response::PartitionProduceResponse;
 use weir_protocol::messages::{ApiKey, ProduceRequest};
+use weir_protocol::ordered::Ordered;
 
 use crate::cluster::topic_name;
 use crate::producer::{Acks, Delivery, ProducerConfig, TaggedFields};
@@ -124,5 +125,5 @@ fn with_reasons(refusal: ClientError, answer: Option<&PartitionProduceResponse>)
     let reasons = answer.record_errors.iter().map(|record| {
         (record.batch_index as usize, record.batch_index_error_message.as_deref().unwrap_or_default().to_owned())
     });
-    ClientError::RefusedRecords { refusal: Arc::new(refusal), reasons: reasons.collect() }
+    ClientError::RefusedRecords { refusal: Arc::new(refusal), reasons: reasons.into_map() }
 }

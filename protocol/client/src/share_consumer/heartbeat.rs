@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::{ApiKey, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicName};
+use weir_protocol::ordered::Ordered;
 
 use super::{Member, PartitionKey};
 use crate::cluster::topic_name;
@@ -65,7 +66,7 @@ async fn keep_beating(member: Arc<Member>, topics: Vec<TopicName>, told: watch::
                 if let Some(assignment) = response.assignment {
                     let topics = assignment.topic_partitions.iter();
                     partitions =
-                        topics.flat_map(|it| it.partitions.iter().map(|index| (it.topic_id, *index))).collect();
+                        topics.flat_map(|it| it.partitions.iter().map(|index| (it.topic_id, *index))).into_set();
                 }
                 let is_known = told.borrow().as_ref().is_ok_and(|known| *known == partitions);
                 if !is_known {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::{Deserialize, Serialize};
+use weir_protocol::ordered::Ordered;
 
 use super::{Identity, Offer, TlsConfig, TlsConfigError, TrustStore};
 use crate::tls::key_store::Store;
@@ -81,7 +82,7 @@ impl SslKeys {
         let values = KEYS.into_iter().filter_map(|key| Some((key.to_owned(), self.set(key)?.to_owned())));
         let files = FILES.into_iter().filter_map(|key| Some((key, Path::new(self.value(key)?))));
         let files = files.map(|(key, path)| Ok((key.to_owned(), BASE64_STANDARD.encode(read(path)?))));
-        Ok(EmbeddedKeys { values: values.collect(), files: files.collect::<Result<_, _>>()? })
+        Ok(EmbeddedKeys { values: values.into_map(), files: files.collect::<Result<_, _>>()? })
     }
 
     /// The settings of a client. Without a trust store it trusts the system's authorities, as a Java client trusts those of

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use weir_protocol::acl::{
     Acl, AclFilter, AddressRange, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
 };
+use weir_protocol::ordered::Ordered;
 
 use crate::text::acl_words::{operation_word, resource_option};
 
@@ -130,7 +131,7 @@ impl Selection {
     /// The operations that the options name. Read and write include describe.
     fn operations(&self) -> BTreeSet<Operation> {
         let short = [self.producer.then_some(Operation::Write), self.consumer.then_some(Operation::Read)];
-        self.operations.iter().copied().chain(short.into_iter().flatten()).collect()
+        self.operations.iter().copied().chain(short.into_iter().flatten()).into_set()
     }
 
     /// The ACLs to create: each operation on each resource that has it.

@@ -9,6 +9,7 @@ use weir_private::numbers::NEXT_RECORD_TAG;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{ListOffsetsRequest, StrBytes, TopicName};
+use weir_protocol::ordered::Ordered;
 
 /// Most partitions in a request, so that no answer holds up other clients of the leader.
 const MAX_PARTITIONS: usize = 500;
@@ -27,7 +28,7 @@ pub(super) async fn before_markers(client: &Client, places: BTreeSet<Place>) -> 
         }
     }
     let found = join_all(by_leader.iter().map(|(leader, places)| ask(client, *leader, places))).await;
-    found.into_iter().flatten().collect()
+    found.into_iter().flatten().into_set()
 }
 
 async fn ask(client: &Client, leader: BrokerId, places: &[Place]) -> Vec<Place> {

@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use weir_client::{Admin, CommittedOffsets, GroupResults, ShareOffsets};
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::markers::before_markers;
 
@@ -27,7 +28,7 @@ impl From<CommittedOffsets> for Positions {
 impl From<ShareOffsets> for Positions {
     fn from(shared: ShareOffsets) -> Self {
         let starts = shared.iter().filter_map(|(partition, it)| Some((partition.clone(), it.start_offset?)));
-        Self { offsets: starts.collect(), shared: Some(shared), ..Self::default() }
+        Self { offsets: starts.into_map(), shared: Some(shared), ..Self::default() }
     }
 }
 
@@ -38,13 +39,13 @@ impl Positions {
         groups.for_each(|(name, is_share)| if is_share { shared.push(name) } else { others.push(name) });
         let shared = admin.share_offsets(&shared).await.into_iter().map(|(name, it)| (name, it.map(Self::from)));
         let others = admin.committed_offsets(&others).await.into_iter().map(|(name, it)| (name, it.map(Self::from)));
-        shared.chain(others).collect()
+        shared.chain(others).into_map()
     }
 
     /// Lets the lag be 0 where only transaction markers are left: no consumer gets those, and many never commit past them.
     pub async fn pass_markers(admin: &Admin, groups: Vec<&mut Self>, ends: &HashMap<TopicPartition, i64>) {
         let committed = groups.iter().filter(|group| group.shared.is_none()).flat_map(|group| group.offsets.clone());
-        let behind = committed.filter(|(partition, offset)| ends.get(partition) > Some(offset)).collect();
+        let behind = committed.filter(|(partition, offset)| ends.get(partition) > Some(offset)).into_set();
         let found = before_markers(admin.client(), behind).await;
         for group in groups {
             let passed = group.offsets.clone().into_iter().filter(|place| found.contains(place));

@@ -1,10 +1,9 @@
 //! Lets a group without members continue from other offsets: first the plan, then its commit in one request.
 
-use std::collections::BTreeSet;
-
 use weir_client::{Admin, CommittedOffsets};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::positions::Positions;
 use super::target::{Target, TargetError};
@@ -88,7 +87,7 @@ async fn committed_and_existing(
     committed: &CommittedOffsets,
     remarks: &mut Vec<String>,
 ) -> Result<Vec<TopicPartition>, Failed> {
-    let topics: BTreeSet<&str> = committed.keys().map(|partition| &*partition.topic).collect();
+    let topics = committed.keys().map(|partition| &*partition.topic).into_set();
     let topics: Vec<&str> = topics.into_iter().collect();
     let metadata = admin.client().refresh(Some(&topics), false).await;
     let metadata = metadata.map_err(|error| Failed::new("find the topics of the group", error))?;

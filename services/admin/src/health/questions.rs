@@ -14,6 +14,7 @@ use weir_private::troubles::Trouble;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::survey::{Answer, Contact, NoAnswer, Reader, Survey};
 use crate::failure::reason;
@@ -87,7 +88,7 @@ pub async fn ask(
         readers,
         only_if(sees_cluster, limit.keep(admin.list_reassignments())),
     );
-    let unasked = |error: NoAnswer| contacts.keys().map(|broker| (*broker, Err(error.clone()))).collect();
+    let unasked = |error: NoAnswer| contacts.keys().map(|broker| (*broker, Err(error.clone()))).into_map();
     let (metadata, min_insync_replicas) = of_topics;
     let metadata = metadata.map_err(|error| NoTopics { reason: error.reason().to_owned() })?;
     Ok(Survey {
@@ -99,7 +100,7 @@ pub async fn ask(
         backup_age: backup_age.unwrap_or_default(),
         quorum: quorum.and_then(|described| Ok(Quorum::from(&described?))),
         readers,
-        moves: moves.and_then(|moves| Ok(moves?.into_iter().map(|it| (it.partition.clone(), it)).collect())),
+        moves: moves.and_then(|moves| Ok(moves?.into_iter().map(|it| (it.partition.clone(), it)).into_map())),
         min_insync_replicas,
     })
 }
@@ -148,7 +149,7 @@ async fn topics(
     let configs = limit.keep(admin.values_on_topics(&names, &["min.insync.replicas"])).await;
     let required = configs.map(|configs| {
         let of_topic = |name: &str| min_insync_replicas(configs.get(name).map_or(&[], Vec::as_slice));
-        metadata.topics.keys().map(|name| (name.to_string(), of_topic(name))).collect()
+        metadata.topics.keys().map(|name| (name.to_string(), of_topic(name))).into_map()
     });
     (Ok(metadata), required)
 }
@@ -159,7 +160,7 @@ async fn fenced(admin: &Admin, limit: Limit) -> BTreeMap<BrokerId, Address> {
     let brokers = described.map(|cluster| cluster.brokers).unwrap_or_default();
     let fenced = brokers.into_iter().filter(|broker| broker.is_fenced);
     let port = |port| u16::try_from(port).unwrap_or(0);
-    fenced.map(|it| (BrokerId(it.broker_id.0), Address::new(it.host.to_string(), port(it.port)))).collect()
+    fenced.map(|it| (BrokerId(it.broker_id.0), Address::new(it.host.to_string(), port(it.port)))).into_map()
 }
 
 /// The brokers that serverless mode has added. Empty if the cluster does not tell them.
@@ -167,14 +168,14 @@ async fn added(admin: &Admin, limit: Limit) -> BTreeSet<BrokerId> {
     let described = limit.keep(admin.describe_configs(&[ConfigResource::ClusterDefault])).await.unwrap_or_default();
     let mut configs = described.into_iter().filter_map(|(_, configs)| configs.ok()).flatten();
     let text = configs.find(|config| config.name.as_str() == FLEET).and_then(|config| config.value);
-    Fleet::parse(text.as_deref().unwrap_or_default()).0.into_keys().collect()
+    Fleet::parse(text.as_deref().unwrap_or_default()).0.into_keys().into_set()
 }
 
 /// Asks every broker in service for the problems that only it knows.
 async fn troubles(admin: &Admin, limit: Limit) -> BTreeMap<BrokerId, Answer<Vec<Trouble>>> {
     let brokers: Vec<_> = admin.client().metadata().brokers.keys().copied().collect();
     let answers = join_all(brokers.iter().map(|broker| limit.keep(admin.troubles(*broker)))).await;
-    brokers.into_iter().zip(answers).collect()
+    brokers.into_iter().zip(answers).into_map()
 }
 
 /// The age of the newest backup that any broker knows of.
@@ -200,5 +201,5 @@ async fn contacts(admin: &Admin, limit: Limit, sees_cluster: bool) -> BTreeMap<B
             (broker, contact)
         });
     }
-    asked.join_all().await.into_iter().collect()
+    asked.join_all().await.into_iter().into_map()
 }

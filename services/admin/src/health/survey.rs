@@ -7,6 +7,7 @@ use std::time::Duration;
 use weir_client::{Address, LogDir, Metadata, PartitionMetadata, Reassignment};
 use weir_private::troubles::Trouble;
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use crate::quorum::Quorum;
 use crate::zone_risk::MinInsyncReplicas;
@@ -105,7 +106,7 @@ impl Survey {
     /// older clusters list none.
     pub fn away(&self) -> BTreeSet<BrokerId> {
         let holders = self.partitions().flat_map(|(_, it)| it.replicas.iter().copied());
-        holders.chain(self.fenced.keys().copied()).filter(|broker| !self.is_in_service(*broker)).collect()
+        holders.chain(self.fenced.keys().copied()).filter(|broker| !self.is_in_service(*broker)).into_set()
     }
 
     /// The brokers that should answer.

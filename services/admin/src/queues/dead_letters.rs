@@ -10,6 +10,7 @@ use std::ops::Range;
 use weir_client::{Admin, Isolation};
 use weir_private::groups::BOOKMARK_SUFFIX;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::letter::Letter;
 use super::share_offsets::share_offsets;
@@ -92,7 +93,7 @@ pub(super) async fn kept(
         let start = starts.get(&partition).copied().unwrap_or(0);
         (partition, start.min(end)..end)
     };
-    Ok(ends.into_iter().map(range).collect())
+    Ok(ends.into_iter().map(range).into_map())
 }
 
 /// The offsets behind the bookmark of `owner` in these partitions of a dead-letter topic.

@@ -14,6 +14,7 @@ use weir_private::search::{MAX_ANSWER_BYTES, MAX_SPANS, Scanned, Span, Step, Ste
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicId};
+use weir_protocol::ordered::Ordered;
 
 use super::cursor::Cursor;
 use super::merge::{MAX_WAITING_BYTES, Merge};
@@ -176,7 +177,7 @@ impl Search {
                 "topic {name} has no partition {index}: choose from 0 to {last}"
             )));
         }
-        self.leaders = topic.partitions.iter().filter_map(|(index, it)| Some((index.get(), it.leader?))).collect();
+        self.leaders = topic.partitions.iter().filter_map(|(index, it)| Some((index.get(), it.leader?))).into_map();
         self.refresh_at = Instant::now() + REFRESH_INTERVAL;
         Ok(if chosen.is_empty() { all } else { chosen.clone() })
     }

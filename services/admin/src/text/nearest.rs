@@ -9,7 +9,7 @@ pub fn nearest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> Vec<
     let near =
         known.into_iter().map(|known| (distance(name, known), known)).filter(|(distance, _)| *distance <= allowed);
     let mut near: Vec<_> = near.collect();
-    near.sort();
+    near.sort_unstable();
     near.into_iter().take(SHOWN).map(|(_, known)| known.to_owned()).collect()
 }
 

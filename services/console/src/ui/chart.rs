@@ -1,9 +1,10 @@
 //! Lines over time. The drawing stretches with the page, so its labels are HTML.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use maud::{Markup, Render, html};
 use weir_client::timestamp;
+use weir_protocol::ordered::Ordered;
 
 use super::{figures, text};
 
@@ -58,14 +59,14 @@ impl Chart {
     /// Adds values by their times in milliseconds. A line has a gap at a NaN, and where only other lines have a value.
     pub(crate) fn line(mut self, label: &str, points: impl IntoIterator<Item = (i64, f64)>) -> Self {
         if self.lines.len() < MAX_LINES {
-            self.lines.push((text::plain(label), points.into_iter().collect()));
+            self.lines.push((text::plain(label), points.into_iter().into_map()));
         }
         self
     }
 
     /// The moments, and the value of each line at each.
     fn columns(&self) -> (Vec<i64>, Vec<Vec<f64>>) {
-        let times: BTreeSet<i64> = self.lines.iter().flat_map(|(_, points)| points.keys().copied()).collect();
+        let times = self.lines.iter().flat_map(|(_, points)| points.keys().copied()).into_set();
         let times = Vec::from_iter(times);
         let runs = || times.chunks(times.len().div_ceil(MAX_MOMENTS).max(1));
         let values = |(_, points): &(String, BTreeMap<i64, f64>)| {

@@ -75,7 +75,7 @@ impl Status {
 /// A halt, with its place and its age.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Obstacle {
-    /// The cause and the way out.
+    /// The cause and the remedy.
     pub halt: Halt,
     /// The partitions that it holds up. Empty if it concerns none in particular.
     pub partitions: Vec<i32>,

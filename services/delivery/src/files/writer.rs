@@ -7,6 +7,7 @@ use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 use weir_admin::text::timestamp;
 use weir_protocol::clock::now_ms;
+use weir_protocol::ordered::Ordered;
 use weir_table::types::Schema;
 
 use super::bundle::Bundle;
@@ -56,7 +57,7 @@ impl<'a> Writer<'a> {
         let mut tidied = Instant::now();
         // An earlier run may have committed between the start of the job and the claim.
         let progress = Progress::load(&job.node.state, &job.definition)?;
-        let positions = job.partitions.iter().map(|&it| (it, progress.position(it))).collect();
+        let positions = job.partitions.iter().map(|&it| (it, progress.position(it))).into_map();
         job.advance(&positions, Counts::default());
         let mut source = Source::open(job, positions);
         while !job.is_ending() && self.stage.ledger()?.has_run(self.run) {

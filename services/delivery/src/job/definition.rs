@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_client::host::{DELIVERY_GROUP_PREFIX, DeliveryHost, Owner};
 use weir_protocol::ids::TopicId;
+use weir_protocol::ordered::Ordered;
 
 use crate::api::Obstacle;
 use crate::halt::Halt;
@@ -114,7 +115,7 @@ impl Definition {
     pub(crate) fn start_after(&self, delivered: &Positions) -> Positions {
         let later =
             delivered.iter().filter(|(at, it)| !self.cut.contains(at) && it.offset >= self.start_of(**at).offset);
-        self.start.iter().chain(later).map(|(&partition, &position)| (partition, position)).collect()
+        self.start.iter().chain(later).map(|(&partition, &position)| (partition, position)).into_map()
     }
 
     /// Whether the delivery exists, and is still in this round.

@@ -21,6 +21,7 @@ use tokio::sync::watch;
 use weir_client::Client;
 use weir_client::host::Caller;
 use weir_protocol::clock::now_ms;
+use weir_protocol::ordered::Ordered;
 
 pub(crate) use definition::{DEFINITIONS, Definition};
 pub use node::Node;
@@ -77,7 +78,7 @@ impl Job {
     /// The furthest known position in each of the job's partitions.
     pub(crate) fn positions(&self) -> Positions {
         let tally = self.tally.lock();
-        self.partitions.iter().map(|&partition| (partition, tally.progress.position(partition))).collect()
+        self.partitions.iter().map(|&partition| (partition, tally.progress.position(partition))).into_map()
     }
 
     /// Notes that all records before `positions` are delivered. No position goes back.

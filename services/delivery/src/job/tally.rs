@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
+use weir_protocol::ordered::Ordered;
+
 use super::Progress;
 use crate::api::{Counts, Obstacle};
 use crate::halt::Halt;
@@ -26,7 +28,7 @@ impl Tally {
         if self.progress.round != stored.round {
             (self.progress.round, self.progress.positions) = (stored.round, Positions::new());
         }
-        self.progress.advance(&partitions.iter().map(|&partition| (partition, stored.position(partition))).collect());
+        self.progress.advance(&partitions.iter().map(|&partition| (partition, stored.position(partition))).into_map());
         self.halts.retain(|partition, _| partition.is_none());
     }
 

@@ -13,6 +13,7 @@ use weir_protocol::acl::Operation;
 use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::commands::{Session, failed, invalid, overtaken, refused, replace};
 use super::rules::MAX_PARTITIONS;
@@ -147,7 +148,7 @@ impl Session {
         let partitions: Vec<_> = topic.partitions.keys().map(|&index| TopicPartition::new(name, index)).collect();
         let offsets = resolve(&client, &partitions, position, Isolation::ReadCommitted).await.map_err(failed)?;
         let start = offsets.into_iter().map(|(it, offset)| (it.partition.get(), Position { offset, epoch: None }));
-        definition.start = start.collect();
+        definition.start = start.into_map();
         definition.cut.clear();
         definition.topic_id = topic.id.unwrap_or_default();
         definition.restores = self.node.host.restores();
@@ -183,5 +184,5 @@ fn writes_once(definition: &Definition) -> bool {
 
 /// The ids of the deliveries to tables and files.
 fn writers(definitions: &[(String, Definition)]) -> BTreeSet<Uuid> {
-    definitions.iter().filter(|(_, it)| writes_once(it)).map(|(_, it)| it.id).collect()
+    definitions.iter().filter(|(_, it)| writes_once(it)).map(|(_, it)| it.id).into_set()
 }

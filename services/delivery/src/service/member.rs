@@ -15,6 +15,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::leave_group_request::MemberIdentity;
 use weir_protocol::messages::{GroupId, LeaveGroupRequest, LeaveGroupResponse, StrBytes};
+use weir_protocol::ordered::Ordered;
 
 use super::board::Slot;
 use crate::halt::Halt;
@@ -129,7 +130,7 @@ impl<'a> Member<'a> {
         loop {
             membership.release(Offsets::new());
             if let GroupEvent::Assigned(partitions) = membership.next().await? {
-                return Ok(partitions.iter().map(|assigned| assigned.partition.get()).collect());
+                return Ok(partitions.iter().map(|assigned| assigned.partition.get()).into_set());
             }
         }
     }
@@ -146,6 +147,6 @@ impl<'a> Member<'a> {
     fn offsets(&self) -> Offsets {
         let (view, tally) = (self.slot.view.lock(), self.slot.tally.lock());
         let offset = |&index| (TopicPartition::new(self.topic.clone(), index), tally.progress.position(index).offset);
-        view.partitions.iter().map(offset).collect()
+        view.partitions.iter().map(offset).into_map()
     }
 }

@@ -11,6 +11,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use weir_protocol::messages::{OffsetForLeaderEpochRequest, StrBytes, TopicName};
+use weir_protocol::ordered::Ordered;
 
 use crate::job::Definition;
 use crate::position::{Position, Positions};
@@ -38,7 +39,7 @@ pub(super) async fn fit(
     }
     new.start = new.start_after(&remaining);
     delivered.retain(|partition, position| remaining.get(partition) != Some(position));
-    new.cut = delivered.into_keys().collect();
+    new.cut = delivered.into_keys().into_set();
     Ok(overlap.map(|_| "The delivery skips the records that it has delivered before.".to_owned()))
 }
 

@@ -17,6 +17,7 @@ use tokio::time::{sleep, timeout};
 use weir_client::Client;
 use weir_client::host::Identity;
 use weir_protocol::clock::now_ms;
+use weir_protocol::ordered::Ordered;
 
 use super::attempts::{Attempts, store_instead, store_stop};
 use super::board::{Slot, View};
@@ -85,7 +86,7 @@ impl Runner {
             let found = found.filter(|_| topic::is_first_broker(&self.client, &*self.node.host));
             let partitions = Vec::from_iter(0..found.map_or(0, |topic| topic.partitions.len() as i32));
             let ends = topic::ends(&self.client, &definition.topic, &partitions).await;
-            self.load_positions(definition, &partitions.into_iter().collect());
+            self.load_positions(definition, &partitions.into_iter().into_set());
             self.slot.view.lock().ends = ends;
             sleep(TOPIC_INTERVAL).await;
         }

@@ -14,6 +14,7 @@ use uuid::Uuid;
 use weir_client::Client;
 use weir_client::host::Hold;
 use weir_protocol::clock::now_ms;
+use weir_protocol::ordered::Ordered;
 
 use super::board::{Board, Slot, View};
 use super::runner::Runner;
@@ -97,7 +98,7 @@ impl Supervisor {
         for definition in definitions {
             let progress = Progress::load(&self.node.state, definition)?;
             let offsets = progress.positions.iter().map(|(&partition, position)| (partition, position.offset));
-            holds.push(Hold { topic: definition.topic_id, offsets: offsets.collect() });
+            holds.push(Hold { topic: definition.topic_id, offsets: offsets.into_map() });
             if topic::is_first_broker(&self.client, &*self.node.host) {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
             }

@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use weir_client::host::DeliveryHost;
 use weir_client::{Client, ClientConfig, ClientError, Isolation, OffsetSpec, TopicMetadata};
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 /// Time for a broker's answer to a [`quick_client`].
 const QUICK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -34,7 +35,7 @@ pub(super) async fn ends(client: &Client, topic: &str, partitions: &[i32]) -> BT
     let ask = |wanted| tokio::time::timeout(QUICK_TIMEOUT, client.list_offsets(wanted, Isolation::ReadCommitted));
     let questions: Vec<_> = by_leader.values().map(Vec::as_slice).map(ask).collect();
     let answers = join_all(questions).await.into_iter().filter_map(|answer| answer.ok()?.ok()).flatten();
-    answers.filter_map(|(partition, listed)| Some((partition.partition.get(), listed.offset?))).collect()
+    answers.filter_map(|(partition, listed)| Some((partition.partition.get(), listed.offset?))).into_map()
 }
 
 pub(super) fn lag(offset: i64, end: i64) -> u64 {

@@ -96,7 +96,7 @@ pub enum Target {
 impl Settings {
     /// Reads the options, with their secrets opened, of the delivery `name` from `topic`.
     ///
-    /// The error names the option and the way out, and shows no secret.
+    /// The error names the option and the remedy, and shows no secret.
     pub fn parse(name: &str, topic: &str, options: &Options) -> Result<Self, String> {
         records::check_name(name)?;
         let kind = options.kind()?;

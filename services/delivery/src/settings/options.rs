@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_protocol::ordered::Ordered;
 
 use super::records::HASH_KEY;
 use super::{Address, Flag, Kind, Takes, flag, flags};
@@ -57,7 +58,7 @@ impl Options {
             Some(_) => value.clone(),
         };
         let shown = self.0.iter().map(|(name, all)| (name.clone(), all.iter().map(|one| show(name, one)).collect()));
-        Self(shown.collect())
+        Self(shown.into_map())
     }
 
     /// Returns the options that [`Self::shown`] changes. Laid over its result, they restore the whole.

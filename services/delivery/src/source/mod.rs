@@ -30,6 +30,7 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
+use weir_protocol::ordered::Ordered;
 
 pub(crate) use self::chunk::Chunk;
 use self::cursor::Cursor;
@@ -62,7 +63,7 @@ impl Source {
         leaders.refresh(Duration::ZERO);
         Self {
             job: job.clone(),
-            cursors: positions.into_iter().map(|(partition, position)| (partition, Cursor::new(position))).collect(),
+            cursors: positions.into_iter().map(|(partition, position)| (partition, Cursor::new(position))).into_map(),
             leaders,
             is_changed: false,
             pieces: VecDeque::new(),

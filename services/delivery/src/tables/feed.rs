@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 use weir_protocol::clock::now_ms;
+use weir_protocol::ordered::Ordered;
 
 use super::buffer::Buffer;
 use super::flush::flush;
@@ -27,8 +28,7 @@ type Turn<'a> = (Buffer, SemaphorePermit<'a>);
 /// Returns when the job ends, or when the table's offsets are no longer those that it reads from.
 pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
     let (job, ledger) = (&table.job, table.head().await?.ledger);
-    let positions: Positions =
-        job.partitions.iter().map(|&partition| (partition, ledger.position(partition))).collect();
+    let positions = job.partitions.iter().map(|&partition| (partition, ledger.position(partition))).into_map();
     job.advance(&positions, Counts::default());
 
     let (source, turns) = (Source::open(job, positions.clone()), Semaphore::new(1));

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 use weir_protocol::ids::TopicId;
+use weir_protocol::ordered::Ordered;
 use weir_table::iceberg::history::ancestors;
 use weir_table::iceberg::metadata::{Metadata, Properties};
 
@@ -120,7 +121,7 @@ fn to_triples<S: Serializer>(positions: &Positions, to: S) -> Result<S::Ok, S::E
 
 fn from_triples<'de, D: Deserializer<'de>>(from: D) -> Result<Positions, D::Error> {
     let triples = Vec::<(i32, i64, Option<i32>)>::deserialize(from)?;
-    Ok(triples.into_iter().map(|(partition, offset, epoch)| (partition, Position { offset, epoch })).collect())
+    Ok(triples.into_iter().map(|(partition, offset, epoch)| (partition, Position { offset, epoch })).into_map())
 }
 
 #[cfg(test)]

@@ -2,13 +2,13 @@
 //!
 //! An entry outlives its delivery, and ends with a purge. It ties the table to one topic, whose ACLs guard its rows.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
+use weir_protocol::ordered::Ordered;
 
 use super::catalog::{Catalog, Loaded};
 use super::store::Store;
@@ -82,7 +82,7 @@ impl Registered {
                 // A user may have dropped that table since. If not, its ledger decides.
                 return Ok(next);
             }
-            let hashed = |of: &Definition| BTreeSet::from_iter(of.options.0.get("hash").cloned().unwrap_or_default());
+            let hashed = |of: &Definition| of.options.0.get("hash").cloned().unwrap_or_default().into_iter().into_set();
             let obstacles = [
                 (is_purging, "is partly removed"),
                 (last.topic_id != definition.topic_id, OTHER_TOPIC),

@@ -127,7 +127,7 @@ impl<'a> Layout<'a> {
 
     fn aliases(&mut self, mut aliases: Vec<String>) {
         if self.form == Form::Normalized {
-            aliases.sort();
+            aliases.sort_unstable();
         }
         if !aliases.is_empty() {
             self.member("aliases", &aliases);

@@ -40,13 +40,13 @@ pub(super) fn normalized(written: &FileDescriptorProto, linked: &FileDescriptor)
         sort_fields(&mut message.extension);
         message.extension_range.sort_by_key(|it| it.start);
         message.reserved_range.sort_by_key(|it| it.start);
-        message.reserved_name.sort();
+        message.reserved_name.sort_unstable();
     });
     tree::edit_enums(&mut file, |_, declaration| {
         // The first value is the default, so it keeps its place.
         declaration.value.get_mut(1..).unwrap_or_default().sort_by_key(|it| it.number);
         declaration.reserved_range.sort_by_key(|it| it.start);
-        declaration.reserved_name.sort();
+        declaration.reserved_name.sort_unstable();
     });
     let options = Options::new(Some(linked.parent_pool()));
     tree::edit_options(&mut file, |kind, scope, written| {

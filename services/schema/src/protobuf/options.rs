@@ -138,7 +138,7 @@ impl<'a> Options<'a> {
             Value::List(items) if depth < MAX_OPTION_DEPTH => {
                 let mut items = items.iter().map(|it| self.value(kind, it, depth + 1)).collect::<Option<Vec<_>>>()?;
                 if kind.as_message().and_then(|it| it.descriptor_proto().options.as_ref()?.map_entry).is_some() {
-                    items.sort();
+                    items.sort_unstable();
                 }
                 return Some(bracket('[', &items, ']'));
             }

@@ -64,7 +64,7 @@ impl<'a> Candidate<'a> {
         let (metadata, rule_set) = (proposal.body.metadata.clone(), proposal.body.rule_set.clone());
         let mut sent = Extras { references: survey.references.clone(), metadata, rule_set };
         if normalizes {
-            sent.references.sort();
+            sent.references.sort_unstable();
             sent.references.dedup();
         }
         let latest = survey.live().next().map(|latest| latest.content.extras());

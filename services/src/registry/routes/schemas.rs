@@ -1,12 +1,12 @@
 //! `/schemas`: schemas by id and by GUID, and the list of all.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hyper::StatusCode;
 use serde_json::json;
 use uuid::Uuid;
 use weir_protocol::acl::Operation;
+use weir_protocol::ordered::Ordered;
 use weir_schema::frame::SchemaId;
 
 use super::call::{Call, Outcome};
@@ -53,7 +53,7 @@ impl Call<'_> {
 
     pub(super) async fn ids_of_guid(&self, guid: &str) -> Outcome {
         let holders = self.holders(hash(guid)?).await?;
-        let ids: BTreeSet<_> = holders.iter().map(|entry| (entry.context(), entry.id)).collect();
+        let ids = holders.iter().map(|entry| (entry.context(), entry.id)).into_set();
         self.json(&self.page(ids.iter().map(|(context, id)| json!({"context": context, "id": id})))?)
     }
 

@@ -1,11 +1,11 @@
 //! `/subjects` and `/compatibility`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::json;
 use weir_protocol::acl::Operation;
+use weir_protocol::ordered::Ordered;
 
 use super::call::{Call, Outcome};
 use super::view::View;
@@ -59,7 +59,7 @@ impl Call<'_> {
         };
         let referrers: Vec<_> = self.store().read(question).await?;
         let known = referrers.iter().filter(|referrer| rights.may(Operation::Describe, &referrer.subject));
-        self.json(&self.page(known.map(|referrer| referrer.id).collect::<BTreeSet<_>>())?)
+        self.json(&self.page(known.map(|referrer| referrer.id).into_set())?)
     }
 
     pub(super) async fn latest_with_metadata(&self, name: &str) -> Outcome {

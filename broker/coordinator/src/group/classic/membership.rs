@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use thiserror::Error;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 
 use super::{ClassicGroup, Member, MemberTimeouts, Protocol};
 use crate::Ticket;
@@ -186,7 +187,7 @@ impl ClassicGroup {
     }
 
     pub(crate) fn expect_sync_from_all(&mut self) {
-        self.pending_sync = self.members.keys().cloned().collect();
+        self.pending_sync = self.members.keys().cloned().into_set();
     }
 
     pub(crate) fn sync_received(&mut self, member_id: &str) {

@@ -12,6 +12,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use weir_protocol::ordered::Ordered;
+
 use super::{EpochGroup, EpochMember, Kind};
 use crate::group::record::{CurrentAssignment, MemberState};
 
@@ -71,7 +73,7 @@ impl<K: Kind> Reconciliation<'_, K> {
 
     fn towards_target(&self) -> CurrentAssignment<K::Unit> {
         let current = &self.member.current;
-        let target: BTreeSet<K::Unit> = self.member.targeted().filter(self.subscribes).collect();
+        let target = self.member.targeted().filter(self.subscribes).into_set();
         let awaits_promotion = |unit: &K::Unit| K::promoted(unit).is_some_and(|it| target.contains(&it));
         let (mut assigned, left) = self.divide(|unit| target.contains(unit) || awaits_promotion(unit));
         if !left.is_empty() && self.may_own_any(&left) {

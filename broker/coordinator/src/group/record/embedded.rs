@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 /// The latest version of both.
 const LATEST_VERSION: i16 = 3;
@@ -27,7 +28,7 @@ pub(crate) fn subscribed_topics(metadata: &Bytes) -> Option<BTreeSet<StrBytes>> 
     reader.version("Subscription", i16::MAX, i16::MAX).ok()?;
     let topics = reader.array_or_empty(|reader| reader.str_bytes("Subscription.topics")).ok()?;
     // A valid subscription also contains the user data, which may be null.
-    reader.i32().ok().map(|_| topics.into_iter().collect())
+    reader.i32().ok().map(|_| topics.into_iter().into_set())
 }
 
 /// A classic consumer's subscription.

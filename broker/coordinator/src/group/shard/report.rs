@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 use super::{ClassicGroup, ClassicState, GroupCoordinatorShard, GroupMetadataValue, GroupView};
 use crate::group::epochs::{EpochGroup, Kind};
@@ -122,5 +123,5 @@ fn units(assignment: &EmbeddedAssignment) -> BTreeSet<NamedUnit<'_>> {
         .flat_map(|(topic, indexes)| {
             indexes.iter().map(|&partition| NamedUnit { source: topic, is_task: false, partition })
         })
-        .collect()
+        .into_set()
 }

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use uuid::Uuid;
+use weir_protocol::ordered::Ordered;
 
 use crate::group::record::{Partitions, TopicIdPartition};
 
@@ -43,7 +44,7 @@ fn assign_pool(partitions: &Partitions, previous: &[Option<&Partitions>]) -> Vec
     let seats = previous.len().div_ceil(partitions.len());
     let all_seats = seats * partitions.len();
     let (least, mut extras) = (all_seats / previous.len(), all_seats % previous.len());
-    let mut taken: BTreeMap<TopicIdPartition, usize> = partitions.iter().map(|partition| (*partition, 0)).collect();
+    let mut taken: BTreeMap<TopicIdPartition, usize> = partitions.iter().map(|partition| (*partition, 0)).into_map();
     let mut targets = vec![Partitions::new(); previous.len()];
 
     // No member keeps an extra seat before all have kept their plain ones.

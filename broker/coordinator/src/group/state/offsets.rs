@@ -8,6 +8,7 @@ use std::ops::Bound;
 use uuid::Uuid;
 use weir_protocol::ids::{Offset, ProducerId};
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 use crate::group::ids::GroupId;
 use crate::group::record::{OffsetCommitKey, OffsetCommitValue};
@@ -96,7 +97,7 @@ impl PendingOffsets {
     /// The partitions of a group with pending offsets.
     pub(crate) fn partitions_of(&self, group: &str) -> BTreeSet<(StrBytes, i32)> {
         let topics = self.by_producer.values().filter_map(|offsets| offsets.of_group(group)).flatten();
-        topics.flat_map(|(topic, partitions)| partitions.keys().map(|partition| (topic.clone(), *partition))).collect()
+        topics.flat_map(|(topic, partitions)| partitions.keys().map(|partition| (topic.clone(), *partition))).into_set()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&GroupId, &TopicOffsets)> {

@@ -5,9 +5,10 @@
 //! to other values of the group's tags if there are any.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 use crate::group::record::{Role, Task, Tasks};
 
@@ -102,8 +103,7 @@ impl<'a> Plan<'a> {
         }
         // Of members with equal loads, the first of every process comes before the second of any.
         let ranked = self.processes.values().flat_map(|members| members.iter().enumerate());
-        let mut by_load: BTreeSet<_> =
-            ranked.map(|(rank, member)| (self.targets[*member].len(), rank, *member)).collect();
+        let mut by_load = ranked.map(|(rank, member)| (self.targets[*member].len(), rank, *member)).into_set();
         for task in tasks {
             if !self.holders.contains_key(task)
                 && let Some((load, rank, member)) = by_load.pop_first()

@@ -3,10 +3,11 @@
 //! A subtopology has a task for each partition of its largest input. Its changelog topics have as many partitions, and so have
 //! the repartition topics that it writes, unless the application or a join sets their number.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use weir_protocol::messages::StrBytes;
 use weir_protocol::messages::streams_group_heartbeat_request::{CopartitionGroup, Subtopology, TopicInfo};
+use weir_protocol::ordered::Ordered;
 
 use super::StreamsStatus;
 use crate::group::record::Topology;
@@ -72,8 +73,8 @@ impl Layout {
 /// The number of partitions of each repartition topic before joins count; 0 if none follows from the topology.
 pub(super) fn repartition_counts(topology: &Topology, of_source: impl Fn(&str) -> i32 + Copy) -> Counts {
     let topics = topology.subtopologies().iter().flat_map(|it| &it.repartition_source_topics);
-    let mut counts: Counts = topics.map(|topic| (topic.name.0.clone(), topic.partitions)).collect();
-    let derived: BTreeSet<StrBytes> = counts.iter().filter(|(_, count)| **count == 0).map(|it| it.0.clone()).collect();
+    let mut counts = topics.map(|topic| (topic.name.0.clone(), topic.partitions)).into_map();
+    let derived = counts.iter().filter(|(_, count)| **count == 0).map(|it| it.0.clone()).into_set();
     // Counts only grow, and each round carries the largest at least one subtopology further.
     let mut has_grown = true;
     while std::mem::take(&mut has_grown) {
@@ -105,7 +106,7 @@ fn copartition(
     let places = group.repartition_source_topics.iter();
     let repartitions = places.filter_map(|place| subtopology.repartition_source_topics.get(*place as usize));
     let fixed = repartitions.clone().filter(|topic| topic.partitions != 0);
-    let mut given: BTreeMap<&str, i32> = sources.map(|name| (name.as_str(), of_source(name))).collect();
+    let mut given = sources.map(|name| (name.as_str(), of_source(name))).into_map();
     if given.is_empty() {
         given.extend(fixed.clone().map(|topic| (topic.name.as_str(), topic.partitions)));
     }
@@ -155,7 +156,7 @@ fn mispartitioned(detail: String) -> Obstacle {
 
 /// The first few of the names; `None` without any.
 fn summary<'a>(names: impl Iterator<Item = &'a str>) -> Option<String> {
-    let names: BTreeSet<&str> = names.collect();
+    let names = names.into_set();
     let first = names.iter().copied().take(MAX_NAMED_TOPICS).collect::<Vec<_>>().join(", ");
     match names.len() {
         0 => None,

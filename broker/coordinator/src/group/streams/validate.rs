@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use weir_controller::decide::check_topic_name;
 use weir_protocol::messages::StrBytes;
 use weir_protocol::messages::streams_group_heartbeat_request::{Subtopology, Topology as WireTopology};
+use weir_protocol::ordered::Ordered;
 
 use super::layout::repartition_counts;
 use crate::group::record::{Topology, named_topics};
@@ -29,7 +30,7 @@ pub(crate) fn validate(told: &WireTopology) -> Result<Topology, String> {
         ));
     };
     let listed = |is_refused: fn(&str) -> bool| {
-        let names: BTreeSet<&str> = topics().map(StrBytes::as_str).filter(|name| is_refused(name)).collect();
+        let names = topics().map(StrBytes::as_str).filter(|name| is_refused(name)).into_set();
         (!names.is_empty()).then(|| Vec::from_iter(names).join(","))
     };
     if let Some(names) = listed(is_internal) {

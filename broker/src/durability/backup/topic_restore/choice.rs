@@ -11,6 +11,7 @@ use weir_controller::image::MetadataImage;
 use weir_controller::record::{BackupId, TopicOrigin};
 use weir_private::topic_restore::{Offsets, RestoreTopic};
 use weir_protocol::ids::{Offset, PartitionIndex, TopicId};
+use weir_protocol::ordered::Ordered;
 
 use super::error::{Obstacle, RestoreError};
 use crate::durability::backup::coverage::withholds_tail;
@@ -36,7 +37,7 @@ impl Held {
     pub(super) fn of(head: &Head, name: &str) -> Option<Self> {
         let topic = head.image.topic_by_name(name)?;
         let saved = head.partitions.iter().filter(|saved| saved.topic_id == topic.id);
-        let offsets: BTreeMap<_, _> = saved.clone().map(|saved| (saved.partition, offsets_of(saved))).collect();
+        let offsets = saved.clone().map(|saved| (saved.partition, offsets_of(saved))).into_map();
         let withheld = saved
             .filter(|_| head.image.is_tiered(name) && withholds_tail(&head.image, name))
             .filter_map(withheld)
@@ -60,7 +61,7 @@ impl Held {
     }
 
     fn starts(&self) -> Starts {
-        self.offsets.iter().map(|(partition, offsets)| (*partition, offsets.start)).collect()
+        self.offsets.iter().map(|(partition, offsets)| (*partition, offsets.start)).into_map()
     }
 
     fn starts_before(&self, starts: &Starts) -> bool {
@@ -104,7 +105,7 @@ impl Present {
         let topic = image.topic_by_name(name)?;
         let is_tiered = image.is_tiered(name);
         let start = |(index, _)| Some((index, image.bucket().pointer(topic.id, index)?.start.offset));
-        let starts = is_tiered.then(|| topic.partitions().filter_map(start).collect());
+        let starts = is_tiered.then(|| topic.partitions().filter_map(start).into_map());
         Some(Self { topic_id: topic.id, is_tiered, starts, origin: image.bucket().origin(topic.id).cloned() })
     }
 

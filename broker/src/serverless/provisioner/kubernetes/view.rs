@@ -15,6 +15,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use weir_json::tree::Tree;
 use weir_private::troubles::{Facts, Severity, Trouble};
+use weir_protocol::ordered::Ordered;
 
 use super::ROLE;
 use crate::serverless::provisioner::strangers::kept_disks;
@@ -173,8 +174,8 @@ pub(super) struct View {
 
 impl View {
     pub(super) fn new(set: StatefulSet, pods: Vec<Pod>, claims: Option<Vec<Claim>>, cluster_id: &str) -> Self {
-        let pods = pods.into_iter().map(|Pod { metadata }| (metadata.name.clone(), metadata)).collect();
-        let claims = claims.map(|claims| claims.into_iter().map(|it| (it.metadata.name.clone(), it)).collect());
+        let pods = pods.into_iter().map(|Pod { metadata }| (metadata.name.clone(), metadata)).into_map();
+        let claims = claims.map(|claims| claims.into_iter().map(|it| (it.metadata.name.clone(), it)).into_map());
         Self { set, pods, claims, cluster_id: cluster_id.to_owned() }
     }
 

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{Access, access};
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 use weir_storage::identity::META_PROPERTIES_FILE;
 
 use crate::config::kafka_images::DEFAULTS_VARIABLE;
@@ -103,7 +104,7 @@ impl Folders {
     /// The brokers that have a folder.
     pub(super) fn brokers(&self) -> io::Result<BTreeSet<BrokerId>> {
         let found = self.places().map(|place| brokers_in(place)).collect::<io::Result<Vec<_>>>()?;
-        Ok(found.into_iter().flatten().collect())
+        Ok(found.into_iter().flatten().into_set())
     }
 
     /// The folders that were set aside.

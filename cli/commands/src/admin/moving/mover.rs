@@ -1,6 +1,6 @@
 //! Takes the steps of planned moves, and reports their progress.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use indicatif::ProgressBar;
@@ -9,6 +9,7 @@ use weir_client::{Admin, Election};
 use weir_controller::balance::{PlannedMove, Resource};
 use weir_controller::moves::{MoveRun, MoveStep};
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::MoveOptions;
 use crate::error::{CommandError, Failure};
@@ -103,8 +104,8 @@ impl<'a> Mover<'a> {
     ) -> Result<Vec<PlannedMove>, CommandError> {
         let asked: Vec<_> = moves.iter().map(|it| (it.partition.clone(), Some(it.to.clone()))).collect();
         let outcome = self.admin.move_partitions(&asked).await;
-        let mut outcome: BTreeMap<_, _> =
-            outcome.map_err(|error| CommandError::client("move partitions", error))?.into_iter().collect();
+        let mut outcome =
+            outcome.map_err(|error| CommandError::client("move partitions", error))?.into_iter().into_map();
         let mut started = Vec::new();
         for it in moves {
             match outcome.remove(&it.partition) {
@@ -119,7 +120,7 @@ impl<'a> Mover<'a> {
     async fn moving(&self) -> Result<BTreeSet<TopicPartition>, CommandError> {
         let moves =
             self.admin.list_reassignments().await.map_err(|error| CommandError::client("list the moves", error))?;
-        Ok(moves.into_iter().map(|it| it.partition).collect())
+        Ok(moves.into_iter().map(|it| it.partition).into_set())
     }
 
     async fn elect(&self, partitions: &[TopicPartition]) {

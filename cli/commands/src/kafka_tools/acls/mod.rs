@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use clap::{ArgGroup, Parser};
 use weir_client::Admin;
 use weir_protocol::acl::{Acl, AclFilter};
+use weir_protocol::ordered::Ordered;
 
 use super::connection::Connection;
 use super::{ToolError, Words, also_on_output, parse};
@@ -90,7 +91,7 @@ async fn describe(admin: &Admin, filter: &AclFilter) -> Result<Vec<Acl>, Command
 }
 
 async fn add(admin: &Admin, resources: &Resources, rules: &BTreeSet<Rule>) -> Result<(), CommandError> {
-    let existing = describe(admin, &resources.filter()).await?.iter().map(Rule::of).collect();
+    let existing = describe(admin, &resources.filter()).await?.iter().map(Rule::of).into_set();
     for rule in rules.intersection(&existing) {
         output::print(&format!("Acl (pattern={resources}, entry={rule}) already exists."))?;
     }
@@ -132,7 +133,7 @@ async fn list(admin: &Admin, named: &BTreeSet<Resources>, principals: &[String])
     if principals.is_empty() {
         return print(acls.iter());
     }
-    for principal in principals.iter().collect::<BTreeSet<_>>() {
+    for principal in principals.iter().into_set() {
         output::print(&format!("ACLs for principal `{principal}`"))?;
         print(acls.iter().filter(|acl| *acl.principal == **principal))?;
     }

@@ -6,6 +6,7 @@ use clap::{Args, ValueEnum};
 use weir_protocol::acl::{
     Acl, AclFilter, CLUSTER_NAME, Operation, PatternFilter, PatternType, Permission, ResourceType, WILDCARD,
 };
+use weir_protocol::ordered::Ordered;
 
 use super::super::ToolError;
 use super::text::constant;
@@ -134,7 +135,7 @@ impl Selection {
                 Resources { resource_type, name: name.to_owned(), comparison: self.resource_pattern_type }
             })
         });
-        named.chain((self.cluster && !self.passes_over_cluster()).then(Resources::cluster)).collect()
+        named.chain((self.cluster && !self.passes_over_cluster()).then(Resources::cluster)).into_set()
     }
 
     /// The rules to add or to remove. Without a principal, the resources have none.
@@ -160,7 +161,7 @@ impl Selection {
                 return Err(ToolError(format!("ResourceType {kind} only supports operations [{supported}]")));
             }
             if !operations.is_empty() {
-                rules.insert(resources, operations.into_iter().flat_map(|it| self.rules_for(it)).collect());
+                rules.insert(resources, operations.into_iter().flat_map(|it| self.rules_for(it)).into_set());
             }
         }
         Ok(rules)

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use weir_protocol::ordered::Ordered;
 
 use super::super::{ToolError, connection};
 use super::credentials;
@@ -51,7 +52,7 @@ impl ChangeOptions {
             (None, None) => BTreeMap::new(),
         };
         let changes =
-            Changes { added, deleted: self.delete_config.iter().map(|name| name.trim().to_owned()).collect() };
+            Changes { added, deleted: self.delete_config.iter().map(|name| name.trim().to_owned()).into_set() };
         if let Some(names) = changes.unexpected(is_name) {
             return Err(ToolError(format!("Invalid character found for config key: {names}")).into());
         }

@@ -7,6 +7,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::StrBytes;
 use weir_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
+use weir_protocol::ordered::Ordered;
 
 use super::super::ToolError;
 use super::changes::Changes;
@@ -75,7 +76,7 @@ async fn every(admin: &Admin, kind: Kind) -> Result<BTreeSet<ConfigResource>, Co
     Ok(match kind {
         Kind::Topics => {
             let topics = admin.list_topics().await.map_err(failed)?;
-            topics.keys().map(|name| ConfigResource::Topic(name.to_string())).collect()
+            topics.keys().map(|name| ConfigResource::Topic(name.to_string())).into_set()
         }
         Kind::Groups => {
             let configured = match admin.configured_resources().await {
@@ -86,11 +87,11 @@ async fn every(admin: &Admin, kind: Kind) -> Result<BTreeSet<ConfigResource>, Co
                 listed => listed.map_err(failed)?,
             };
             let groups = admin.list_groups().await.map_err(failed)?.into_keys().map(ConfigResource::Group);
-            groups.chain(configured.into_iter().filter(|it| matches!(it, ConfigResource::Group(_)))).collect()
+            groups.chain(configured.into_iter().filter(|it| matches!(it, ConfigResource::Group(_)))).into_set()
         }
         Kind::ClientMetrics => {
             let configured = admin.configured_resources().await.map_err(failed)?;
-            configured.into_iter().filter(|it| matches!(it, ConfigResource::ClientMetrics(_))).collect()
+            configured.into_iter().filter(|it| matches!(it, ConfigResource::ClientMetrics(_))).into_set()
         }
         _ => {
             let metadata = admin.client().metadata();
@@ -100,7 +101,7 @@ async fn every(admin: &Admin, kind: Kind) -> Result<BTreeSet<ConfigResource>, Co
                 .copied()
                 .map(ConfigResource::Broker)
                 .chain([ConfigResource::ClusterDefault])
-                .collect()
+                .into_set()
         }
     })
 }

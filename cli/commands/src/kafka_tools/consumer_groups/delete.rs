@@ -65,6 +65,6 @@ pub(super) async fn offsets(admin: &Admin, name: &str, topics: &[TopicPartitions
             answer.map_or_else(|error| format!("Error: {}", reason(&error)), |()| format!("{:15}", "Successful"));
         vec![partition.topic.to_string(), partition.partition.to_string(), status]
     }));
-    rows.sort();
+    rows.sort_unstable();
     output::print(&format!("\n{}", table(&[("TOPIC", 15), ("PARTITION", 10), ("STATUS         ", 0)], &rows)))
 }

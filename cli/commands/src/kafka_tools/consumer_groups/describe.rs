@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use weir_client::{Admin, GroupDescription, GroupMember, WholeOffsets};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::table::table;
 use super::{print_error, quoted};
@@ -56,7 +57,7 @@ pub(super) async fn offsets(admin: &Admin, groups: &Groups, verbose: bool) -> Re
         committed.insert(name, offsets);
     }
     let assigned = groups.values().flat_map(|group| &group.members).flat_map(|member| &member.partitions);
-    let partitions = committed.values().flat_map(WholeOffsets::keys).chain(assigned).collect();
+    let partitions = committed.values().flat_map(WholeOffsets::keys).chain(assigned).into_set();
     let ends = ends(admin, &partitions).await?;
     let mut columns = vec![
         ("GROUP", 15),
@@ -114,7 +115,7 @@ fn offset_rows(
     let mut rows = Vec::new();
     let mut read: BTreeSet<&TopicPartition> = BTreeSet::new();
     for member in members {
-        let partitions: BTreeSet<&TopicPartition> = member.partitions.iter().collect();
+        let partitions = member.partitions.iter().into_set();
         rows.extend(partitions.iter().map(|partition| row(partition, Some(member))));
         read.extend(partitions);
     }
@@ -185,7 +186,7 @@ fn members_table(name: &str, group: &GroupDescription, verbose: bool) -> String 
 
 /// `orders:0,2;refunds:1`.
 fn assignment(partitions: &[TopicPartition]) -> String {
-    let partitions: BTreeSet<&TopicPartition> = partitions.iter().collect();
+    let partitions = partitions.iter().into_set();
     let topics = TopicPartitions::of(partitions).into_iter();
     let topics: Vec<_> = topics.map(|it| format!("{}:{}", it.topic, output::joined(&it.partitions))).collect();
     if topics.is_empty() { NONE.to_owned() } else { topics.join(";") }

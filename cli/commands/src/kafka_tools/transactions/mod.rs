@@ -109,7 +109,7 @@ async fn list(admin: &Admin, older_than_ms: Option<i64>, pattern: Option<&NamePa
                 .map(|it| [it.id, broker.to_string(), it.producer_id.to_string(), it.state]),
         );
     }
-    rows.sort();
+    rows.sort_unstable();
     output::print(&tab_table::table(["TransactionalId", "Coordinator", "ProducerId", "TransactionState"], rows))
 }
 

@@ -1,12 +1,13 @@
 //! `kafka-transactions describe-producers` and `find-hanging`: transactions as partitions know them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use clap::Args;
 use weir_client::{Admin, ClientError};
 use weir_protocol::clock;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::messages::describe_producers_response::ProducerState;
+use weir_protocol::ordered::Ordered;
 
 use super::super::tab_table;
 use super::or_none;
@@ -83,10 +84,10 @@ pub(super) async fn find_hanging(admin: &Admin, search: &Search) -> Result<(), C
     open.retain(|(_, producer)| producer.current_txn_start_offset >= 0 && silent_ms(producer) > timeout_ms);
     if !open.is_empty() {
         let transactions = admin.list_transactions(false).await.map_err(failed)?;
-        let known: BTreeSet<_> = transactions
+        let known = transactions
             .iter()
             .flat_map(|it| it.partitions.iter().map(|partition| (partition, it.producer_id)))
-            .collect();
+            .into_set();
         open.retain(|(partition, producer)| !known.contains(&(partition, producer.producer_id.0)));
     }
     let headings = [

@@ -10,6 +10,7 @@ use serde::Serialize;
 use weir_admin::finding::{Finding, Outcome, Severity, counted, some};
 use weir_broker::config::BrokerConfig;
 use weir_bucket::{Bucket, BucketConfig, BucketError, Step, TRIAL_BYTES, Trial};
+use weir_protocol::ordered::Ordered;
 use weir_storage::identity::{Owner, inspect};
 
 use crate::error::CommandError;
@@ -113,7 +114,7 @@ impl Report {
             region: s3.map(|s3| s3.region.clone()),
             credentials: s3.map(|s3| s3.credentials.name()),
             clusters: trial.clusters.clone(),
-            times_ms: times.map(|(name, time)| (name, time.as_micros() as f64 / 1000.0)).collect(),
+            times_ms: times.map(|(name, time)| (name, time.as_micros() as f64 / 1000.0)).into_map(),
             clock_ahead_s: trial.clock_ahead_s,
             checks,
         }

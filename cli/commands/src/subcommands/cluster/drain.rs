@@ -13,6 +13,7 @@ use weir_admin::scaling;
 use weir_client::{Admin, ConfigChange, ConfigResource, Metadata};
 use weir_controller::balance::{ClusterLoad, Goals, PartitionLoad, Plan, plan};
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::balance::show;
 use crate::admin::moving::{MoveOptions, Mover};
@@ -187,7 +188,7 @@ fn tell_leaderless(metadata: &Metadata, broker: BrokerId) {
 
 /// Fails if the broker still has replicas that no other broker can take.
 fn check_empty(broker: BrokerId, load: &ClusterLoad, plan: &Plan) -> Result<(), NowhereToGo> {
-    let stuck: BTreeSet<_> = plan.stuck.iter().filter(|it| !it.is_moving).map(|it| &it.partition).collect();
+    let stuck = plan.stuck.iter().filter(|it| !it.is_moving).map(|it| &it.partition).into_set();
     let Some(first) = stuck.first() else { return Ok(()) };
     let removal = |it: &PartitionLoad| {
         let others: Vec<_> = it.replicas.iter().copied().filter(|replica| *replica != broker).collect();

@@ -17,6 +17,7 @@ use weir_admin::text::shell::quoted;
 use weir_client::{ClientError, GroupEvent, MemberConfig, Membership};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::{CHECK_EVERY, Offsets, Reading};
 use crate::error::{CommandError, Failure};
@@ -94,7 +95,7 @@ struct Member {
 
 pub(super) async fn read(reading: Reading, group: GroupOptions) -> Result<(), CommandError> {
     let found = reading.selection.find(&reading.client).await?;
-    let topics = found.keys().cloned().collect();
+    let topics = found.keys().cloned().into_set();
     let (name, commits) = (group.name.clone(), group.commits);
     let mut member = Member {
         membership: Membership::with_config(&reading.client, &name, topics, group.member.clone()),
@@ -203,7 +204,7 @@ impl Member {
         }
         self.print_rest().await?;
         let topics = self.reading.selection.find(&self.reading.client).await?;
-        let (topics, config) = (topics.into_keys().collect(), self.group.member.clone());
+        let (topics, config) = (topics.into_keys().into_set(), self.group.member.clone());
         self.membership = Membership::with_config(&self.reading.client, &self.group.name, topics, config);
         Ok(())
     }
@@ -260,7 +261,7 @@ impl Member {
         }
         if self.reading.selection.has_pattern() {
             let topics = self.reading.selection.find(&self.reading.client).await?;
-            self.membership.subscribe(topics.into_keys().collect());
+            self.membership.subscribe(topics.into_keys().into_set());
         }
         Ok(())
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use weir_client::{Admin, Client, ClientError, TopicMetadata};
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::topic_lookup;
 use crate::error::CommandError;
@@ -78,7 +79,7 @@ impl Selection {
         let found = client.retry(|_| client.refresh(asked, false)).await;
         let found = found.map_err(|error: ClientError| CommandError::client("list the topics", error))?;
         let selected = found.topics.iter().filter(|(name, topic)| self.selects(name, topic));
-        Ok(selected.map(|(name, topic)| (name.clone(), self.partitions_of(name, topic))).collect())
+        Ok(selected.map(|(name, topic)| (name.clone(), self.partitions_of(name, topic))).into_map())
     }
 
     /// The names on the command line, without its patterns.

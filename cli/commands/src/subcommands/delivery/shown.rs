@@ -38,7 +38,7 @@ pub(super) fn print_change(change: &Changed, done: &str, needless: &str, format:
     Ok(())
 }
 
-/// Returns the cause, and below it the way out.
+/// Returns the cause, and below it the remedy.
 pub(super) fn obstacle(Obstacle { halt, partitions, since_ms }: &Obstacle) -> String {
     let state = if halt.is_final { "stopped" } else { "waiting" };
     let place = match partitions.as_slice() {

@@ -8,6 +8,7 @@ use weir_admin::groups::positions::Positions;
 use weir_client::{Admin, ClientError, ItemResults};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::lookup;
 use super::topic_partitions::TopicPartitions;
@@ -124,7 +125,7 @@ async fn delete(
     if !is_share {
         return admin.delete_offsets(name, partitions).await;
     }
-    let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
+    let topics = partitions.iter().map(|partition| &*partition.topic).into_set();
     let answers = admin.delete_share_offsets(name, &Vec::from_iter(topics)).await?;
     let answer = |partition: &TopicPartition| {
         let (_, answer) = answers.iter().find(|(topic, _)| **topic == *partition.topic)?;

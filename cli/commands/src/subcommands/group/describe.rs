@@ -3,7 +3,7 @@
 //! The lag in time is the age of the first record that is not consumed, which is read for it. It is 0 at the end of a
 //! partition, and unknown if that record has no timestamp or may not be read.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use clap::Args;
@@ -15,6 +15,7 @@ use weir_client::{Admin, GroupDescription};
 use weir_protocol::clock;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::lookup;
 use super::topology::Topology;
@@ -112,7 +113,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     } else {
         arguments.names.clone()
     };
-    let names: BTreeSet<&str> = names.iter().map(String::as_str).collect();
+    let names = names.iter().map(String::as_str).into_set();
     let names: Vec<&str> = names.into_iter().collect();
     let mut failures = Vec::new();
     let mut groups = BTreeMap::new();
@@ -168,14 +169,14 @@ impl Logs {
         failures: &mut Vec<CommandError>,
     ) -> Self {
         let assigned = groups.values().flat_map(|group| &group.members).flat_map(|member| &member.partitions);
-        let partitions = committed.values().flat_map(|it| it.offsets.keys()).chain(assigned).collect();
+        let partitions = committed.values().flat_map(|it| it.offsets.keys()).chain(assigned).into_set();
         let ends = ends(admin, &partitions).await.unwrap_or_else(|error| {
             failures.push(error);
             HashMap::new()
         });
         let now_ms = clock::now_ms();
-        let behind: BTreeSet<_> =
-            committed.values().flat_map(|it| &it.offsets).filter(|(it, at)| ends.get(it) > Some(at)).collect();
+        let behind =
+            committed.values().flat_map(|it| &it.offsets).filter(|(it, at)| ends.get(it) > Some(at)).into_set();
         let times = behind.into_iter().map(async |(partition, offset)| {
             ((partition.clone(), *offset), admin.client().record_time(partition, *offset).await)
         });
@@ -209,7 +210,7 @@ impl Described {
         for member in &group.members {
             member.partitions.iter().for_each(|it| readers.entry(it).or_default().push(member.id.clone()));
         }
-        let known: BTreeSet<&TopicPartition> = readers.keys().copied().chain(committed.keys()).collect();
+        let known = readers.keys().copied().chain(committed.keys()).into_set();
         let partition = |it: &TopicPartition| {
             let (committed, end) = (committed.get(it).copied(), logs.ends.get(it).copied());
             let (lag, ids) = (positions.lag(it, &logs.ends), readers.get(it).cloned().unwrap_or_default());

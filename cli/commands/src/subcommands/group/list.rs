@@ -1,7 +1,7 @@
 //! `weir group list`. Asks each coordinator for all of its groups together, and each leader for all ends together, so
 //! that the number of requests hardly grows with the number of groups.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
@@ -10,6 +10,7 @@ use weir_admin::groups::positions::Positions;
 use weir_client::{Admin, GroupDescription, GroupListing, GroupResults};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::ends::ends;
 use crate::error::CommandError;
@@ -57,7 +58,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let mut committed = Positions::ask(admin, types).await;
     let mut failures: Vec<_> = unanswered("members", &described).into_iter().collect();
     failures.extend(unanswered("offsets", &committed));
-    let partitions: BTreeSet<_> = committed.values().flatten().flat_map(|it| it.offsets.keys()).collect();
+    let partitions = committed.values().flatten().flat_map(|it| it.offsets.keys()).into_set();
     let ends = ends(admin, &partitions).await.unwrap_or_else(|error| {
         failures.push(error);
         HashMap::new()

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use csv::StringRecord;
 use weir_client::{CommittedOffsets, utf16};
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
@@ -77,7 +78,7 @@ impl OffsetsFile {
     /// The offsets for a group. Of two lines for one partition, the later counts.
     pub(crate) fn offsets_of(&self, group: &str) -> Result<CommittedOffsets, CommandError> {
         let rows = self.rows.iter().filter(|row| row.is_for(group));
-        let offsets: CommittedOffsets = rows.map(|row| (row.partition.clone(), row.offset)).collect();
+        let offsets = rows.map(|row| (row.partition.clone(), row.offset)).into_map();
         if offsets.is_empty() {
             return Err(FileError::NoOffsets { path: self.path.clone(), group: group.to_owned() }.into());
         }

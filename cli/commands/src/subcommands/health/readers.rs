@@ -1,6 +1,6 @@
 //! Asks which members of consumer groups have records to read, and whether they do.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use weir_admin::health::{Answer, Limit, NoAnswer, Reader};
 use weir_client::{Admin, ClientError, CommittedOffsets, GroupResults, Isolation, OffsetSpec};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::ends::ends;
 use crate::error::CommandError;
@@ -75,7 +76,7 @@ async fn members(admin: &Admin) -> Result<BTreeMap<MemberKey, Member>, CommandEr
                 let offset = *offsets.get(&partition)?;
                 Some((partition, offset))
             });
-            let committed = committed.collect();
+            let committed = committed.into_map();
             members.insert((group.clone(), it.id), Member { name, committed });
         }
     }
@@ -102,12 +103,12 @@ async fn readers(
     admin: &Admin,
     members: &BTreeMap<MemberKey, Member>,
 ) -> Result<BTreeMap<MemberKey, Reader>, CommandError> {
-    let partitions: BTreeSet<&TopicPartition> = members.values().flat_map(|member| member.committed.keys()).collect();
+    let partitions = members.values().flat_map(|member| member.committed.keys()).into_set();
     let ends = ends(admin, &partitions).await?;
     let readers = members.iter().map(|((group, _), member)| reader(admin, group, member, &ends));
     let readers = try_join_all(readers).await;
     let readers = readers.map_err(|error| CommandError::client("look at the records that wait", error))?;
-    Ok(members.keys().cloned().zip(readers).filter_map(|(key, reader)| Some((key, reader?))).collect())
+    Ok(members.keys().cloned().zip(readers).filter_map(|(key, reader)| Some((key, reader?))).into_map())
 }
 
 /// The member, if records wait for it.

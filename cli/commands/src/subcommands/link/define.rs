@@ -7,6 +7,7 @@ use weir_client::Access;
 use weir_private::MAX_QUESTION_BYTES;
 use weir_private::links::LinkRequest;
 use weir_protocol::link::{Extra, LinkSettings, LinkSettingsChange};
+use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::Secret;
 
 use super::{Named, change, failed, shown};
@@ -88,7 +89,7 @@ impl From<Choices> for LinkSettingsChange {
             topics: choices.topics.map(patterns),
             exclude_topics: choices.exclude_topics.map(patterns),
             exclude_groups: choices.exclude_groups.map(patterns),
-            without: choices.without.map(|kinds| kinds.into_iter().flatten().collect()),
+            without: choices.without.map(|kinds| kinds.into_iter().flatten().into_set()),
             throttle: choices.throttle,
             reverse: choices.reverse.then_some(true),
             paused: None,

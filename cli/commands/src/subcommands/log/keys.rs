@@ -18,7 +18,7 @@ const KEY_VARIABLE: &str = "WEIR_ENCRYPTION_KEY";
 /// Time limit of `--key-command`, as a node's default.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The way out if no key is given, or a wrong one.
+/// The remedy if no key is given, or a wrong one.
 pub(super) const GIVE_KEYS: &str = "give the node's master keys with --key-file, --key-command or WEIR_ENCRYPTION_KEY";
 
 #[derive(Debug, Args)]

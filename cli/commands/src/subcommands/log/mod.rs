@@ -7,8 +7,8 @@ mod keys;
 mod line;
 mod metadata;
 mod objects;
+mod remedy;
 mod verify;
-mod way_out;
 
 use std::path::{Path, PathBuf};
 
@@ -88,7 +88,7 @@ impl Failure for TargetError {
                  .index, .timeindex, .txnindex, .snapshot and .checkpoint are read too. \
                  An object needs its name and two folders, as in CLUSTER_ID/data/NAME"
             }
-            Self::Io { source, .. } if source.kind() == std::io::ErrorKind::PermissionDenied => way_out::AS_OWNER,
+            Self::Io { source, .. } if source.kind() == std::io::ErrorKind::PermissionDenied => remedy::AS_OWNER,
             Self::Key { source: KeyError::Damaged, .. } => "put its meta.properties back from a copy",
             Self::Key { .. } => keys::GIVE_KEYS,
             Self::Io { .. } | Self::UnknownFolder(_) => {

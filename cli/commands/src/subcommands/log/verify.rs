@@ -1,15 +1,14 @@
-//! `weir log verify`: prints each finding with its place and its way out, then a summary. Fails if there is damage.
+//! `weir log verify`: prints each finding with its place and its remedy, then a summary. Fails if there is damage.
 
 mod objects;
-
-use std::collections::BTreeSet;
 
 use clap::Args;
 use serde::Serialize;
 use weir_admin::finding::{counted, some};
+use weir_protocol::ordered::Ordered;
 use weir_storage::inspect::{Finding, MAX_FINDINGS, Problem, Report, Verifier};
 
-use super::way_out::way_out;
+use super::remedy::way_out;
 use super::{Input, Paths, shown};
 use crate::error::CommandError;
 use crate::input::help::examples;
@@ -160,7 +159,7 @@ impl Printer {
         }
         let damaged = partitions.iter().filter(|partition| partition.faults > 0);
         // Several files of one partition may have been named.
-        let paths: BTreeSet<_> = partitions.iter().map(|partition| &partition.path).collect();
+        let paths = partitions.iter().map(|partition| &partition.path).into_set();
         let mut damaged: Vec<_> = damaged.map(|partition| terminal::escaped(&partition.path, &[])).collect();
         damaged.dedup();
         damaged.extend(bucket.iter().filter(|it| it.damaged > 0).map(|it| counted(it.damaged, "object")));

@@ -9,6 +9,7 @@ use weir_admin::queues::dead_letters;
 use weir_admin::setting::{Setting, Source};
 use weir_admin::text::shell::quoted;
 use weir_client::{Admin, GroupMember};
+use weir_protocol::ordered::Ordered;
 
 use super::lookup;
 use super::state::{Counts, Partition, State};
@@ -71,7 +72,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         dead_letter_topic: dead_letters::topic_in(&state.settings),
         partitions: &state.partitions,
         consumers: group.members.into_iter().map(consumer).collect(),
-        settings: settings.iter().map(|it| (&*it.name, it.value.as_deref())).collect(),
+        settings: settings.iter().map(|it| (&*it.name, it.value.as_deref())).into_map(),
     };
     match format {
         Format::Json => output::print_json(&described)?,

@@ -141,6 +141,6 @@ pub(super) fn node_files(dir: &Path) -> Result<Vec<(i32, PathBuf)>, CommandError
         Some((id, names.map(|name| entry.path().join(name)).find(|path| path.is_file())?))
     };
     let mut files: Vec<_> = entries.flatten().filter_map(node).collect();
-    files.sort();
+    files.sort_unstable();
     Ok(files)
 }

@@ -16,6 +16,7 @@ use weir_broker::config::encryption::KEY_FILE;
 use weir_broker::net::SecurityProtocol;
 use weir_client::Address;
 use weir_protocol::acl::STANDARD_AUTHORISER;
+use weir_protocol::ordered::Ordered;
 
 use super::SetupError;
 use super::node_file::NodeFile;
@@ -59,7 +60,7 @@ pub(super) fn is_loopback(host: &str) -> bool {
 
 /// The names in the certificate of a node that is reached at these listeners.
 pub(super) fn certified_hosts(listeners: &[ListenerConfig]) -> Vec<String> {
-    let mut hosts: BTreeSet<String> = listeners.iter().map(|listener| address(listener).host).collect();
+    let mut hosts = listeners.iter().map(|listener| address(listener).host).into_set();
     if hosts.iter().any(|host| is_loopback(host)) {
         hosts.extend(["localhost", LOOPBACK].map(str::to_owned));
     }
@@ -166,7 +167,7 @@ pub(super) fn set_listeners(file: &mut NodeFile, own: &[ListenerConfig], control
     let advertised =
         own.iter().filter_map(|it| it.advertised.as_ref().map(|(host, port)| endpoint(&it.name, host, *port)));
     let protocols = own.iter().map(|it| (it.name.as_str(), it.protocol)).chain(controllers.iter().copied());
-    let protocols: BTreeSet<String> = protocols.map(|(name, protocol)| format!("{name}:{}", protocol.name())).collect();
+    let protocols = protocols.map(|(name, protocol)| format!("{name}:{}", protocol.name())).into_set();
     file.set("listeners", joined(bound));
     file.set("advertised.listeners", joined(advertised));
     file.set("listener.security.protocol.map", joined(protocols));

@@ -8,7 +8,6 @@
 //! | switch | in plaintext and secured | secured | may do everything |
 //! | close | secured | secured | cannot connect |
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use weir_broker::config::ListenerConfig;
@@ -17,6 +16,7 @@ use weir_broker::config::key;
 use weir_broker::net::SecurityProtocol;
 use weir_client::Address;
 use weir_protocol::acl::{self, ANONYMOUS};
+use weir_protocol::ordered::Ordered;
 use weir_quorum::ConfiguredVoters;
 
 use super::design::{BROKERS, CLIENTS, CONTROLLERS, Ports, Shared, find, joined, set_listeners};
@@ -135,8 +135,7 @@ impl Rolling {
             .iter()
             .any(|it| settings.text(key!("authorizer.class.name")).ends_with(it));
         let was_open = !has_acls || !anonymous.is_empty();
-        let super_users: BTreeSet<_> =
-            super_users.chain((step != Step::Close && was_open).then_some(ANONYMOUS)).collect();
+        let super_users = super_users.chain((step != Step::Close && was_open).then_some(ANONYMOUS)).into_set();
         file.set("super.users", Vec::from_iter(super_users).join(";"));
         if step == Step::Close {
             file.remove(|key| key == "allow.everyone.if.no.acl.found" || key == web::SECURED_AS);
@@ -188,8 +187,7 @@ fn check_one_cluster(nodes: &[PresentNode]) -> Result<(), SetupError> {
     if let Some(pair) = nodes.windows(2).find(|pair| pair[0].id() == pair[1].id()) {
         return refused(format!("two files have node.id={}", pair[0].id()));
     }
-    let controllers: BTreeSet<_> =
-        nodes.iter().filter(|it| it.config.roles.controller).map(|it| it.config.node_id).collect();
+    let controllers = nodes.iter().filter(|it| it.config.roles.controller).map(|it| it.config.node_id).into_set();
     for node in nodes {
         match node.config.quorum.as_ref().map(|quorum| &quorum.voters) {
             None if nodes.len() > 1 => return refused(format!("node {} is a cluster by itself", node.id())),

@@ -8,6 +8,7 @@ use serde::Serialize;
 use weir_client::{Admin, CleaningAnswer, ItemResults, TopicMetadata};
 use weir_private::log_cleaning::NextPass;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::compaction::{self, CLEANUP_POLICY, Logs, Replica, size};
 use crate::admin::topic_lookup::find;
@@ -117,7 +118,7 @@ async fn clean(
     if accepted.is_empty() {
         return Ok(None);
     }
-    let brokers: BTreeSet<_> = accepted.iter().map(|(_, broker)| broker.get()).collect();
+    let brokers = accepted.iter().map(|(_, broker)| broker.get()).into_set();
     let brokers = brokers.into_iter().collect();
     let mut cleaned = Cleaned { name: name.to_owned(), brokers, bytes_before: None, bytes_after: None };
     if wait {
@@ -169,7 +170,7 @@ async fn until_cleaned(
 ) -> Logs {
     // A pass that was under way has missed the newest records, so the next one counts.
     let was_running = |log: &Replica| before.get(log).is_some_and(|log| log.next_pass == NextPass::Running);
-    let mut passes_left: BTreeMap<_, _> = accepted.iter().map(|log| (*log, 1 + u8::from(was_running(log)))).collect();
+    let mut passes_left = accepted.iter().map(|log| (*log, 1 + u8::from(was_running(log)))).into_map();
     let mut bar = LateBar::new("compacting");
     let mut earlier = before.clone();
     loop {

@@ -14,6 +14,7 @@ use weir_controller::balance::Resource;
 use weir_private::log_cleaning::{CleaningPass, LogCleaning, NextPass, UnreadableSegment};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use weir_protocol::ordered::Ordered;
 
 use crate::output::{self, numbers, words};
 
@@ -65,7 +66,7 @@ pub(super) async fn ask(admin: &Admin, name: &str, topic: &TopicMetadata) -> Log
         let replicas = dirs.ok().and_then(Result::ok).into_iter().flatten().flat_map(|dir| dir.replicas);
         replicas.filter_map(|it| Some(((it.partition.partition, broker), it.cleaning?))).collect::<Vec<_>>()
     });
-    join_all(answers).await.into_iter().flatten().collect()
+    join_all(answers).await.into_iter().flatten().into_map()
 }
 
 /// The logs of one partition.

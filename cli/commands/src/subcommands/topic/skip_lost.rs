@@ -7,6 +7,7 @@ use serde::Serialize;
 use weir_client::{Admin, PartitionMetadata};
 use weir_private::lost::{Offsets, Task};
 use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::ordered::Ordered;
 
 use crate::admin::{lost, topic_lookup};
 use crate::connection::candidates;
@@ -53,7 +54,7 @@ impl Failure for Unfinished {
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let topic = &arguments.name;
     let partitions = topic_lookup::find(admin, topic).await?.partitions;
-    let leaders: BTreeSet<_> = partitions.values().filter_map(|partition| partition.leader).collect();
+    let leaders = partitions.values().filter_map(|partition| partition.leader).into_set();
     let mut unchecked: Vec<_> = partitions.keys().map(|index| index.get()).collect();
     let mut outcome = Outcome::default();
     let mut lost_at = BTreeMap::new();

@@ -15,6 +15,7 @@ use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ScramUsers};
 use weir_private::accounts::AccessKeyListing;
 use weir_protocol::acl::AclFilter;
+use weir_protocol::ordered::Ordered;
 
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
@@ -139,7 +140,7 @@ fn unknown(name: &str, users: &ScramUsers) -> CommandError {
 fn list(users: &ScramUsers, keys: &[AccessKeyListing], format: Format) -> Result<(), CommandError> {
     let mut listed: BTreeMap<&str, Listed<'_>> = BTreeMap::new();
     for (name, credentials) in users {
-        let mechanisms = credentials.iter().map(|(mechanism, iterations)| (mechanism.name(), *iterations)).collect();
+        let mechanisms = credentials.iter().map(|(mechanism, iterations)| (mechanism.name(), *iterations)).into_map();
         listed.insert(name, Listed { name, mechanisms, ..Listed::default() });
     }
     for key in keys {

@@ -1,8 +1,7 @@
 //! Compacted logs that the cleaner cannot clean. Only Weir's brokers tell them.
 
-use std::collections::BTreeSet;
-
 use weir_private::log_cleaning::NextPass;
+use weir_protocol::ordered::Ordered;
 
 use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::Survey;
@@ -16,7 +15,7 @@ pub fn compaction(survey: &Survey) -> Outcome {
     });
     let blocked: Vec<_> = blocked.collect();
     let Some((partition, broker, reason)) = blocked.first() else { return Outcome::Well };
-    let partitions: BTreeSet<_> = blocked.iter().map(|(partition, ..)| partition.to_string()).collect();
+    let partitions = blocked.iter().map(|(partition, ..)| partition.to_string()).into_set();
     Outcome::Found(Finding {
         severity: Severity::Note,
         what: format!("{} not compacted", counted(partitions.len(), "partition")),

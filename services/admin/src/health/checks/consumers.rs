@@ -1,7 +1,9 @@
 //! Members of consumer groups that do not read what waits for them, or are far behind.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+use weir_protocol::ordered::Ordered;
 
 use crate::finding::{Finding, Outcome, Severity, counted};
 use crate::health::survey::{Reader, Survey};
@@ -25,7 +27,7 @@ pub fn consumer_groups(survey: &Survey) -> Outcome {
 }
 
 fn at_a_standstill(idle: &[&Reader], first: &Reader) -> Outcome {
-    let groups: BTreeSet<&str> = idle.iter().map(|it| &*it.group).collect();
+    let groups = idle.iter().map(|it| &*it.group).into_set();
     let records = |it: &Reader| counted(usize::try_from(it.lag).unwrap_or(0), "record");
     let watched = humantime::format_duration(first.idle);
     Outcome::Found(Finding {

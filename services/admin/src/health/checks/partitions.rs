@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use weir_client::PartitionMetadata;
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::brokers::start_again;
 use crate::finding::{Finding, Outcome, Severity, counted, named};
@@ -76,7 +77,7 @@ pub fn min_insync_replicas(survey: &Survey) -> Outcome {
     let short: Vec<_> = survey.partitions().filter(is_short).collect();
     let Some((first, _)) = short.first() else { return Outcome::Well };
     let missing = brokers(&short, |_, it, broker| !it.isr.contains(&broker));
-    let away: BTreeSet<_> = missing.iter().copied().filter(|broker| !survey.is_in_service(*broker)).collect();
+    let away = missing.iter().copied().filter(|broker| !survey.is_in_service(*broker)).into_set();
     let of_topic = short.iter().filter(|(partition, _)| partition.topic == first.topic);
     let in_sync = of_topic.map(|(_, it)| it.isr.len()).min().unwrap_or(0).max(1);
     let alter = format!("`weir topic alter {} --set min.insync.replicas={in_sync}`", first.topic);
@@ -98,7 +99,7 @@ pub fn min_insync_replicas(survey: &Survey) -> Outcome {
 /// Every replica on a broker in service is in sync, except where a move is making it.
 pub fn replicas_in_sync(survey: &Survey) -> Outcome {
     // Other checks tell of brokers that are away and of failed disks.
-    let failed: BTreeSet<_> = survey.log_dirs().filter(|(_, dir)| !dir.is_online).map(|(broker, _)| broker).collect();
+    let failed = survey.log_dirs().filter(|(_, dir)| !dir.is_online).map(|(broker, _)| broker).into_set();
     let is_behind = |partition: &TopicPartition, it: &PartitionMetadata, broker: BrokerId| {
         let is_explained = !survey.is_in_service(broker) || failed.contains(&broker);
         !it.isr.contains(&broker) && !is_explained && !survey.adding(partition).contains(&broker)
@@ -147,5 +148,5 @@ fn brokers(
     let of = |(partition, it): &(TopicPartition, &PartitionMetadata)| {
         it.replicas.iter().copied().filter(|broker| is_meant(partition, it, *broker)).collect::<Vec<_>>()
     };
-    partitions.iter().flat_map(of).collect()
+    partitions.iter().flat_map(of).into_set()
 }

@@ -1,7 +1,5 @@
 //! The clients with one user and client id, which is the pair that a quota names: their topics, brokers and refusals.
 
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
 use weir_admin::clients::{clients_of_cluster, refusals_of_cluster};
 use weir_client::host::Resource;
@@ -9,6 +7,7 @@ use weir_private::clients::{Client, Flow, Flows, ListClients};
 use weir_private::refusals::ListRefusals;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::quota::QuotaKey;
 
 use super::{cells, list, omissions, refusals};
@@ -35,7 +34,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     if all.clients.is_empty() && refused.is_empty() {
         return Err(Problem::not_found("No such client is connected, or it is another user's and you may not see it."));
     }
-    let limits = BTreeSet::from_iter(all.clients.iter().flat_map(|it| &it.throttled_by));
+    let limits = all.clients.iter().flat_map(|it| &it.throttled_by).into_set();
     let quota = visit.link("new-quota").with("for-user", user).with("for-client-id", id);
     let page = Page::new(cells::label(id))
         .below("Clients", visit.link("clients"))

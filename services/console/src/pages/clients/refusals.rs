@@ -1,4 +1,4 @@
-//! The last refusals of all brokers, each with its cause and the way out.
+//! The last refusals of all brokers, each with its cause and the remedy.
 
 use maud::{Markup, html};
 use weir_admin::clients::{OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};

@@ -7,6 +7,7 @@ use weir_client::{ConfigResource, LogDir};
 use weir_private::history::Subject;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::roster;
 use crate::pages::history::{self, Past};
@@ -79,7 +80,7 @@ async fn details(visit: &Visit, id: BrokerId) -> Markup {
     let (admin, question) = (visit.admin(), history::question(visit, Subject::Broker));
     let (dirs, history) =
         tokio::join!(admin.describe_log_dirs(id), weir_admin::brokers::ask(visit.client(), id, &question));
-    let past = Past::new(visit.optional("history", history).into_iter().map(|history| (id, history)).collect());
+    let past = Past::new(visit.optional("history", history).into_iter().map(|history| (id, history)).into_map());
     html! {
         @if let Some(dirs) = visit.optional("directories", dirs) { (directories(visit, &dirs)) }
         (past.section(visit, "Over time", html! { (past.traffic()) (past.resources()) }))

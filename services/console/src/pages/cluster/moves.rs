@@ -10,6 +10,7 @@ use weir_client::host::Resource;
 use weir_client::{LogDir, Reassignment};
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Listing, Page, Tone, figures, parts, text};
@@ -56,7 +57,7 @@ async fn directories(visit: &Visit) -> Result<BTreeMap<BrokerId, Vec<LogDir>>, P
         let dirs = admin.describe_log_dirs(id).await;
         Some((id, visit.optional(&format!("copies of broker {id}"), dirs)?))
     });
-    Ok(join_all(asked).await.into_iter().flatten().collect())
+    Ok(join_all(asked).await.into_iter().flatten().into_map())
 }
 
 fn sizes(dirs: &BTreeMap<BrokerId, Vec<LogDir>>) -> Sizes<'_> {
@@ -64,13 +65,13 @@ fn sizes(dirs: &BTreeMap<BrokerId, Vec<LogDir>>) -> Sizes<'_> {
         let logs = dirs.iter().flat_map(|dir| &dir.replicas).filter(|log| !log.is_future);
         (*broker, logs.map(|log| (&log.partition, log.size_bytes)).collect())
     });
-    sizes.collect()
+    sizes.into_map()
 }
 
 fn between_brokers(Reassignment { partition, replicas, adding, removing }: Reassignment, sizes: &Sizes<'_>) -> Move {
     let size =
         |broker: &BrokerId| sizes.get(broker).map(|logs| logs.get(&partition).copied().unwrap_or(0)).ok_or(*broker);
-    let without = |others: &[BrokerId]| named(&replicas.iter().copied().filter(|it| !others.contains(it)).collect());
+    let without = |others: &[BrokerId]| named(&replicas.iter().copied().filter(|it| !others.contains(it)).into_set());
     let size_bytes = replicas.iter().flat_map(size).max().unwrap_or(0);
     let copied_bytes = adding.iter().try_fold(size_bytes, |least, broker| size(broker).map(|bytes| bytes.min(least)));
     Move { from: without(&adding), to: without(&removing), partition, copied_bytes, size_bytes }

@@ -2,7 +2,6 @@
 //!
 //! Both come from the last samples of the brokers, so their cost does not grow with the cluster.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maud::{Markup, html};
@@ -11,6 +10,7 @@ use weir_admin::health::{Answer, NoAnswer, Reader};
 use weir_private::groups::SHARE;
 use weir_private::history::{Lag, Rates};
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 
 use crate::pages::history::Past;
 use crate::ui::figures::{self, or_none};
@@ -35,7 +35,7 @@ pub(super) struct LaggingGroup {
 /// The group with the oldest unread record comes first.
 pub(super) async fn lagging_groups(visit: &Visit, past: &Past) -> Vec<LaggingGroup> {
     // Two brokers may name a group that has just changed its coordinator.
-    let lags: BTreeMap<_, _> = past.answers.values().flat_map(|it| &it.groups).map(|(name, lag)| (name, lag)).collect();
+    let lags = past.answers.values().flat_map(|it| &it.groups).map(|(name, lag)| (name, lag)).into_map();
     if lags.is_empty() {
         return Vec::new();
     }

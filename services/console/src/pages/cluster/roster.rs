@@ -1,12 +1,11 @@
 //! The registered brokers, also those that are down, with the partitions that the user may see on them.
 
-use std::collections::BTreeMap;
-
 use maud::{Markup, html};
 use weir_admin::quorum::Quorum;
 use weir_client::{Address, LogDir, Metadata, Reassignment};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterResponse;
+use weir_protocol::ordered::Ordered;
 
 use crate::problem::Problem;
 use crate::ui::{Tone, figures, parts};
@@ -68,7 +67,7 @@ pub(super) fn brokers<'a>(
             .and_then(|quorum| quorum.members.iter().find(|member| member.node == it.broker_id.0))
             .map(|it| it.role),
     });
-    let mut brokers: BTreeMap<_, _> = registered.map(|broker| (broker.id, broker)).collect();
+    let mut brokers = registered.map(|broker| (broker.id, broker)).into_map();
     for partition in metadata.topics.values().flat_map(|topic| topic.partitions.values()) {
         for id in &partition.replicas {
             let Some(broker) = brokers.get_mut(id) else { continue };

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use weir_delivery::settings::{Flag, Kind, Options, SECTIONS, Takes, flag, flags};
+use weir_protocol::ordered::Ordered;
 
 use crate::ui::{Command, Field};
 use crate::visit::Visit;
@@ -40,7 +41,9 @@ impl OptionFields<'_> {
             Takes::Nothing => (flag.name == self.kind.name()).then(Vec::new),
             _ => self.edited(flag).filter(|values| !values.is_empty()),
         };
-        Options(flags().filter(|it| self.offers(it)).filter_map(|it| Some((it.name.to_owned(), values(it)?))).collect())
+        Options(
+            flags().filter(|it| self.offers(it)).filter_map(|it| Some((it.name.to_owned(), values(it)?))).into_map(),
+        )
     }
 
     /// The options that the user has emptied, or has ticked for removal.

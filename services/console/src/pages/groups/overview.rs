@@ -12,6 +12,7 @@ use weir_private::groups::Group;
 use weir_private::rebalances::Timeline;
 use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::lookup::{self, Found};
 use super::verdict::{Facts, Next, Row};
@@ -74,12 +75,12 @@ fn rows<'a>(group: &'a Group, members: &'a [GroupMember]) -> Vec<Row<'a>> {
 /// The oldest open transaction in a partition where the group waits at the last stable offset.
 async fn holder(visit: &Visit, rows: &[Row<'_>]) -> Option<TransactionDescription> {
     let place = |row: &Row<'_>| Some((TopicPartition::new(row.topic, row.partition), row.lag?.offset));
-    let mut places: BTreeMap<_, _> = rows.iter().filter(|row| row.records() > Some(0)).filter_map(place).collect();
+    let mut places = rows.iter().filter(|row| row.records() > Some(0)).filter_map(place).into_map();
     if places.is_empty() {
         return None;
     }
     let open = lookup::transactions(visit).await;
-    let shared = open.iter().flat_map(|it| &it.partitions).filter(|it| places.contains_key(it)).cloned().collect();
+    let shared = open.iter().flat_map(|it| &it.partitions).filter(|it| places.contains_key(it)).cloned().into_set();
     let barriers = visit.optional("last stable offsets", Barriers::ask(visit.client(), shared).await)?;
     places.retain(|partition, offset| barriers.standing(partition, *offset) == Some(Standing::Waiting));
     open.into_iter().find(|transaction| transaction.partitions.iter().any(|it| places.contains_key(it)))

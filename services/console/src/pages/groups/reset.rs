@@ -1,13 +1,12 @@
 //! Lets a group without members continue from other offsets, and shows them beforehand.
 
-use std::collections::BTreeSet;
-
 use maud::{Markup, html};
 use weir_admin::groups::reset::{CommitError, Reset};
 use weir_admin::groups::target::{Target, TargetError};
 use weir_admin::topics::lookup::partitions_of;
 use weir_private::groups::Group;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::{action_page, home, lookup};
 use crate::link::Link;
@@ -81,7 +80,7 @@ async fn scope(visit: &Visit, command: Command) -> Result<(Option<Vec<TopicParti
     let (topic, wanted) = match (visit.field("topic").map(str::trim), visit.parsed("partitions", parse)?) {
         (None, None) => return Ok((None, command.flag("all-topics"))),
         (None, Some(_)) => return Err(Problem::input("Name the topic of these partitions.")),
-        (Some(topic), wanted) => (topic, wanted.map(BTreeSet::from_iter)),
+        (Some(topic), wanted) => (topic, wanted.map(|it| it.into_iter().into_set())),
     };
     let mut partitions = partitions_of(&visit.admin(), topic).await?;
     let Some(wanted) = wanted else { return Ok((Some(partitions), command.option("topic", topic))) };

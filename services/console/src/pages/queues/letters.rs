@@ -1,6 +1,5 @@
 //! The dead letters of a queue or in a topic, newest first, with their causes.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +10,7 @@ use weir_admin::search::{Direction, Found, MAX_MEMORY_BYTES, Position, Query, Se
 use weir_client::host::Resource;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::share::dead_letter;
 
 use super::{CUT_BYTES, dead_letter_topic, find, unsent};
@@ -72,7 +72,7 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
         .map(|(found, preview)| Row { found, letter: Letter::of(&found.record), preview })
         .filter(|row| row.letter.is_some() || may_lack_headers(row.found))
         .collect();
-    let owners: BTreeSet<_> = rows.iter().filter_map(Row::owner).collect();
+    let owners = rows.iter().filter_map(Row::owner).into_set();
     let mut bookmarks = Vec::new();
     for owner in owners.into_iter().take(MAX_OWNERS) {
         bookmarks.extend(

@@ -1,7 +1,6 @@
 //! One queue: its records in numbers and over time, the record that blocks each partition, and its consumers.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use maud::{Markup, Render, html};
@@ -11,6 +10,7 @@ use weir_client::GroupMember;
 use weir_client::host::Resource;
 use weir_private::groups::{Blocker, Group, PartitionLag, Wait};
 use weir_protocol::acl::Operation;
+use weir_protocol::ordered::Ordered;
 
 use super::{CUT_BYTES, dead_letter_topic, find, sum, unsent, waiting};
 use crate::pages::groups::lookup::Found;
@@ -65,7 +65,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 
 /// The partitions, first those whose first record has failed most often, or is oldest.
 fn rows(Found { group, blockers, .. }: &Found) -> Vec<Row<'_>> {
-    let blockers: BTreeMap<_, _> = blockers.iter().map(|it| ((it.topic.as_str(), it.partition), it)).collect();
+    let blockers = blockers.iter().map(|it| ((it.topic.as_str(), it.partition), it)).into_map();
     let lags = group.topics.iter().flat_map(|it| it.partitions.iter().map(|lag| (it.topic.as_str(), *lag)));
     let rows = lags.map(|(topic, lag)| Row {
         topic,

@@ -5,6 +5,7 @@ use weir_admin::setting::{Setting, meanings, meant};
 use weir_admin::text::quantity::readable_value_of_setting;
 use weir_admin::topics::losses::{Changes, inherited, losses};
 use weir_client::{ConfigChange, ConfigResource};
+use weir_protocol::ordered::Ordered;
 
 use super::setting_fields::{self, MAX_SETTINGS};
 use super::{form_page, link, settings};
@@ -31,7 +32,7 @@ fn plan(visit: &Visit, present: &[Setting]) -> Result<Plan<Changes>, Problem> {
     let set = setting_fields::read(visit)?;
     let mut command =
         Command::new("topic alter").word(visit.name("topic")).options("set", setting_fields::arguments(&set));
-    let mut changes: Changes = set.into_iter().map(|(key, value)| (key, Some(value))).collect();
+    let mut changes = set.into_iter().map(|(key, value)| (key, Some(value))).into_map();
     for key in visit.field("unset").unwrap_or_default().split([' ', ',']).filter(|key| !key.is_empty()) {
         if changes.insert(key.to_owned(), None).is_some() {
             return Err(setting_fields::twice(key));

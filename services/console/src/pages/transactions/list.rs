@@ -3,6 +3,7 @@
 use maud::Render;
 use weir_client::TransactionDescription as Transaction;
 use weir_private::groups::TopicLag;
+use weir_protocol::ordered::Ordered;
 
 use super::{open_ms, readers, state, topics_of};
 use crate::pages::groups::{cells, lookup};
@@ -13,7 +14,7 @@ use crate::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let open = lookup::transactions(visit).await;
-    let topics = open.iter().flat_map(topics_of).collect();
+    let topics = open.iter().flat_map(topics_of).into_set();
     let groups = readers(visit, &topics).await;
     let topics =
         |it: &Transaction| cells::few(topics_of(it).iter().map(|topic| parts::named(visit.link("topics"), topic)));

@@ -16,6 +16,7 @@ use weir_client::TransactionDescription;
 use weir_private::groups::Group;
 use weir_protocol::clock;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 
 use super::groups::lookup;
 use crate::problem::Problem;
@@ -39,7 +40,7 @@ async fn find(visit: &Visit) -> Result<TransactionDescription, Problem> {
 }
 
 fn topics_of(transaction: &TransactionDescription) -> BTreeSet<&str> {
-    transaction.partitions.iter().map(|partition| &*partition.topic).collect()
+    transaction.partitions.iter().map(|partition| &*partition.topic).into_set()
 }
 
 /// The groups that read one of these topics.

@@ -9,6 +9,7 @@ use weir_client::host::Resource;
 use weir_private::groups::Group;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::ordered::Ordered;
 
 use super::{ONGOING, find, open_ms, readers, state, topics_of};
 use crate::pages::groups::cells;
@@ -28,7 +29,7 @@ struct Reader {
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let transaction = find(visit).await?;
     let (id, topics, asked) =
-        (&transaction.id, topics_of(&transaction), transaction.partitions.iter().cloned().collect());
+        (&transaction.id, topics_of(&transaction), transaction.partitions.iter().cloned().into_set());
     let (barriers, groups) = tokio::join!(Barriers::ask(visit.client(), asked), readers(visit, &topics));
     let barriers = visit.optional("last stable offsets", barriers).unwrap_or_default();
     let readers = placed(visit, groups, &barriers).await;

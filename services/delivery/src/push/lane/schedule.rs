@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
+use weir_protocol::ordered::Ordered;
+
 use super::{Lane, Task};
 use crate::position::Positions;
 use crate::settings::CallSettings;
@@ -22,7 +24,7 @@ pub(in crate::push) struct Schedule {
 impl Schedule {
     pub(in crate::push) fn new(positions: &Positions, settings: &CallSettings) -> Self {
         let slot = |partition, start| Slot { lane: Lane::new(partition, start, settings.clone()), deadline: None };
-        let slots = positions.iter().map(|(&partition, &start)| (partition, slot(partition, start))).collect();
+        let slots = positions.iter().map(|(&partition, &start)| (partition, slot(partition, start))).into_map();
         Self { slots, deadlines: BTreeSet::new(), size_bytes: 0 }
     }
 
@@ -68,6 +70,6 @@ impl Schedule {
         let large = self.slots.iter().filter(|(_, slot)| slot.lane.size_bytes > fair_bytes);
         let large: Vec<_> = large.map(|(&partition, _)| partition).collect();
         let relieve = |index| Some((index, self.update(now, index, |lane| lane.on_shortage(now, fair_bytes))?));
-        large.into_iter().filter_map(relieve).collect()
+        large.into_iter().filter_map(relieve).into_map()
     }
 }

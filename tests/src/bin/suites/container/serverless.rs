@@ -214,7 +214,7 @@ fn processes_in_container(engine: &Engine, _: &Path, verdict: &mut Verdict) -> R
     Ok(())
 }
 
-/// The log of a first node names the way out of each usual mistake.
+/// The log of a first node names the remedy for each usual mistake.
 fn mistakes(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let mount = format!("{}:/engine.sock", engine.socket().display());
     let allowed = format!("1000:{}", engine.socket().metadata()?.gid());
@@ -233,7 +233,7 @@ fn mistakes(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), AnyE
         let log = || Ok(engine.shell(r#"docker logs "$0" 2>&1"#, "mistaken")?);
         let told =
             until(words, log, |log| log.lines().any(|it| it.contains("provisioner cannot") && it.contains(words)));
-        verdict.holds("a mistake is told with its way out", told.is_ok(), || format!("{told:?}"));
+        verdict.holds("a mistake is told with its remedy", told.is_ok(), || format!("{told:?}"));
         engine.docker(&["rm", "--force", "--volumes", "mistaken"])?;
         for id in containers.ids("label=weir.node.id")?.lines() {
             engine.docker(&["rm", "--force", "--volumes", id])?;

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use weir_protocol::ordered::Ordered;
+
 use super::{GroupSpec, Owners, Rack};
 
 /// A partition: the place of its topic, and its index.
@@ -62,7 +64,7 @@ fn by_rack(spec: &GroupSpec<'_>, free: &[Place]) -> BTreeMap<Rack, std::vec::Int
         racks_of(place).iter().for_each(|rack| near.entry(*rack).or_default().push(*place));
     }
     near.values_mut().for_each(|places| places.sort_by_key(|place| racks_of(place).len()));
-    near.into_iter().map(|(rack, places)| (rack, places.into_iter())).collect()
+    near.into_iter().map(|(rack, places)| (rack, places.into_iter())).into_map()
 }
 
 /// Gives the member partitions that are still free, as long as it has room.

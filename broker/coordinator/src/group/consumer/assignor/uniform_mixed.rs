@@ -9,6 +9,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use weir_protocol::ordered::Ordered;
+
 use super::{GroupSpec, Owners, shares};
 
 /// Most rounds over all topics, as in Kafka. Long chains of subscriptions may stay uneven until the next assignment.
@@ -65,7 +67,7 @@ fn by_racks(spec: &GroupSpec<'_>, mut balanced: Owners, subscribers: &[Vec<usize
 
 impl Balance<'_> {
     fn by_load(&self, members: impl IntoIterator<Item = usize>) -> ByLoad {
-        members.into_iter().map(|member| (self.loads[member], member)).collect()
+        members.into_iter().map(|member| (self.loads[member], member)).into_set()
     }
 
     fn give_free(&mut self, topic: usize, subscribers: &[usize]) {

@@ -25,6 +25,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::{StrBytes, TopicName};
+use weir_protocol::ordered::Ordered;
 
 pub use description::Description;
 pub use subscription::StreamsSubscription;
@@ -128,7 +129,7 @@ fn read_pairs(reader: &mut Reader<'_>) -> Result<BTreeMap<StrBytes, StrBytes>, R
         let pair = (reader.str_bytes("KeyValue.key")?, reader.str_bytes("KeyValue.value")?);
         reader.skip_tags().map(|()| pair)
     })?;
-    Ok(pairs.into_iter().collect())
+    Ok(pairs.into_iter().into_map())
 }
 
 fn read_strings(reader: &mut Reader<'_>) -> Result<Vec<StrBytes>, ReadError> {

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weir_protocol::codec::{ReadError, Reader, Writer};
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 use crate::group::record::consumer::{TAG_ASSIGNMENT_EPOCHS, read_epochs};
 use crate::group::record::epochs::Value;
@@ -75,7 +76,7 @@ impl Value for Tasks {
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
-        let tasks = read_tasks(reader, 0)?.into_keys().collect();
+        let tasks = read_tasks(reader, 0)?.into_keys().into_set();
         reader.skip_tags().map(|()| tasks)
     }
 }

@@ -15,6 +15,7 @@ use weir_protocol::messages::streams_group_heartbeat_request::{
     CopartitionGroup, KeyValue, Subtopology, TopicInfo, Topology as WireTopology,
 };
 use weir_protocol::messages::{StrBytes, TopicName};
+use weir_protocol::ordered::Ordered;
 
 use super::{put_pairs, put_topics, read_pairs, read_strings, read_topics};
 use crate::group::record::epochs::{Value, put_names};
@@ -50,8 +51,7 @@ impl Topology {
             .with_subtopologies(reader.array_or_empty(read_subtopology)?);
         reader.skip_tags()?;
         told.subtopologies.sort_by(|a, b| a.subtopology_id.cmp(&b.subtopology_id));
-        let mut topics: BTreeMap<_, _> =
-            told.subtopologies.iter().flat_map(named_topics).map(|it| (it.clone(), None)).collect();
+        let mut topics = told.subtopologies.iter().flat_map(named_topics).map(|it| (it.clone(), None)).into_map();
         for subtopology in &told.subtopologies {
             topics.extend(inputs(subtopology).map(|name| (name.clone(), Some(subtopology.subtopology_id.clone()))));
         }

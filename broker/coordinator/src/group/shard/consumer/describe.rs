@@ -3,6 +3,7 @@
 use weir_controller::image::MetadataImage;
 use weir_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use weir_protocol::messages::{GroupId as WireGroupId, StrBytes, TopicName};
+use weir_protocol::ordered::Ordered;
 
 use super::target::preferred_assignor;
 use crate::group::consumer::{Consumer, ConsumerMember};
@@ -44,8 +45,8 @@ fn describe_member(id: &MemberId, member: &ConsumerMember, image: &MetadataImage
         .with_subscribed_topic_names(told.topics.iter().cloned().map(TopicName).collect())
         .with_subscribed_topic_regex(Some(told.pattern.clone().unwrap_or_default()))
         // It still reads the partitions that it is giving up.
-        .with_assignment(assignment(member.current.held().collect(), image))
-        .with_target_assignment(assignment(member.targeted().collect(), image))
+        .with_assignment(assignment(member.current.held().into_set(), image))
+        .with_target_assignment(assignment(member.targeted().into_set(), image))
         .with_member_type(i8::from(!member.is_classic()))
 }
 

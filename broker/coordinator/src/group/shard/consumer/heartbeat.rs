@@ -4,6 +4,7 @@
 
 use weir_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use weir_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, StrBytes};
+use weir_protocol::ordered::Ordered;
 
 use super::{Draft, GroupError, PatternSearch};
 use crate::group::config::GroupTiming;
@@ -149,7 +150,7 @@ fn owned(request: &ConsumerGroupHeartbeatRequest) -> Option<Partitions> {
     let topics = request.topic_partitions.as_ref()?.iter();
     let partitions =
         topics.flat_map(|it| it.partitions.iter().map(|&index| TopicIdPartition { topic: it.topic_id, index }));
-    Some(partitions.collect())
+    Some(partitions.into_set())
 }
 
 /// Whether the request is from the same client as the subscription, and leaves out all fields of it.

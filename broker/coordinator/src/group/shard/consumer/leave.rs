@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::leave_group_request::MemberIdentity;
 use weir_protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, LeaveGroupRequest};
+use weir_protocol::ordered::Ordered;
 
 use super::{Draft, GroupError};
 use crate::group::epochs::STATIC_LEAVE_EPOCH;
@@ -54,7 +55,7 @@ impl GroupCoordinatorShard {
             draft.known(owner.map_or(&identity.member_id, |(id, _)| id), instance_id).map_err(|error| error.code)
         };
         let found: Vec<Result<MemberId, ErrorCode>> = request.members.iter().map(find).collect();
-        self.remove_consumers(draft, &found.iter().flatten().cloned().collect(), RebalanceCause::Left, effects);
+        self.remove_consumers(draft, &found.iter().flatten().cloned().into_set(), RebalanceCause::Left, effects);
         Some(found.into_iter().map(|found| found.err().unwrap_or(ErrorCode::None)).collect())
     }
 

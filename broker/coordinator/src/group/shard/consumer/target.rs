@@ -1,8 +1,9 @@
 //! Computes the members' targets for the group's epoch (Kafka's `TargetAssignmentBuilder`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use weir_controller::image::{MetadataImage, Topic};
+use weir_protocol::ordered::Ordered;
 
 use super::Draft;
 use crate::group::config::ConsumerConfig;
@@ -48,11 +49,10 @@ impl Draft {
 }
 
 fn spec<'a>(group: &'a ConsumerGroup, image: &MetadataImage) -> GroupSpec<'a> {
-    let racks: BTreeSet<&str> = group.members().filter_map(|(_, member)| member.subscription.rack.as_deref()).collect();
-    let racks: BTreeMap<&str, Rack> = racks.into_iter().zip(0..).collect();
-    let topics: BTreeMap<&str, &Topic> =
-        group.topics().filter_map(|name| Some((name.as_str(), &**image.topic_by_name(name)?))).collect();
-    let places: BTreeMap<&str, usize> = topics.keys().copied().zip(0..).collect();
+    let racks = group.members().filter_map(|(_, member)| member.subscription.rack.as_deref()).into_set();
+    let racks: BTreeMap<&str, Rack> = racks.into_iter().zip(0..).into_map();
+    let topics = group.topics().filter_map(|name| Some((name.as_str(), &**image.topic_by_name(name)?))).into_map();
+    let places: BTreeMap<&str, usize> = topics.keys().copied().zip(0..).into_map();
     let member_spec = |(_, member): (_, &'a ConsumerMember)| {
         let mut topics: Vec<usize> =
             group.topics_of(member).filter_map(|it| places.get(it.as_str()).copied()).collect();

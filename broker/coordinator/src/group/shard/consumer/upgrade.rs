@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 
 use super::{Draft, GroupError};
 use crate::group::classic::{ClassicGroup, ClassicState, Member};
@@ -73,7 +74,7 @@ impl Draft {
         }
         let members = classic.members().map(|member| Ok((&member.id, self.converted(classic, member)?)));
         let members = members.collect::<Result<Vec<_>, &'static str>>()?;
-        let assigned: Partitions = members.iter().flat_map(|(_, (member, _))| member.targeted()).collect();
+        let assigned = members.iter().flat_map(|(_, (member, _))| member.targeted()).into_set();
         for (id, (mut member, owned)) in members {
             // A member with a cooperative assignor reads on during a rebalance, while no assignment names its partitions. Its
             // report may be old, so it must give them up: that only delays their next reader.

@@ -1,6 +1,6 @@
 //! AlterShareGroupOffsets and DeleteShareGroupOffsets, which need a group without members, and the states of deleted topics.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
@@ -10,6 +10,7 @@ use weir_protocol::messages::alter_share_group_offsets_response::{
 };
 use weir_protocol::messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic as DeletedTopic;
 use weir_protocol::messages::{AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest};
+use weir_protocol::ordered::Ordered;
 
 use super::Draft;
 use crate::group::record::{GroupEpoch, ShareRecord, TopicIdPartition};
@@ -71,7 +72,7 @@ impl GroupCoordinatorShard {
             return Err(ErrorCode::NonEmptyGroup.into());
         }
         let (states, image) = (self.durable.share_states(), self.cluster.image());
-        let known: BTreeSet<Uuid> = states.progress(id).map(|(partition, _)| partition.topic).collect();
+        let known = states.progress(id).map(|(partition, _)| partition.topic).into_set();
         let answers = request.topics.iter().map(|asked| {
             let answer = DeletedTopic::default().with_topic_name(asked.topic_name.clone()).with_error_message(None);
             let error = match image.topic_id(&asked.topic_name) {
@@ -85,7 +86,7 @@ impl GroupCoordinatorShard {
             answer.with_error_code(code).with_error_message(message)
         });
         let answers: Vec<DeletedTopic> = answers.collect();
-        let chosen: BTreeSet<Uuid> = answers.iter().map(|answer| answer.topic_id).collect();
+        let chosen = answers.iter().map(|answer| answer.topic_id).into_set();
         effects.records.extend(states.tombstones(id, |topic| chosen.contains(&topic)));
         Ok(answers)
     }

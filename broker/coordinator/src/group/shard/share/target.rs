@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use weir_controller::image::Topic;
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 use super::Draft;
 use crate::group::epochs::{EpochMember, Kind};
@@ -36,7 +37,7 @@ impl Draft {
 
     /// Whether each member has a target, and each subscribed partition is in one.
     fn has_complete_targets(&self) -> bool {
-        let targeted: Partitions = self.group.members().flat_map(|(_, member)| member.targeted()).collect();
+        let targeted = self.group.members().flat_map(|(_, member)| member.targeted()).into_set();
         let topics = self.group.own().topics().filter_map(|name| self.image.topic_by_name(name));
         self.group.members().all(|(_, member)| member.target.is_some())
             && topics.flat_map(|topic| partitions(topic)).all(|partition| targeted.contains(&partition))

@@ -9,6 +9,7 @@ use weir_protocol::messages::streams_group_describe_response::{
 };
 use weir_protocol::messages::streams_group_heartbeat_request::TopicInfo as ToldTopic;
 use weir_protocol::messages::{GroupId as WireGroupId, StrBytes, StreamsGroupTopologyDescriptionUpdateRequest};
+use weir_protocol::ordered::Ordered;
 
 use super::application::{Report, lay_out};
 use crate::group::epochs::Kind;
@@ -126,8 +127,8 @@ fn describe_member(id: &MemberId, member: &StreamsMember, report: Option<&Report
         .with_task_offsets(report.map_or_else(Vec::new, |report| offsets(&report.offsets)))
         .with_task_end_offsets(report.map_or_else(Vec::new, |report| offsets(&report.end_offsets)))
         // It still runs the tasks that it is giving up.
-        .with_assignment(assignment(&member.current.held().collect()))
-        .with_target_assignment(assignment(&member.targeted().collect()))
+        .with_assignment(assignment(&member.current.held().into_set()))
+        .with_target_assignment(assignment(&member.targeted().into_set()))
 }
 
 fn offsets(offsets: &TaskOffsets) -> Vec<TaskOffset> {

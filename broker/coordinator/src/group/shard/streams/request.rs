@@ -2,6 +2,7 @@
 
 use weir_protocol::messages::streams_group_heartbeat_request::TaskOffset;
 use weir_protocol::messages::{StrBytes, StreamsGroupHeartbeatRequest};
+use weir_protocol::ordered::Ordered;
 
 use crate::group::epochs::SAME_TIMEOUT;
 use crate::group::ids::{InstanceId, detach};
@@ -49,7 +50,7 @@ pub(super) fn offsets(reported: &[TaskOffset], topology: &Topology) -> TaskOffse
         let subtopology = topology.subtopology(&it.subtopology_id)?.subtopology_id.clone();
         Some((Task { role: Role::Active, subtopology, partition: it.partition }, it.offset))
     });
-    known.collect()
+    known.into_map()
 }
 
 /// The member's subscription with the changes of the request; `None` if there are none.
@@ -73,7 +74,7 @@ pub(super) fn updated_subscription(
         // A member that joins without an endpoint has none, whatever its predecessor had.
         endpoint: endpoint.or_else(|| old.endpoint.clone().filter(|_| request.member_epoch != 0)),
         tags: match &request.client_tags {
-            Some(tags) => tags.iter().map(|tag| (detach(&tag.key), detach(&tag.value))).collect(),
+            Some(tags) => tags.iter().map(|tag| (detach(&tag.key), detach(&tag.value))).into_map(),
             None => old.tags.clone(),
         },
     };

@@ -1,8 +1,7 @@
 //! Decides when a streams group needs an epoch, and computes its members' targets. They are empty while the topology cannot run.
 
-use std::collections::BTreeMap;
-
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 
 use super::{Application, Draft};
 use crate::group::ids::MemberId;
@@ -83,8 +82,6 @@ fn basis(topology: &Topology, application: &Application) -> AssignmentBasis {
     let set = configs.into_iter().filter(|(_, value)| !value.is_empty());
     AssignmentBasis {
         validated_topology_epoch: application.layout.obstacle.is_none().then(|| topology.epoch()),
-        configs: BTreeMap::from_iter(
-            set.map(|(key, value)| (StrBytes::from_static_str(key), StrBytes::from_string(value))),
-        ),
+        configs: set.map(|(key, value)| (StrBytes::from_static_str(key), StrBytes::from_string(value))).into_map(),
     }
 }

@@ -22,6 +22,7 @@ use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::text::shell::quoted;
 use weir_client::{Acknowledged, AcquiredRecords, Admin, ShareConfig, ShareConsumer, ShareProgress};
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
 use weir_protocol::share::AcknowledgeType;
 
 use super::{CHECK_EVERY, FETCH_BYTES, Selection, TopicChoice};
@@ -70,7 +71,7 @@ pub(super) async fn run(admin: Admin, plan: QueuePlan, worker: Worker) -> Result
     // Signals are handled from here on, before any record is held.
     let mut signal = Box::pin(signalled());
     let config = ShareConfig { max_bytes: FETCH_BYTES, ..ShareConfig::default() };
-    let topics = plan.selection.named().map(Into::into).collect();
+    let topics = plan.selection.named().map(Into::into).into_set();
     let mut taking = Taking {
         consumer: ShareConsumer::new(admin.client(), &plan.group, topics, config),
         left: plan.max_records.map_or(usize::MAX, |max| usize::try_from(max).unwrap_or(usize::MAX)),

@@ -11,7 +11,7 @@ use weir_storage::producer_state::decode_snapshot;
 use super::{Found, Printer};
 use crate::error::CommandError;
 use crate::subcommands::log::objects::Objects;
-use crate::subcommands::log::way_out::{REPLACE_OBJECT, UPGRADE};
+use crate::subcommands::log::remedy::{REPLACE_OBJECT, UPGRADE};
 
 /// The sums over all objects.
 #[derive(Debug, Default, Serialize)]
@@ -59,7 +59,7 @@ impl Printer {
     }
 }
 
-/// The fault without the object's name and the way out, which are printed beside it.
+/// The fault without the object's name and the remedy, which are printed beside it.
 fn reason(fault: &BucketError) -> String {
     match fault {
         BucketError::Missing { .. } => "there is no such object".to_owned(),

@@ -1,8 +1,7 @@
 //! Compares two registries: what an import must write, and what stands in its way. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::Serialize;
+use weir_protocol::ordered::Ordered;
 
 use super::survey::{Config, Survey};
 use crate::output::or_dash;
@@ -37,7 +36,7 @@ impl<'a> Plan<'a> {
     pub(super) fn new(source: &'a Survey, target: &Survey) -> Self {
         let mut plan = Self::default();
         let (wanted, present) = (&source.catalog.versions, &target.catalog.versions);
-        let holders: BTreeMap<_, _> = present.iter().map(|(at, it)| ((context_of(&at.subject), it.id), at)).collect();
+        let holders = present.iter().map(|(at, it)| ((context_of(&at.subject), it.id), at)).into_map();
         for (place, stored) in source.catalog.references_first(wanted.keys().cloned()) {
             let (known, id) = (present.get(place), or_dash(stored.id));
             let conflict = match (known, holders.get(&(context_of(&place.subject), stored.id))) {
@@ -71,7 +70,7 @@ impl<'a> Plan<'a> {
     }
 
     fn add_configs(&mut self, source: &'a Survey, target: &Survey) {
-        let subjects: BTreeSet<_> = source.catalog.versions.keys().map(|place| &place.subject).collect();
+        let subjects = source.catalog.versions.keys().map(|place| &place.subject).into_set();
         let has_own_subjects = target.catalog.versions.keys().any(|place| !subjects.contains(&place.subject));
         for (scope, config) in &source.configs {
             let known = target.configs.get(scope);
@@ -96,8 +95,7 @@ impl<'a> Plan<'a> {
 fn is_same(versions: [(&Survey, &Place); 2]) -> bool {
     let [left, right] = versions.map(|(survey, place)| {
         let definition = &survey.catalog.versions[place].definition;
-        let references: BTreeSet<_> =
-            definition.references.iter().map(|it| (&it.name, it.place(&place.subject))).collect();
+        let references = definition.references.iter().map(|it| (&it.name, it.place(&place.subject))).into_set();
         (definition.type_name(), references, &definition.metadata, &definition.rule_set)
     });
     let [left_text, right_text] = versions.map(|(survey, place)| &survey.catalog.versions[place].definition.schema);

@@ -1,9 +1,10 @@
 //! All versions and configs of a registry.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use futures_util::{StreamExt, stream};
 use serde_json::{Map, Value};
+use weir_protocol::ordered::Ordered;
 
 use crate::error::CommandError;
 use crate::registry::{Catalog, Place, Registry, RegistryError, Setting, context_of};
@@ -27,7 +28,7 @@ impl Survey {
     pub(super) async fn of(registry: &Registry) -> Result<Self, RegistryError> {
         let subjects = registry.subjects(true).await?;
         let mut survey = Self { catalog: registry.catalog(&subjects).await?, configs: BTreeMap::new() };
-        let scopes: BTreeSet<_> = subjects.iter().flat_map(|it| [Some(&**it), scope_above(it)]).chain([None]).collect();
+        let scopes = subjects.iter().flat_map(|it| [Some(&**it), scope_above(it)]).chain([None]).into_set();
         let ask = |scope| async move { (scope, registry.setting(Setting::Config, scope).await) };
         let mut answers = stream::iter(scopes).map(ask).buffer_unordered(Registry::AT_ONCE);
         while let Some((scope, config)) = answers.next().await {

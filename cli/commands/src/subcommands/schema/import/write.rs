@@ -3,11 +3,10 @@
 //! Whole contexts enter that mode, so that no client is given an id that the import still needs. A change that the registry
 //! refuses does not hold up the others.
 
-use std::collections::BTreeSet;
-
 use serde::Serialize;
 use serde::de::IgnoredAny;
 use weir_admin::text::shell::quoted;
+use weir_protocol::ordered::Ordered;
 
 use super::plan::Plan;
 use super::survey::scope_above;
@@ -64,8 +63,8 @@ async fn enter_import<'a>(
     changed: &mut Vec<EarlierMode<'a>>,
 ) -> Result<(), RegistryError> {
     let places = plan.copies.iter().map(|(place, _)| *place).chain(plan.deletes.iter().copied());
-    let written: BTreeSet<_> = places.map(|it| Some(&*it.subject)).chain(plan.configs.iter().map(|it| it.0)).collect();
-    let contexts: BTreeSet<_> = written.iter().map(|scope| scope.and_then(scope_above)).collect();
+    let written = places.map(|it| Some(&*it.subject)).chain(plan.configs.iter().map(|it| it.0)).into_set();
+    let contexts = written.iter().map(|scope| scope.and_then(scope_above)).into_set();
     // All modes are read first: some registries show an inherited mode as the scope's own.
     let mut to_change = Vec::new();
     for scope in written.union(&contexts).copied() {

@@ -1,11 +1,10 @@
 //! Checks of encryption at rest: the nodes without a master key, and the data that the others still hold in the clear.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use weir_admin::finding::{Outcome, Severity, named};
 use weir_broker::config::encryption::{KEY, KEY_COMMAND, KEY_FILE};
 use weir_private::troubles::{Facts, Kind, Trouble};
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use super::found;
 use super::survey::{BrokerSettings, Survey};
@@ -17,9 +16,9 @@ pub(super) fn master_keys(survey: &Survey) -> Outcome {
         return Outcome::Unanswered("only Weir encrypts its disks".to_owned());
     }
     let has_key = |broker: &BrokerSettings| [KEY_FILE, KEY, KEY_COMMAND].iter().any(|key| !broker.text(key).is_empty());
-    let brokers: BTreeSet<_> = survey.brokers.iter().filter(|(_, it)| !has_key(it)).map(|(id, _)| *id).collect();
+    let brokers = survey.brokers.iter().filter(|(_, it)| !has_key(it)).map(|(id, _)| *id).into_set();
     let controllers = reported(survey, Kind::WithoutMasterKey).filter_map(|(_, trouble)| trouble.facts.node);
-    let controllers: BTreeSet<_> = controllers.map(|id| format!("controller {id}")).collect();
+    let controllers = controllers.map(|id| format!("controller {id}")).into_set();
     let nodes = (!brokers.is_empty()).then(|| named(&brokers)).into_iter().chain(controllers).collect();
     let severity = if brokers.len() == survey.brokers.len() { Severity::Note } else { Severity::Problem };
     let effect = "Records, users and settings can be read from their disks, and from what they upload to a bucket.";
@@ -43,9 +42,9 @@ fn places(survey: &Survey, kind: Kind, what: &str) -> Outcome {
         Some(controller) => format!("{place} on controller {controller}"),
         None => format!("{place} (broker {broker})"),
     };
-    let reported: BTreeMap<_, _> = reported(survey, kind).map(|(broker, it)| (place(broker, &it.facts), it)).collect();
+    let reported = reported(survey, kind).map(|(broker, it)| (place(broker, &it.facts), it)).into_map();
     let Some(first) = reported.values().next() else { return Outcome::Well };
-    let next: BTreeSet<_> = reported.values().map(|trouble| trouble.next.as_str()).collect();
+    let next = reported.values().map(|trouble| trouble.next.as_str()).into_set();
     let (places, next) = (reported.keys().cloned().collect(), Vec::from_iter(next).join("; and "));
     found(Severity::Problem, what, places, &first.effect, &next)
 }

@@ -1,10 +1,9 @@
 //! Checks of the ACLs and the users.
 
-use std::collections::BTreeSet;
-
 use weir_admin::finding::{Outcome, Severity};
 use weir_admin::text::acl_words::{operation_word, resources};
 use weir_protocol::acl::{self, ANONYMOUS, Acl, CLUSTER_NAME, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
+use weir_protocol::ordered::Ordered;
 
 use super::found;
 use super::survey::Survey;
@@ -38,7 +37,7 @@ pub(super) fn administrators(survey: &Survey) -> Outcome {
         let is_on_cluster = acl.resource_type == ResourceType::Cluster && acl.covers(CLUSTER_NAME);
         is_on_cluster && matches!(acl.operation, Operation::All | Operation::Alter | Operation::ClusterAction)
     };
-    let principals: BTreeSet<String> = allowing(acls).filter(is_mighty).map(|acl| acl.principal.to_string()).collect();
+    let principals = allowing(acls).filter(is_mighty).map(|acl| acl.principal.to_string()).into_set();
     let effect = "Beside the super users, these can change ACLs and users, or read every topic as a node does.";
     let next = "`weir acl list --cluster` shows their rights";
     found(Severity::Note, "administrators by ACL", principals.into_iter().collect(), effect, next)
@@ -74,7 +73,7 @@ pub(super) fn idle_users(survey: &Survey) -> Outcome {
         return Outcome::Unanswered("the brokers do not report super.users".to_owned());
     }
     let super_users = survey.brokers.values().flat_map(|it| acl::super_users(it.text("super.users")));
-    let with_rights: BTreeSet<&str> = allowing(acls).map(|acl| &*acl.principal).chain(super_users).collect();
+    let with_rights = allowing(acls).map(|acl| &*acl.principal).chain(super_users).into_set();
     let idle = users.iter().filter(|user| !with_rights.contains(&*format!("User:{user}")));
     let effect = "They can log in, although no ACL allows them anything by name.";
     let next = "give them rights, or remove them with `weir user delete NAME`";

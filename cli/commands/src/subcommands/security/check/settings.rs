@@ -6,6 +6,7 @@ use weir_admin::finding::{Outcome, Severity, named};
 use weir_broker::config::definition::list;
 use weir_client::Address;
 use weir_protocol::acl::{self, ANONYMOUS, AUTHORISERS};
+use weir_protocol::ordered::Ordered;
 
 use super::found;
 use super::survey::{BrokerSettings, HIDDEN, Listener, Survey};
@@ -143,7 +144,7 @@ pub(super) fn tokens(survey: &Survey) -> Outcome {
 
 pub(super) fn stored_passwords(survey: &Survey) -> Outcome {
     let lacks_key = |id: &_| survey.brokers.get(id).is_some_and(|it| it.text("secrets.key.file").is_empty());
-    let open: BTreeSet<_> = survey.with_stored_passwords.iter().copied().filter(lacks_key).collect();
+    let open = survey.with_stored_passwords.iter().copied().filter(lacks_key).into_set();
     let objects = Vec::from_iter((!open.is_empty()).then(|| named(&open)));
     let effect = "Passwords and keys that were set while a broker ran are stored in the metadata log of every node, and in its backups.";
     let next = "set secrets.key.file on every node and then set new passwords, or keep them in the brokers' files";

@@ -11,6 +11,7 @@ use weir_private::troubles::Trouble;
 use weir_protocol::acl::{Acl, AclFilter};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
+use weir_protocol::ordered::Ordered;
 
 use crate::error::{CommandError, reason};
 use crate::subcommands::security::design::is_loopback;
@@ -105,17 +106,17 @@ pub(super) async fn ask(admin: &Admin) -> Result<Survey, CommandError> {
         settings_of(admin, *id).await.map(|settings| (*id, settings)).map_err(failed)
     }));
     let told = settings.await.into_iter().collect::<Result<Vec<_>, _>>()?;
-    let with_stored_passwords = told.iter().filter(|(_, (_, stores))| *stores).map(|(id, _)| *id).collect();
-    let brokers = told.into_iter().map(|(id, (settings, _))| (id, settings)).collect();
+    let with_stored_passwords = told.iter().filter(|(_, (_, stores))| *stores).map(|(id, _)| *id).into_set();
+    let brokers = told.into_iter().map(|(id, (settings, _))| (id, settings)).into_map();
     let acls = match admin.describe_acls(&AclFilter::default()).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(Vec::new()),
         answer => answer.map_err(|error| reason(&error)),
     };
     let troubles =
         metadata.brokers.keys().map(async |id| (*id, admin.security_troubles(*id).await.map_err(|it| reason(&it))));
-    let troubles = join_all(troubles).await.into_iter().collect();
+    let troubles = join_all(troubles).await.into_iter().into_map();
     let mut survey = Survey { brokers, acls, with_stored_passwords, users: Ok(BTreeSet::new()), troubles };
-    survey.users = admin.scram_users().await.map(|users| users.into_keys().collect()).map_err(|error| reason(&error));
+    survey.users = admin.scram_users().await.map(|users| users.into_keys().into_set()).map_err(|error| reason(&error));
     let has_keys = survey.brokers.values().any(|broker| !broker.text("secrets.key.file").is_empty());
     if let (true, Ok(users)) = (has_keys, &mut survey.users)
         && let Ok(AccountsResponse::AccessKeys(keys)) =

@@ -1,4 +1,4 @@
-//! Why a trace is refused, and the way out.
+//! Why a trace is refused, and the remedy.
 
 use std::path::PathBuf;
 

@@ -8,6 +8,7 @@ use serde::Serialize;
 use weir_admin::finding::{counted, some};
 use weir_admin::text::{quantity, timestamp};
 use weir_controller::autoscale::{Measure, TracePoint};
+use weir_protocol::ordered::Ordered;
 
 use super::direction::Direction;
 use super::series::Series;
@@ -57,7 +58,7 @@ impl Summary {
     pub(super) fn new(points: &[TracePoint], series: &[Series], notes: Notes) -> Self {
         let side = |direction, rate: fn(&TracePoint) -> u64| {
             let series = series.iter().filter(|it| it.direction == direction);
-            let units: BTreeSet<String> = series.clone().flat_map(|it| it.units.iter().cloned()).collect();
+            let units = series.clone().flat_map(|it| it.units.iter().cloned()).into_set();
             let peak = points.iter().rev().max_by_key(|point| rate(point));
             Side {
                 columns: series.map(|it| it.name.clone()).collect(),

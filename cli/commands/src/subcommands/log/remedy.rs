@@ -5,14 +5,14 @@ use std::io::ErrorKind;
 use weir_storage::encryption::UnknownKey;
 use weir_storage::inspect::Problem;
 
-/// The way out of a file that this user may not read.
+/// The remedy for a file that this user may not read.
 pub(super) const AS_OWNER: &str = "run this command as the user that the broker runs as";
 
-/// The way out of a damaged object.
+/// The remedy for a damaged object.
 pub(super) const REPLACE_OBJECT: &str = "restore the object from an earlier version or a copy of the bucket; `weir \
     health` shows whether a topic needs it. A downloaded copy must keep its name and folders: CLUSTER_ID/data/NAME";
 
-/// The way out of an object that a later release has written.
+/// The remedy for an object that a later release has written.
 pub(super) const UPGRADE: &str = "check it with the release that the cluster runs";
 
 const REPLACE_METADATA: &str = "if there are other controllers, stop this node and move __cluster_metadata-0 out of the \
