@@ -12,6 +12,11 @@ pub fn tests_dir() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
 }
 
+/// The root of the repository.
+pub fn repository() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this crate is a folder of the repository")
+}
+
 /// Directory in which `tests/run` installs Apache Kafka and the dependencies of the drivers.
 pub fn cache_dir() -> PathBuf {
     env::var_os("WEIR_TESTS_CACHE").map_or_else(|| tests_dir().join(".cache"), PathBuf::from)

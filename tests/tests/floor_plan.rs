@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use weir_tests::paths::repository;
+
 /// The folders of the product's crates. Each depends only on those before it.
 const CRATES: [&str; 15] = [
     "protocol",
@@ -57,10 +59,6 @@ const BROKER_ROOMS: [&str; 25] = [
 
 /// For each room, the rooms that it imports, each with a file that does so.
 type Imports = BTreeMap<String, BTreeMap<String, PathBuf>>;
-
-fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
-}
 
 /// The source files below `dir` that are not tests.
 fn sources(dir: &Path) -> Vec<PathBuf> {
@@ -159,7 +157,7 @@ fn circles(imports: &Imports) -> Vec<String> {
 fn dependencies(name: &str) -> Vec<String> {
     let manifest = fs::read_to_string(repository().join(name).join("Cargo.toml")).unwrap();
     let used = manifest.lines().filter_map(|line| line.strip_prefix("weir-")?.split(['.', ' ']).next());
-    used.map(str::to_owned).collect()
+    used.filter(|used| *used != "wait").map(str::to_owned).collect()
 }
 
 /// The fields that serde reads with their type's own reader, from the tokens that begin with the `derive` of an item.
@@ -218,10 +216,20 @@ fn a_crate_depends_only_on_crates_before_it() {
 }
 
 #[test]
+fn only_tests_depend_on_the_crate_for_waiting() {
+    for name in CRATES {
+        let manifest = fs::read_to_string(repository().join(name).join("Cargo.toml")).unwrap();
+        let mut of_product = manifest.split("\n[").filter(|table| !table.starts_with("dev-dependencies]"));
+        assert!(!of_product.any(|table| table.contains("weir-wait")), "{name}");
+    }
+}
+
+#[test]
 fn every_crate_is_in_the_list() {
     let manifest = fs::read_to_string(repository().join("Cargo.toml")).unwrap();
     let folders = manifest.lines().filter(|line| line.starts_with("weir-")).filter_map(|line| line.split('"').nth(1));
-    assert_eq!(folders.chain(["cli"]).collect::<BTreeSet<_>>(), BTreeSet::from(CRATES));
+    let of_product = folders.filter(|folder| *folder != "tests/wait");
+    assert_eq!(of_product.chain(["cli"]).collect::<BTreeSet<_>>(), BTreeSet::from(CRATES));
 }
 
 #[test]

@@ -12,7 +12,7 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 #[test]
 fn every_test_file_is_a_module_of_main_or_a_target_of_the_manifest() {
     let mut forgotten = Vec::new();
-    for package in entries(&paths::tests_dir().join("..")) {
+    for package in entries(paths::repository()) {
         let Ok(main) = fs::read_to_string(package.join("tests/main.rs")) else { continue };
         let manifest = fs::read_to_string(package.join("Cargo.toml")).expect("a manifest");
         let is_rust = |path: &PathBuf| {

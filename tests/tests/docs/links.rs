@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use super::repository;
+use weir_tests::paths::repository;
 
 const INDEX: &str = "docs/README.md";
 

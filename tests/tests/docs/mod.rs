@@ -2,9 +2,3 @@
 
 mod links;
 mod routes;
-
-use std::path::Path;
-
-fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
-}

@@ -5,7 +5,7 @@
 
 use std::fs;
 
-use super::repository;
+use weir_tests::paths::repository;
 
 const PAGE: &str = "docs/reference/routes.md";
 

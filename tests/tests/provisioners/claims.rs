@@ -32,7 +32,7 @@ async fn remove_all(provisioner: &dyn Provisioner) {
 
 #[test]
 fn the_manifest_retains_claims_and_lets_the_cluster_delete_them() {
-    let manifest = std::fs::read_to_string(paths::tests_dir().join("../docker/kubernetes.yaml")).unwrap();
+    let manifest = std::fs::read_to_string(paths::repository().join("docker/kubernetes.yaml")).unwrap();
     assert!(manifest.contains("{whenScaled: Retain, whenDeleted: Retain}"));
     assert!(manifest.contains("resources: [persistentvolumeclaims], verbs: [list, update, delete]"));
 }

@@ -5,7 +5,6 @@
 
 use std::fs;
 use std::io;
-use std::path::PathBuf;
 use std::process::Command;
 use std::str::Lines;
 
@@ -58,20 +57,16 @@ pub(crate) fn configuration_file(page: &str, index: usize) -> io::Result<String>
     file.ok_or_else(|| io::Error::other(format!("{page} shows no configuration file {index}")))
 }
 
-fn in_repository(path: &str) -> PathBuf {
-    paths::tests_dir().join("..").join(path)
-}
-
 /// Returns this page, or the pages below this folder.
 fn pages(path: &str) -> io::Result<Vec<String>> {
     if RUN_ELSEWHERE.contains(&path) {
         return Ok(Vec::new());
     }
-    if !in_repository(path).is_dir() {
+    if !paths::repository().join(path).is_dir() {
         return Ok(Vec::from_iter(path.ends_with(".md").then(|| path.to_owned())));
     }
     let mut found = Vec::new();
-    for entry in fs::read_dir(in_repository(path))? {
+    for entry in fs::read_dir(paths::repository().join(path))? {
         found.extend(pages(&format!("{path}/{}", entry?.file_name().display()))?);
     }
     found.sort();
@@ -79,7 +74,7 @@ fn pages(path: &str) -> io::Result<Vec<String>> {
 }
 
 fn read_page(page: &str) -> io::Result<String> {
-    fs::read_to_string(in_repository(page))
+    fs::read_to_string(paths::repository().join(page))
 }
 
 /// The blocks of code in a page that are in this language.
