@@ -10,16 +10,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use weir_wait::PATIENCE;
+
 use crate::certificates::Certificates;
 use crate::paths;
 use crate::ports;
 use crate::process::{Process, output_of};
 use crate::readiness;
 
-/// How long its start may take on a loaded machine.
-const START_PATIENCE: Duration = Duration::from_secs(120);
-/// How long its stop may take.
-const STOP_PATIENCE: Duration = Duration::from_secs(60);
 /// The version of the formatted directory's layout; part of its name in the cache.
 const FORMATTED: &str = "apache-kafka-formatted-3";
 /// A fixed cluster id, which its format tool asks for.
@@ -128,7 +126,7 @@ impl ApacheKafka {
         command.arg("kafka.Kafka").arg(&config);
         let mut process = Process::start(&mut command, &options.dir.join("kafka.log"))?;
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, options.port));
-        let ready_after = readiness::wait_until_answers(address, &mut process, START_PATIENCE)?;
+        let ready_after = readiness::wait_until_answers(address, &mut process, PATIENCE)?;
         Ok(ApacheKafka { options, process, ready_after })
     }
 
@@ -154,7 +152,7 @@ impl ApacheKafka {
 
     /// Stops it as an operator does.
     pub fn stop(mut self) -> io::Result<ApacheKafkaOptions> {
-        self.process.stop(STOP_PATIENCE)?;
+        self.process.stop(PATIENCE)?;
         Ok(self.options.clone())
     }
 }

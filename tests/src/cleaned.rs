@@ -2,13 +2,10 @@
 
 use std::io;
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use weir_storage::checkpoint::{self, CLEANER_OFFSET_FILE, PartitionOffset};
-
-/// How often the checkpoint is read while waiting for a pass.
-const POLL: Duration = Duration::from_millis(10);
+use weir_wait::try_until;
 
 /// The offset below which a partition was cleaned; 0 before its first pass.
 pub fn cleaned_to(data_dir: &Path, topic: &str, partition: i32) -> io::Result<i64> {
@@ -26,17 +23,10 @@ pub fn wait_until_cleaned(
     offset: i64,
     patience: Duration,
 ) -> io::Result<()> {
-    let deadline = Instant::now() + patience;
-    loop {
-        let cleaned = cleaned_to(data_dir, topic, partition)?;
-        if cleaned >= offset {
-            return Ok(());
+    try_until(patience, || match cleaned_to(data_dir, topic, partition)? {
+        cleaned if cleaned >= offset => Ok(()),
+        cleaned => {
+            Err(io::Error::other(format!("{topic}-{partition} is cleaned up to offset {cleaned} and not {offset}")))
         }
-        if Instant::now() > deadline {
-            return Err(io::Error::other(format!(
-                "{topic}-{partition} is cleaned up to offset {cleaned} and not {offset} after {patience:?}"
-            )));
-        }
-        thread::sleep(POLL);
-    }
+    })
 }

@@ -3,13 +3,11 @@
 //! Only a `weir` with debug assertions has such points. A thread that is held goes on by itself after 30 s.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-use std::{fs, io, thread};
+use std::time::Duration;
+use std::{fs, io};
 
 use weir_storage::hold_point;
-
-/// Interval between two checks of whether a point is reached.
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+use weir_wait::try_until;
 
 /// The hold points of the nodes that were started with [`HoldPoints::variable`] in their environment.
 #[derive(Debug, Clone)]
@@ -58,15 +56,13 @@ impl Hold {
 
     /// Waits until a thread has reached the point. Fails with [`io::ErrorKind::TimedOut`] after `patience`.
     pub fn wait_until_reached(&self, patience: Duration) -> io::Result<()> {
-        let deadline = Instant::now() + patience;
-        while !self.is_reached() {
-            if Instant::now() > deadline {
-                let said = format!("no thread reached {} within {patience:?}", self.held.display());
-                return Err(io::Error::new(io::ErrorKind::TimedOut, said));
+        try_until(patience, || {
+            if self.is_reached() {
+                return Ok(());
             }
-            thread::sleep(POLL_INTERVAL);
-        }
-        Ok(())
+            let said = format!("no thread reached {} within {patience:?}", self.held.display());
+            Err(io::Error::new(io::ErrorKind::TimedOut, said))
+        })
     }
 
     /// Lets the threads at the point go on.

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafka_protocol::messages::{ConsumerGroupHeartbeatRequest, FindCoordinatorRequest, GroupId, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
+use weir_wait::{PATIENCE, try_until};
 
 use crate::wire::Wire;
 
@@ -18,9 +18,6 @@ pub const TOPIC: &str = "consumed";
 /// The version of ConsumerGroupHeartbeat that members send.
 pub const HEARTBEAT: i16 = 1;
 const FIND_COORDINATOR: i16 = 3;
-/// How long a coordinator may take to appear and to load, and how often it is asked for.
-const PATIENCE: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(2);
 
 /// A string as messages hold it.
 pub fn text(text: impl Into<String>) -> StrBytes {
@@ -29,15 +26,14 @@ pub fn text(text: impl Into<String>) -> StrBytes {
 
 /// Repeats `ask` while it returns a code that clients retry. Any other error is final.
 pub fn until_served<T>(mut ask: impl FnMut() -> io::Result<(i16, T)>) -> io::Result<T> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        match ask()? {
-            (0, answer) => return Ok(answer),
-            (code, _) if ErrorCode::from_code(code).is_retriable() && Instant::now() < deadline => thread::sleep(POLL),
-            (code, _) => {
-                return Err(io::Error::other(format!("a coordinator answers {}", ErrorCode::from_code(code).name())));
-            }
-        }
+    let refusal = |code| io::Error::other(format!("the broker answers {}", ErrorCode::from_code(code).name()));
+    let last = try_until(PATIENCE, || match ask() {
+        Ok((code, _)) if ErrorCode::from_code(code).is_retriable() => Err(refusal(code)),
+        last => Ok(last),
+    });
+    match last.flatten()? {
+        (0, answer) => Ok(answer),
+        (code, _) => Err(refusal(code)),
     }
 }
 

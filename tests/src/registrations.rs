@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
+use weir_wait::try_until;
 
-use crate::cluster::{Cluster, Node, Watch};
+use crate::cluster::{Cluster, Node};
 use crate::verdict::Verdict;
 use crate::web::{Answer, Web};
 
@@ -43,7 +44,7 @@ struct History {
 #[derive(Debug)]
 pub struct Registrations {
     nodes: Vec<Web>,
-    watch: Watch,
+
     patience: Duration,
     schemas_made: AtomicUsize,
     history: Mutex<History>,
@@ -58,7 +59,7 @@ impl Registrations {
     /// Uses the nodes of `cluster`, and repeats a request for as long as `patience`.
     pub fn new(cluster: &Cluster, patience: Duration) -> Self {
         let (nodes, (schemas_made, history)) = (cluster.nodes().iter().map(Node::web).collect(), Default::default());
-        Self { nodes, watch: cluster.watch(), patience, schemas_made, history }
+        Self { nodes, patience, schemas_made, history }
     }
 
     /// Hands the history over to a user of the cluster that was restored from this one.
@@ -79,7 +80,7 @@ impl Registrations {
     /// Returns the first final answer to a request, which may have been carried out more than once. A null is no body.
     pub fn ask(&self, method: &str, path: &str, body: &Value) -> io::Result<Answer> {
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        self.watch.wait_for(self.patience, || {
+        try_until(self.patience, || {
             let answer = self.any_node().send(method, path, &body)?;
             if is_retriable(answer.status) { Err(unexpected(method, path, &answer)) } else { Ok(answer) }
         })
@@ -131,7 +132,7 @@ impl Registrations {
 
     /// Checks every node against the history, while no registration or delete is under way.
     pub fn check(&self, verdict: &mut Verdict) {
-        let agreed = self.watch.wait_for(self.patience, || self.agreed_versions());
+        let agreed = try_until(self.patience, || self.agreed_versions());
         verdict.holds("all nodes list the same schemas", agreed.is_ok(), || format!("{agreed:?}"));
         let Ok(listed) = agreed else { return };
         let History { kept, purged } = &*self.history();
@@ -150,7 +151,7 @@ impl Registrations {
             ((&first.schema, &first.references) != (&it.schema, &it.references)).then(|| format!("{first:?}, {it:?}"))
         });
         verdict.check("every id names one schema", &Vec::from_iter(clashes));
-        let serves = |node| self.watch.wait_for(self.patience, || wrong_ids(node, &listed));
+        let serves = |node| try_until(self.patience, || wrong_ids(node, &listed));
         let wrong = self.nodes.iter().flat_map(|node| serves(node).unwrap_or_else(|error| vec![error.to_string()]));
         verdict.check("every node serves that schema by its id", &Vec::from_iter(wrong));
     }

@@ -2,10 +2,10 @@
 //! has added.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-use std::{fs, thread};
+use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::IteratorRandom;
@@ -14,12 +14,10 @@ use weir_controller::autoscale::Status;
 use weir_controller::decide::ApiError;
 use weir_private::framing;
 use weir_private::numbers::PrivateApi;
+use weir_wait::{matching, try_until};
 
 use crate::process::complaints;
 use crate::wire::Wire;
-
-/// How often the cluster is asked while waiting for it to change.
-const POLL: Duration = Duration::from_millis(50);
 
 /// A serverless cluster whose added brokers are processes.
 #[derive(Clone, Debug)]
@@ -61,16 +59,7 @@ impl Scaling {
 
     /// Waits for a status that `is_reached`; past `patience`, the error shows the last one.
     pub fn wait_for(&self, patience: Duration, mut is_reached: impl FnMut(&Status) -> bool) -> io::Result<Status> {
-        let deadline = Instant::now() + patience;
-        loop {
-            match self.status() {
-                Ok(status) if is_reached(&status) => return Ok(status),
-                last if Instant::now() > deadline => {
-                    return Err(io::Error::other(format!("after {patience:?}: {last:?}")));
-                }
-                _ => thread::sleep(POLL),
-            }
-        }
+        try_until(patience, || matching(self.status()?, &mut is_reached))
     }
 
     /// Waits until the cluster wants a number of brokers that `is_meant`, and [has settled](has_settled) on it.

@@ -3,7 +3,6 @@
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::sync::Arc;
-use std::time::Duration;
 
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::Request;
@@ -11,11 +10,9 @@ use rustls::client::Resumption;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, HandshakeKind, RootCertStore, StreamOwned, SupportedProtocolVersion};
 use weir_client::{Identity, Store, pem};
+use weir_wait::PATIENCE;
 
 use crate::wire;
-
-/// How long a broker may take to answer.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A client that resumes its sessions where the broker lets it.
 #[derive(Clone, Debug)]

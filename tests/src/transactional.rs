@@ -2,8 +2,7 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -17,12 +16,8 @@ use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::BatchBuilder;
 
+use crate::member::until_served;
 use crate::wire::{self, Wire};
-
-/// How long the coordinator may take to be available.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// How often it is asked meanwhile.
-const POLL: Duration = Duration::from_millis(10);
 
 /// The versions of the requests that a generation of clients sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,20 +68,20 @@ impl Transactional {
         let init = InitProducerIdRequest::default()
             .with_transactional_id(Some(id.clone()))
             .with_transaction_timeout_ms(timeout.as_millis() as i32);
-        let started = Instant::now();
-        loop {
+        let answer = until_served(|| {
             wire.call(&find, 1)?;
-            let answer = wire.call(&init, protocol.init)?;
-            match ErrorCode::from_code(answer.error_code) {
-                ErrorCode::None => {
-                    let (producer_id, epoch) = (answer.producer_id, answer.producer_epoch);
-                    let topic = wire::topic_name(topic);
-                    return Ok(Self { wire, id, producer_id, epoch, protocol, topic, sequences: HashMap::new() });
-                }
-                code if code.is_retriable() && started.elapsed() < PATIENCE => thread::sleep(POLL),
-                code => return Err(io::Error::other(format!("InitProducerId: {code:?}"))),
-            }
-        }
+            wire.call(&init, protocol.init).map(|answer| (answer.error_code, answer))
+        })?;
+        let topic = wire::topic_name(topic);
+        Ok(Self {
+            wire,
+            id,
+            producer_id: answer.producer_id,
+            epoch: answer.producer_epoch,
+            protocol,
+            topic,
+            sequences: HashMap::new(),
+        })
     }
 
     /// Adds partitions to the transaction, if the protocol has the producer do so. Returns the code of the first.
@@ -130,18 +125,13 @@ impl Transactional {
     /// Adds the partitions, and writes one record to each. Repeats what finds the last transaction still ending.
     pub fn write(&mut self, partitions: &[i32], value: &[u8]) -> io::Result<()> {
         let request = self.request(partitions, value)?;
-        let started = Instant::now();
-        loop {
+        until_served(|| {
             let codes = match self.add(partitions)? {
                 ErrorCode::None => self.send(&request)?,
                 refused => vec![refused],
             };
-            match codes.into_iter().find(|code| *code != ErrorCode::None) {
-                None => return Ok(()),
-                Some(code) if code.is_retriable() && started.elapsed() < PATIENCE => thread::sleep(POLL),
-                Some(code) => return Err(io::Error::other(format!("Produce: {code:?}"))),
-            }
-        }
+            Ok((codes.into_iter().map(ErrorCode::code).find(|code| *code != 0).unwrap_or(0), ()))
+        })
     }
 
     /// Commits or aborts, and takes the epoch of the next transaction.

@@ -4,17 +4,15 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rdkafka::producer::{Producer, ThreadedProducer};
+use weir_wait::{matching, try_until};
 
 use crate::gaps::Gaps;
 use crate::ledger::{Ledger, Violation};
 use crate::load::{Acknowledgements, AnyError, Load};
 use crate::verdict::Verdict;
-
-/// How often it is checked whether every partition is written to.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// A load at work.
 pub struct VerifiedLoad {
@@ -37,13 +35,8 @@ impl VerifiedLoad {
         let producer = load.producer(Arc::clone(&ledger), Arc::clone(&gaps))?;
         let sender = load.spawn_sender(Arc::clone(&producer), Arc::clone(&goes_on));
         let reader = load.spawn_reader(Arc::clone(&ledger), Arc::clone(&goes_on))?;
-        let begun = Instant::now();
-        while !gaps.are_all_written() {
-            if begun.elapsed() > load.settle {
-                return Err(format!("not every partition is written to after {:?}", load.settle).into());
-            }
-            thread::sleep(LOOK_EVERY);
-        }
+        try_until(load.settle, || matching(gaps.are_all_written(), |all| *all))
+            .map_err(|_| format!("not every partition is written to after {:?}", load.settle))?;
         Ok(VerifiedLoad { load, ledger, gaps, producer, goes_on, sender, reader })
     }
 

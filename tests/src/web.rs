@@ -2,15 +2,12 @@
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
+use weir_wait::PATIENCE;
 
 use crate::tls_client::TlsClient;
-
-/// How long a node may take to answer.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The address of a listener, and the headers of each request.
 #[derive(Clone, Debug)]

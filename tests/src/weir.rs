@@ -6,17 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
+use weir_wait::PATIENCE;
+
 use crate::certificates::Certificates;
 use crate::paths;
 use crate::ports;
 use crate::process::Process;
 use crate::readiness;
 use crate::web::Web;
-
-/// How long a start may take before the test gives up; the target for the broker is far lower.
-const START_PATIENCE: Duration = Duration::from_secs(30);
-/// How long a stop may take before the test kills it.
-const STOP_PATIENCE: Duration = Duration::from_secs(20);
 
 /// Options of a broker to start.
 #[derive(Debug, Clone)]
@@ -87,7 +84,7 @@ impl WeirOptions {
         std::fs::create_dir_all(&self.dir)?;
         let log = self.dir.join("refused.log");
         let mut process = Process::start(&mut command, &log)?;
-        let status = process.wait(START_PATIENCE)?;
+        let status = process.wait(PATIENCE)?;
         let said = std::fs::read_to_string(&log)?;
         std::fs::remove_file(log)?;
         Ok((status, said))
@@ -181,7 +178,7 @@ impl Weir {
 
     fn until_ready(mut self) -> io::Result<Weir> {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, self.options.port));
-        self.ready_after = readiness::wait_until_answers(address, &mut self.process, START_PATIENCE)?;
+        self.ready_after = readiness::wait_until_answers(address, &mut self.process, PATIENCE)?;
         Ok(self)
     }
 
@@ -228,7 +225,7 @@ impl Weir {
 
     /// Stops it as an operator does, and returns its options.
     pub fn stop(mut self) -> io::Result<WeirOptions> {
-        self.process.stop(STOP_PATIENCE)?;
+        self.process.stop(PATIENCE)?;
         Ok(self.options.clone())
     }
 

@@ -22,6 +22,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
 use uuid::Uuid;
+use weir_wait::PATIENCE;
 
 /// Versions that both Weir and Apache Kafka answer.
 const METADATA: i16 = 9;
@@ -40,8 +41,6 @@ const CLIENT_METRICS_RESOURCE: i8 = 16;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 const API_VERSIONS: i16 = 0;
-/// How long one answer may take: Apache Kafka needs seconds to create a thousand topics.
-const PATIENCE: Duration = Duration::from_secs(120);
 /// How often the metadata is asked for while waiting for it to change.
 const POLL: Duration = Duration::from_millis(1);
 

@@ -3,13 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 use std::{fs, io};
 
-use crate::cluster::Watch;
-
-/// How long a backup may take, on a machine that others use too.
-const BACKUP_PATIENCE: Duration = Duration::from_secs(90);
+use weir_wait::{PATIENCE, try_until};
 
 /// The files below `dir`, sorted. A folder that is missing, or vanishes meanwhile, has none.
 pub fn files_below(dir: &Path) -> Vec<PathBuf> {
@@ -42,7 +38,7 @@ pub fn files_with(texts: &[&str], dirs: &[PathBuf]) -> io::Result<Vec<String>> {
 /// Waits until a backup is complete that began after this call.
 pub fn wait_for_backup(bucket: &Path) -> io::Result<()> {
     let (earlier, mut later) = (BTreeSet::from_iter(objects(bucket, "backups/heads")), BTreeSet::new());
-    Watch::new(Vec::new()).wait_for(BACKUP_PATIENCE, || {
+    try_until(PATIENCE, || {
         later.extend(objects(bucket, "backups/heads").into_iter().filter(|backup| !earlier.contains(backup)));
         // The first one may have been under way.
         if later.len() >= 2 { Ok(()) } else { Err(io::Error::other("the bucket gets no new backup")) }

@@ -1,7 +1,6 @@
 //! A partition as its leader shows it to a consumer: its offsets in both tiers, and its records.
 
 use std::io::{self, Write};
-use std::time::Duration;
 
 use bytes::Bytes;
 use kafka_protocol::messages::fetch_response::PartitionData;
@@ -11,12 +10,11 @@ use kafka_protocol::protocol::StrBytes;
 use weir_client::visible;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::Record;
+use weir_wait::{PATIENCE, try_until};
 
 use crate::cluster::Watch;
 use crate::wire::{self, FETCH, Wire, fetch_request};
 
-/// How long a partition may take to reach an expected state, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(90);
 const FETCH_BYTES: i32 = 1 << 20;
 const FETCH_WAIT_MS: i32 = 500;
 /// The newest version of ListOffsets in the codec. The next one has the same fields.
@@ -98,7 +96,7 @@ impl Partition {
 
     /// Waits until the offsets fulfil `condition`, which `what` describes, and returns them.
     pub fn wait_until(&self, what: &str, condition: impl Fn(Tiers) -> bool) -> io::Result<Tiers> {
-        self.watch.wait_for(PATIENCE, || match self.tiers()? {
+        try_until(PATIENCE, || match self.tiers()? {
             tiers if condition(tiers) => Ok(tiers),
             tiers => Err(io::Error::other(format!("{}-{} is never {what}: {tiers:?}", self.topic, self.index))),
         })
@@ -116,7 +114,7 @@ impl Partition {
 
     /// Appends a batch with `acks=all`, and returns its offset. Repeats a request that a broker refuses.
     pub fn append(&self, batch: &Bytes) -> io::Result<i64> {
-        self.watch.wait_for(PATIENCE, || {
+        try_until(PATIENCE, || {
             let answer = self.leader()?.produce(&self.topic, self.index, batch.clone())?;
             self.check("Produce", answer.error_code).map(|()| answer.base_offset)
         })
@@ -132,7 +130,7 @@ impl Partition {
 
     /// Fetches until an answer has batches. Returns their committed records from `offset` on, and the next offset.
     pub fn poll(&self, offset: i64, max_bytes: i32) -> io::Result<(Vec<Record>, i64)> {
-        self.watch.wait_for(PATIENCE, || {
+        try_until(PATIENCE, || {
             let answer = self.fetch(offset, max_bytes)?;
             self.check("Fetch", answer.error_code)?;
             let aborted = answer.aborted_transactions.unwrap_or_default();

@@ -1,13 +1,13 @@
 //! SeaweedFS as the S3 server, on free ports of loopback and without telemetry. `tests/run` installs it.
 
+use std::fs;
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use serde_json::json;
+use weir_wait::{PATIENCE, try_until};
 
 use super::message::Head;
 use crate::process::Process;
@@ -43,9 +43,6 @@ const FLAGS: [&str; 12] = [
     "-s3.config=s3.json",
     "-dir=data",
 ];
-/// The server takes its first object about 15 seconds after its start.
-const START_PATIENCE: Duration = Duration::from_secs(120);
-const POLL: Duration = Duration::from_millis(100);
 
 /// A running server. It is killed when it is dropped.
 #[derive(Debug)]
@@ -88,19 +85,16 @@ impl SeaweedFs {
     }
 
     fn wait_until_ready(&mut self) -> io::Result<()> {
-        let (deadline, filer) =
-            (Instant::now() + START_PATIENCE, SocketAddr::from((Ipv4Addr::LOCALHOST, self.ports[1])));
+        let filer = SocketAddr::from((Ipv4Addr::LOCALHOST, self.ports[1]));
         let mut has_bucket = false;
-        loop {
+        let ready = try_until(PATIENCE, || {
             has_bucket = has_bucket || send(filer, &format!("POST /buckets/{BUCKET}/"), "").is_ok();
-            let Err(error) = send(self.address(), &format!("PUT /{BUCKET}/ready/probe"), "ready") else {
-                return Ok(());
-            };
-            if self.process.ended()?.is_some() || Instant::now() > deadline {
-                return Err(io::Error::other(format!("SeaweedFS: {error}\n{}", self.process.log_tail(20))));
+            match send(self.address(), &format!("PUT /{BUCKET}/ready/probe"), "ready") {
+                Err(error) if self.process.ended()?.is_none() => Err(error),
+                outcome => Ok(outcome),
             }
-            thread::sleep(POLL);
-        }
+        });
+        ready.flatten().map_err(|error| io::Error::other(format!("SeaweedFS: {error}\n{}", self.process.log_tail(20))))
     }
 }
 
@@ -137,7 +131,7 @@ fn binary() -> PathBuf {
 /// Sends one request, and fails unless it is carried out.
 fn send(address: SocketAddr, request: &str, body: &str) -> io::Result<()> {
     let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(START_PATIENCE))?;
+    stream.set_read_timeout(Some(PATIENCE))?;
     write!(stream, "{request} HTTP/1.1\r\nhost: {address}\r\ncontent-length: {}\r\n\r\n{body}", body.len())?;
     let head = Head::read(&mut io::BufReader::new(stream))?;
     if head.word(1).starts_with('2') { Ok(()) } else { Err(io::Error::other(format!("{request}: {}", head.word(1)))) }

@@ -1,14 +1,15 @@
 //! A bucket and master keys for the nodes of a fault suite, and the restores with which the suite ends.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use std::{fs, io};
 
 use rand::distr::{Alphanumeric, SampleString};
+use weir_wait::{PATIENCE, try_until};
 
 use super::contents::Contents;
 use super::files::{files_below, files_with, objects, wait_for_backup};
-use crate::cluster::{Cluster, Node, NodeOptions, Watch};
+use crate::cluster::{Cluster, Node, NodeOptions};
 use crate::load::AnyError;
 use crate::verdict::Verdict;
 use crate::wire::Wire;
@@ -31,8 +32,6 @@ const TOPIC_CONFIGS: [(&str, &str); 3] =
 /// A restored cluster delivers nothing until it is told to.
 const EXPECTED_ERROR: &str = "a delivery stops: the cluster was restored";
 const MASTER_KEYS: usize = 3;
-/// How long a cluster may take to serve, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Where the nodes of a suite keep their records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,10 +97,10 @@ impl Tiering {
 
     /// Tiers these topics, with a local retention so short that readers need the bucket.
     pub fn switch_on<'a>(&self, bootstrap: &str, topics: impl IntoIterator<Item = &'a str>) -> io::Result<()> {
-        let (watch, address) = (Watch::of(bootstrap), bootstrap.split(',').next().unwrap_or_default());
+        let address = bootstrap.split(',').next().unwrap_or_default();
         let mut changes = topics.into_iter().flat_map(|topic| TOPIC_CONFIGS.map(|(key, value)| (topic, key, value)));
         changes.try_for_each(|(topic, key, value)| {
-            watch.wait_for(PATIENCE, || Wire::connect(address)?.set_topic_config(topic, key, value))
+            try_until(PATIENCE, || Wire::connect(address)?.set_topic_config(topic, key, value))
         })
     }
 
@@ -156,14 +155,14 @@ impl Tiering {
         inspect: impl FnOnce(&Cluster, &mut Verdict),
         verdict: &mut Verdict,
     ) -> Result<(), AnyError> {
-        let (started, watch) = (Instant::now(), Watch::of(bootstrap));
-        let before = watch.wait_for(PATIENCE, || Contents::of(bootstrap))?;
+        let started = Instant::now();
+        let before = try_until(PATIENCE, || Contents::of(bootstrap))?;
         wait_for_backup(&self.bucket)?;
         let mut dirs = lose()?;
         verdict.holds("records are uploaded", !objects(&self.bucket, "data").is_empty(), String::new);
 
         let mut restored = self.restore(nodes)?;
-        let after = watch.wait_for(PATIENCE, || Contents::of(&restored.bootstrap()))?;
+        let after = try_until(PATIENCE, || Contents::of(&restored.bootstrap()))?;
         verdict.check("a restore brings back topics, settings, records and offsets", &before.differences(&after));
         inspect(&restored, verdict);
         let mut complaints = restored.complaints(&["panicked", " ERROR "])?;

@@ -10,14 +10,12 @@ mod watch;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+
+use weir_wait::PATIENCE;
 
 pub use node::{Node, NodeOptions, Roles};
 pub use program::Program;
 pub use watch::{PartitionState, Watch};
-
-/// How long a cluster may take to start.
-const START_PATIENCE: Duration = Duration::from_secs(120);
 
 /// A running cluster: nodes by their place, each running or not.
 #[derive(Debug)]
@@ -48,7 +46,7 @@ impl Cluster {
         for node in &mut self.nodes {
             node.spawn()?;
         }
-        self.nodes.iter_mut().try_for_each(|node| node.wait_until_ready(START_PATIENCE))
+        self.nodes.iter_mut().try_for_each(|node| node.wait_until_ready(PATIENCE))
     }
 
     /// Kills every node, and returns their log directories.

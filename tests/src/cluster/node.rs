@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use weir_wait::PATIENCE;
 
 use super::program::Program;
 use crate::network::Host;
@@ -17,8 +18,6 @@ use crate::web::Web;
 
 /// How often a node is asked whether it is ready.
 const POLL: Duration = Duration::from_millis(2);
-/// How long a stop may take before the node is killed.
-const STOP_PATIENCE: Duration = Duration::from_secs(60);
 /// How long `/health` may take to answer.
 const HTTP_PATIENCE: Duration = Duration::from_secs(5);
 
@@ -288,7 +287,7 @@ impl Node {
     pub fn stop(&mut self) -> io::Result<Duration> {
         let asked = Instant::now();
         if let Some(mut process) = self.process.take() {
-            process.stop(STOP_PATIENCE)?;
+            process.stop(PATIENCE)?;
         }
         Ok(asked.elapsed())
     }

@@ -2,19 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::{
     DescribeQuorumRequest, ElectLeadersRequest, FindCoordinatorRequest, MetadataResponse, TopicName,
 };
 use kafka_protocol::protocol::StrBytes;
+use weir_wait::try_until;
 
 use crate::wire::Wire;
 
-/// How often the cluster is asked while waiting for it to change.
-const POLL: Duration = Duration::from_millis(10);
 /// How long one node may take to answer before another is asked.
 const ANSWER_PATIENCE: Duration = Duration::from_secs(2);
 const FIND_COORDINATOR: i16 = 3;
@@ -108,7 +106,7 @@ impl Watch {
 
     /// Waits until every partition of `topic` has a leader and all its replicas in sync.
     pub fn wait_until_whole(&self, topic: &str, patience: Duration) -> io::Result<()> {
-        self.wait_for(patience, || match self.partitions(topic)? {
+        try_until(patience, || match self.partitions(topic)? {
             none if none.is_empty() => Err(io::Error::other(format!("there is no topic {topic}"))),
             partitions => all_whole(&partitions),
         })
@@ -117,7 +115,7 @@ impl Watch {
     /// Returns the leadership of every partition of `topic` to its preferred replica, and waits until all are returned.
     pub fn return_leaders(&self, topic: &str, patience: Duration) -> io::Result<()> {
         let request = ElectLeadersRequest::default().with_topic_partitions(None).with_timeout_ms(1_000);
-        self.wait_for(patience, || {
+        try_until(patience, || {
             let partitions = self.partitions(topic)?;
             let elsewhere = partitions.iter().filter(|partition| partition.replicas.first() != Some(&partition.leader));
             match elsewhere.count() {
@@ -132,21 +130,14 @@ impl Watch {
 
     /// Waits until every partition of every topic has a leader and all its replicas in sync.
     pub fn wait_until_all_whole(&self, patience: Duration) -> io::Result<()> {
-        self.wait_for(patience, || {
+        try_until(patience, || {
             all_whole(&self.ask(|wire| wire.metadata().map(|metadata| partitions_of(&metadata, |_| true)))?)
         })
     }
 
-    /// Repeats `question` until it succeeds and returns its answer; past `patience`, its last error.
-    pub fn wait_for<T>(&self, patience: Duration, mut question: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        let deadline = Instant::now() + patience;
-        loop {
-            match question() {
-                Ok(answer) => return Ok(answer),
-                Err(error) if Instant::now() > deadline => return Err(error),
-                Err(_) => thread::sleep(POLL),
-            }
-        }
+    /// The same as [`try_until`].
+    pub fn wait_for<T>(&self, patience: Duration, question: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+        try_until(patience, question)
     }
 
     /// The `node.id` of a group's coordinator.

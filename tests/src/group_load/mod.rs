@@ -19,6 +19,7 @@ use crate::load::{self, AnyError, Quiet};
 use crate::verdict::Verdict;
 
 use promises::Promises;
+use weir_wait::{matching, try_until};
 
 /// How long the member reads between one commit and the next.
 const COMMIT_EVERY: Duration = Duration::from_millis(20);
@@ -63,13 +64,8 @@ impl GroupLoad {
         let (gaps, goes_on) = (Arc::new(Gaps::new(1)), Arc::new(AtomicBool::new(true)));
         let member = group.spawn_member(&promises, &gaps, &goes_on)?;
         let observer = group.spawn_observer(&promises, &goes_on)?;
-        let begun = Instant::now();
-        while !gaps.are_all_written() {
-            if begun.elapsed() > group.settle {
-                return Err(format!("the group {} has committed nothing after {:?}", group.id, group.settle).into());
-            }
-            thread::sleep(COMMIT_EVERY);
-        }
+        try_until(group.settle, || matching(gaps.are_all_written(), |all| *all))
+            .map_err(|_| format!("the group {} has committed nothing after {:?}", group.id, group.settle))?;
         Ok(GroupLoad { promises, gaps, goes_on, member, observer })
     }
 

@@ -20,9 +20,9 @@ use tokio::runtime::{self, Runtime};
 use tokio::task::JoinHandle;
 use weir_client::{Address, Admin, Client, ClientConfig};
 use weir_protocol::ids::TopicPartition;
+use weir_wait::try_until;
 
 use crate::bucket::Partition;
-use crate::cluster::Watch;
 use crate::load::AnyError;
 use crate::verdict::Verdict;
 use history::{Answer, History};
@@ -92,7 +92,7 @@ impl QueueLoad {
             runtime.spawn(Member { number, client: client.clone(), shared: shared.clone(), random }.run());
         }
         let load = QueueLoad { runtime, admin, bootstrap: bootstrap.to_owned(), settle, shared, writer };
-        load.wait_for(|| {
+        try_until(load.settle, || {
             let has_begun = !load.shared.history().deliveries.is_empty();
             has_begun.then_some(()).ok_or_else(|| io::Error::other("the queue delivers nothing"))
         })?;
@@ -118,10 +118,10 @@ impl QueueLoad {
         self.wind_down();
         self.runtime.block_on(&mut self.writer)?;
         let ends = (0..PARTITIONS).map(|index| self.end_offset(QUEUE, index)).collect::<io::Result<Vec<_>>>()?;
-        let finished = self.wait_for(|| self.is_finished(&ends));
+        let finished = try_until(self.settle, || self.is_finished(&ends));
         verdict.check("a queue is worked off to its end", &Vec::from_iter(finished.err().map(|it| it.to_string())));
 
-        let read = |topic, index| self.wait_for(|| Partition::new(&self.bootstrap, topic, index).read());
+        let read = |topic, index| try_until(self.settle, || Partition::new(&self.bootstrap, topic, index).read());
         for (index, end) in (0..).zip(ends) {
             let records = read(QUEUE, index)?.into_iter().filter(|record| record.offset < end);
             self.shared.history().records.extend(records.map(|it| ((index, it.offset), topics::job_in(&it))));
@@ -135,7 +135,7 @@ impl QueueLoad {
     }
 
     fn end_offset(&self, topic: &str, index: i32) -> io::Result<i64> {
-        self.wait_for(|| Ok(Partition::new(&self.bootstrap, topic, index).list(-1)?.offset))
+        try_until(self.settle, || Ok(Partition::new(&self.bootstrap, topic, index).list(-1)?.offset))
     }
 
     /// Checks that the group has no unfinished record below these offsets of its partitions.
@@ -145,10 +145,6 @@ impl QueueLoad {
         let start = |index: i32| offsets.get(&TopicPartition::new(QUEUE, index))?.start_offset;
         let is_finished = (0..).zip(ends).all(|(index, end)| start(index) >= Some(*end));
         is_finished.then_some(()).ok_or_else(|| io::Error::other(format!("it ends at {ends:?}: {offsets:?}")))
-    }
-
-    fn wait_for<T>(&self, question: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        Watch::of(&self.bootstrap).wait_for(self.settle, question)
     }
 }
 

@@ -32,6 +32,7 @@ use crate::verdict::Verdict;
 use history::{Copied, History, Outcome, Partition, Reading};
 use producer::{TRANSACTION_TIMEOUT, Version};
 use router::Router;
+use weir_wait::{matching, try_until};
 use worker::{Diary, Ending, Job, Worker};
 
 /// Settings for the nodes: few coordinators, whose logs are compacted in a long run.
@@ -52,8 +53,6 @@ const JOBS: [Job; 6] = [
 const MIN_PER_FAULT: usize = 2;
 /// How long the markers of a transaction may take after its timeout, on a machine that others use too.
 const MARKER_PATIENCE: Duration = Duration::from_secs(10);
-/// How often it is checked whether a transaction is open.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// A load at work.
 pub struct TransactionLoad {
@@ -180,13 +179,12 @@ fn partitions(topic: &'static str) -> Vec<Partition> {
 /// Waits until the last transactions have timed out. Returns the partitions in which one stays open.
 fn wait_until_stable(router: &mut Router) -> Vec<String> {
     let deadline = Instant::now() + TRANSACTION_TIMEOUT + MARKER_PATIENCE;
-    let stays_open = |partition| loop {
-        let ends = reader::fetch(router, partition, 0).map(|it| (it.last_stable_offset, it.high_watermark));
-        match ends {
-            Ok((last_stable, high_watermark)) if last_stable == high_watermark => return None,
-            _ if Instant::now() > deadline => return Some(format!("{partition:?}: {ends:?}")),
-            _ => thread::sleep(LOOK_EVERY),
-        }
+    let stays_open = |partition| {
+        let stable = try_until(deadline.saturating_duration_since(Instant::now()), || {
+            let ends = reader::fetch(router, partition, 0).map(|it| (it.last_stable_offset, it.high_watermark));
+            matching(ends, |ends| ends.is_ok_and(|(last_stable, high_watermark)| last_stable == high_watermark))
+        });
+        stable.err().map(|ends| format!("{partition:?}: {ends}"))
     };
     topics().flat_map(partitions).filter_map(stays_open).collect()
 }

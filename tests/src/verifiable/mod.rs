@@ -7,8 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::apache_kafka::java;
 use crate::load::AnyError;
@@ -17,13 +16,10 @@ use crate::process::Process;
 use crate::verdict::Verdict;
 
 use history::History;
+use weir_wait::{PATIENCE, try_until};
 
 /// Records a second.
 const THROUGHPUT: &str = "200";
-/// How often new events are read.
-const POLL: Duration = Duration::from_millis(50);
-/// How long a client may take to stop.
-const STOP_PATIENCE: Duration = Duration::from_secs(60);
 /// Both clients run beside three nodes, so each gets little memory.
 const JVM_FLAGS: [&str; 4] = ["-Xmx96m", "-Xss512k", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 /// Producer settings that are no arguments: by default it gives up at the first error.
@@ -88,18 +84,18 @@ impl VerifiableClients {
     }
 
     fn until(&mut self, what: &str, is_so: impl Fn(&History) -> bool) -> Result<(), AnyError> {
-        let deadline = Instant::now() + self.patience;
-        loop {
-            self.look()?;
-            if is_so(&self.history) {
-                return Ok(());
-            }
-            if Instant::now() > deadline {
-                let said = format!("{}\n{}", self.producer.complaints(), self.consumer.complaints());
-                return Err(format!("the JVM's verifiable clients: gave up waiting until {what}\n{said}").into());
-            }
-            thread::sleep(POLL);
-        }
+        let ended = try_until(self.patience, || match self.look() {
+            Ok(()) if !is_so(&self.history) => Err(io::Error::other(format!("gave up waiting until {what}"))),
+            outcome => Ok(outcome),
+        });
+        let said = |error| {
+            format!(
+                "the JVM's verifiable clients: {error}\n{}\n{}",
+                self.producer.complaints(),
+                self.consumer.complaints()
+            )
+        };
+        Ok(ended.flatten().map_err(said)?)
     }
 
     fn look(&mut self) -> io::Result<()> {
@@ -142,7 +138,7 @@ impl Client {
     /// Asks the client to stop. Its exit status is ignored: a JVM that is stopped this way has one of its own.
     fn stop(&mut self) -> io::Result<()> {
         if self.process.ended()?.is_none() {
-            self.process.stop(STOP_PATIENCE)?;
+            self.process.stop(PATIENCE)?;
         }
         Ok(())
     }

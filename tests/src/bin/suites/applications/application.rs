@@ -3,13 +3,10 @@
 use std::io;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
 
 use rustix::process::Signal;
 use weir_tests::process::Process;
-
-/// How long it may take to stop.
-const STOP_PATIENCE: Duration = Duration::from_secs(60);
+use weir_wait::PATIENCE;
 
 /// The program, which runs except during a restart.
 pub(crate) struct Application {
@@ -28,7 +25,7 @@ impl Application {
     pub(crate) fn restart(&mut self, kill: bool) -> io::Result<()> {
         self.check_runs()?;
         // The exit status of a JVM that is stopped is that of the signal.
-        let ended = if kill { self.process.kill() } else { self.process.stop(STOP_PATIENCE) };
+        let ended = if kill { self.process.kill() } else { self.process.stop(PATIENCE) };
         ended?;
         self.process = Process::start(&mut self.command, &self.log)?;
         Ok(())
@@ -37,7 +34,7 @@ impl Application {
     /// Ends it as an operator does. It must not have ended by itself.
     pub(crate) fn stop(mut self) -> io::Result<()> {
         self.check_runs()?;
-        self.process.stop(STOP_PATIENCE).map(drop)
+        self.process.stop(PATIENCE).map(drop)
     }
 
     /// An error if it has ended by itself.

@@ -28,6 +28,7 @@ use weir_tests::cleaned::cleaned_to;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{AnyError, Load};
 use weir_tests::verdict::Verdict;
+use weir_wait::PATIENCE;
 
 use connect::{Connect, LINES};
 use streams::{CHANGELOG, FOLLOWED, NUMBERS};
@@ -56,8 +57,6 @@ const COMPACTED: [&str; 6] =
     ["__consumer_offsets", "connect-configs", "connect-offsets", "connect-status", CHANGELOG, FOLLOWED];
 /// Time between a recovery and the next restart, in milliseconds.
 const CALM_MS: std::ops::Range<u64> = 3_000..15_000;
-/// How long the cluster may take to be whole again.
-const PATIENCE: Duration = Duration::from_secs(120);
 /// Texts in a node's log that report a fault.
 const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
 

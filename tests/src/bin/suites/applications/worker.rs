@@ -5,13 +5,13 @@ use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::Value;
 use weir_tests::apache_kafka::java;
 use weir_tests::load::AnyError;
 use weir_tests::{paths, ports};
+use weir_wait::try_until;
 
 use super::application::Application;
 
@@ -37,7 +37,6 @@ scheduled.rebalance.max.delay.ms=0
 /// How long the worker may take to answer, and to be at work again after a restart.
 const ANSWER_PATIENCE: Duration = Duration::from_secs(20);
 const PATIENCE: Duration = Duration::from_secs(180);
-const POLL: Duration = Duration::from_millis(250);
 
 /// One worker. All workers of a cluster are in the same group.
 pub(crate) struct Worker {
@@ -108,15 +107,9 @@ impl Worker {
     }
 
     /// Repeats a step until it succeeds.
-    pub(crate) fn until(&self, mut step: impl FnMut() -> io::Result<()>) -> Result<(), AnyError> {
-        let deadline = Instant::now() + PATIENCE;
-        while let Err(error) = step() {
-            if Instant::now() > deadline {
-                return Err(format!("Kafka Connect: {error}\n{}", self.application.log_tail()).into());
-            }
-            thread::sleep(POLL);
-        }
-        Ok(())
+    pub(crate) fn until(&self, step: impl FnMut() -> io::Result<()>) -> Result<(), AnyError> {
+        try_until(PATIENCE, step)
+            .map_err(|error| format!("Kafka Connect: {error}\n{}", self.application.log_tail()).into())
     }
 
     /// One request to the worker: the status and the body of its answer.

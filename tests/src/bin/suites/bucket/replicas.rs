@@ -6,8 +6,9 @@ use kafka_protocol::messages::InitProducerIdRequest;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_tests::bucket::{Tiers, files_below};
+use weir_wait::PATIENCE;
 
-use super::site::{ONLY_IN_BUCKET, PATIENCE, Site, TIERED};
+use super::site::{ONLY_IN_BUCKET, Site, TIERED};
 use super::topic::{RECORDS, Topic, now_ms};
 use super::{Outcome, Place};
 

@@ -3,19 +3,17 @@
 use std::fmt::Debug;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use weir_tests::bucket::{Partition, Proxy, objects, s3_settings};
 use weir_tests::cluster::{Cluster, Node, NodeOptions, Roles};
 use weir_tests::load::AnyError;
 use weir_tests::process::output_of;
 use weir_tests::weir;
+use weir_wait::{PATIENCE, try_until};
 
 use super::Place;
 use super::topic::Topic;
 
-/// How long anything may take that must happen, on a machine that others use too. Only a failure waits this long.
-pub(super) const PATIENCE: Duration = Duration::from_secs(90);
 /// The config of a topic that is uploaded, and stays on disk too.
 pub(super) const TIERED: &str = "remote.storage.enable=true";
 /// The configs of a topic whose records leave the disk as soon as they are uploaded.
@@ -114,7 +112,7 @@ impl Site {
         mut look: impl FnMut() -> io::Result<T>,
         condition: impl Fn(&T) -> bool,
     ) -> io::Result<T> {
-        self.cluster.watch().wait_for(PATIENCE, || match look()? {
+        try_until(PATIENCE, || match look()? {
             found if condition(&found) => Ok(found),
             found => Err(io::Error::other(format!("it never happens that {what}: {found:?}"))),
         })

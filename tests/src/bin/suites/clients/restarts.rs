@@ -6,6 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use weir_tests::cluster::Cluster;
+use weir_wait::PATIENCE;
 
 use super::AnyError;
 
@@ -13,8 +14,6 @@ use super::AnyError;
 /// coordinator that has just moved does not hear that a member leaves, and each new coordinator gives the member a full
 /// session again, as Kafka's does.
 const PACE: Duration = Duration::from_secs(10);
-/// How long a node may take to serve again, and every partition to be whole, on a machine at work.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The cluster, and the thread that restarts its nodes, where they are restarted.
 pub(crate) struct Restarts {

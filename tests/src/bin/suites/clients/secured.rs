@@ -2,16 +2,16 @@
 //!
 //! `tests/clients/secured/server.properties` has the settings and tells what each listener is for.
 
+use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use weir_tests::apache_kafka::{ApacheKafka, ApacheKafkaOptions};
 use weir_tests::clients::{Driver, Endpoint, SECRET_SCAN, SECURED_USERS, run_driver};
 use weir_tests::process::{Process, output_of};
 use weir_tests::weir::{Weir, WeirOptions, serve};
 use weir_tests::{paths, ports};
+use weir_wait::{PATIENCE, try_until};
 
 use super::brokers::{Running, SETTINGS, TELEMETRY};
 use super::{AnyError, Run, run_all};
@@ -36,9 +36,6 @@ const CLOUD: [(&str, &str); 7] = [
     ("AWS_CONFIG_FILE", "/dev/null"),
     ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
 ];
-
-/// How long the node of `weir security init` may take to start.
-const START_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Makes the secrets of this run, starts both brokers, and runs `drivers` between the first and the last driver.
 pub(crate) fn run(drivers: &[Driver], work: &Path) -> Result<Run, AnyError> {
@@ -109,13 +106,9 @@ fn start_initialised(home: &Path, weir: &mut Endpoint) -> Result<Process, AnyErr
     run(&format!("security init --nodes 1 --first-port {}", ports::free_run(5)?))?;
     let mut command = serve();
     command.arg("--config").arg(home.join("secured/node-1/server.properties")).args(["-o", "http.listener="]);
-    let (node, began) = (Process::start(&mut command, &home.join("weir.log"))?, Instant::now());
-    while let Err(error) = run("topic list --context secured") {
-        if began.elapsed() > START_PATIENCE {
-            return Err(format!("{error}\n{}", node.log_tail(15)).into());
-        }
-        thread::sleep(Duration::from_millis(20));
-    }
+    let node = Process::start(&mut command, &home.join("weir.log"))?;
+    try_until(PATIENCE, || run("topic list --context secured"))
+        .map_err(|error| format!("{error}\n{}", node.log_tail(15)))?;
     run("topic create greetings --context secured")?;
     weir.environment.push(("INIT_CLIENTS".to_owned(), home.join("secured/clients").display().to_string()));
     Ok(node)

@@ -9,9 +9,8 @@ use rand::rngs::StdRng;
 
 use weir_tests::cluster::Cluster;
 use weir_tests::load::AnyError;
+use weir_wait::{PATIENCE, try_until};
 
-/// How long a node that comes back may take to serve.
-const START_PATIENCE: Duration = Duration::from_secs(60);
 /// How long a node is away, at most.
 const AWAY_MAX_MS: u64 = 2_500;
 
@@ -61,7 +60,7 @@ impl Fault {
         let victim = match self.kind {
             Kind::KillController => {
                 let watch = cluster.watch();
-                let id = watch.wait_for(START_PATIENCE, || watch.active_controller())?;
+                let id = try_until(PATIENCE, || watch.active_controller())?;
                 cluster.place_of(id).ok_or("an active controller that is no node")?
             }
             _ => self.victim,
@@ -93,7 +92,7 @@ impl Fault {
         if self.kind == Kind::LoseDisk {
             node.wipe()?;
         }
-        node.start(START_PATIENCE)?;
+        node.start(PATIENCE)?;
         Ok(format!("node {}", node.options().id))
     }
 }

@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use weir_tests::apache_kafka::java;
 use weir_tests::cluster::{Cluster, Node, NodeOptions, Roles};
@@ -11,9 +10,8 @@ use weir_tests::load::AnyError;
 use weir_tests::process::output_of;
 use weir_tests::verdict::Verdict;
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::PATIENCE;
 
-/// How long a node may take to start.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// The id of the controller that comes and goes.
 const ADDED: i32 = 9;
 

@@ -6,22 +6,15 @@ use std::io::{self, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use weir_tests::paths;
 use weir_tests::process::Process;
+use weir_wait::{PATIENCE, try_until};
 
-/// How long the engine may take to answer.
-const START_PATIENCE: Duration = Duration::from_secs(60);
-/// How long it may take to end.
-const STOP_PATIENCE: Duration = Duration::from_secs(30);
 /// Seconds that a client may take, such as one whose container starts although it should refuse to.
 const CLIENT_SECONDS: &str = "60";
 /// Seconds that a program may take which starts and stops a container by itself.
 const PROGRAM_SECONDS: &str = "240";
-/// Time between two tries.
-const POLL: Duration = Duration::from_millis(200);
 const PROJECT: &str = "weir-container-suite";
 const IMAGE_VARIABLE: &str = "WEIR_IMAGE";
 /// Directory of the certificates in the compose files that use TLS.
@@ -60,13 +53,11 @@ impl Engine {
         command.args(["--iptables=false", "--ip-masq=false"]);
         let process = Process::start(&mut command, &dir.join("dockerd.log"))?;
         let mut engine = Engine { socket, image: String::new(), secrets: dir.join("secrets"), process };
-        let deadline = Instant::now() + START_PATIENCE;
-        while let Err(error) = engine.docker(&["version"]) {
-            if engine.process.ended()?.is_some() || Instant::now() > deadline {
-                return Err(io::Error::other(format!("{error}\n{}", engine.process.log_tail(20))));
-            }
-            thread::sleep(POLL);
-        }
+        let started = try_until(PATIENCE, || match engine.docker(&["version"]) {
+            Err(error) if engine.process.ended()?.is_none() => Err(error),
+            outcome => Ok(outcome),
+        });
+        started.flatten().map_err(|error| io::Error::other(format!("{error}\n{}", engine.process.log_tail(20))))?;
         engine.image = super::IMAGE.to_owned();
         Ok(engine)
     }
@@ -120,13 +111,13 @@ impl Engine {
     /// Builds the image as a user does, from the binary under test.
     pub(super) fn build_image(&self, tag: &str) -> io::Result<()> {
         let mut command = self.command("bash");
-        command.arg(paths::tests_dir().join("../docker/build")).arg(tag).env("WEIR_BINARY", paths::weir_binary());
+        command.arg(paths::repository().join("docker/build")).arg(tag).env("WEIR_BINARY", paths::weir_binary());
         output(&mut command, "").map(drop)
     }
 
     /// Runs the compose tool on the three zones of `docker/compose.yaml`.
     pub(super) fn compose(&self, arguments: &[&str]) -> io::Result<String> {
-        self.compose_file(&paths::tests_dir().join("../docker/compose.yaml"), arguments)
+        self.compose_file(&paths::repository().join("docker/compose.yaml"), arguments)
     }
 
     /// Runs the compose tool on the services of `file`.
@@ -171,24 +162,13 @@ impl Engine {
         });
         if whole && !partitions.is_empty() { Ok(()) } else { Err(io::Error::other(described.to_string())) }
     }
-
-    /// Tries until it succeeds or the patience is over.
-    pub(super) fn retry<T>(&self, patience: Duration, mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        let deadline = Instant::now() + patience;
-        loop {
-            match attempt() {
-                Err(_) if Instant::now() < deadline => thread::sleep(POLL),
-                outcome => return outcome,
-            }
-        }
-    }
 }
 
 impl Drop for Engine {
     fn drop(&mut self) {
         // An engine that does not end by itself is killed. Everything that it leaves behind is below the suite's
         // directory.
-        let _ = self.process.stop(STOP_PATIENCE);
+        let _ = self.process.stop(PATIENCE);
         // An engine leaves this mount once a container has used the host's network. It would keep the directory.
         let _ = output(Command::new("umount").arg(self.socket.with_file_name("exec/netns/default")), "");
     }

@@ -10,19 +10,17 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use weir_tests::certificates::Certificates;
 use weir_tests::paths;
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use super::engine::Engine;
 use super::{AnyError, IMAGE};
 
 const TOPIC: &str = "suite-records";
 const READ: [&str; 5] = ["consume", TOPIC, "--from", "earliest", "--exit-at-end"];
-/// How long the services may take until a client is served, and until their own containers have created topics.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A compose file of the suite's own copy.
 struct ComposeFile {
@@ -127,7 +125,7 @@ impl ComposeFile {
     /// Starts the services, and lets clients of both sides write and read. Returns the number of records.
     fn serve(&self, engine: &Engine) -> io::Result<usize> {
         engine.compose_file(&self.path, &["up", "--detach"])?;
-        engine.retry(PATIENCE, || self.on_host(engine, &["topic", "create", TOPIC, "--if-not-exists"], ""))?;
+        try_until(PATIENCE, || self.on_host(engine, &["topic", "create", TOPIC, "--if-not-exists"], ""))?;
         self.on_host(engine, &["produce", TOPIC], "from the host\n")?;
         let mut written = 1;
         if let Some(options) = &self.from_container {
@@ -138,7 +136,7 @@ impl ComposeFile {
         }
         has_records(written, self.on_host(engine, &READ, "")?)?;
         for topic in &self.topics {
-            engine.retry(PATIENCE, || self.on_host(engine, &["topic", "describe", topic], ""))?;
+            try_until(PATIENCE, || self.on_host(engine, &["topic", "describe", topic], ""))?;
         }
         Ok(written)
     }
@@ -147,7 +145,7 @@ impl ComposeFile {
     fn outlive(&self, engine: &Engine, written: usize) -> io::Result<usize> {
         engine.compose_file(&self.path, &["down", "--timeout", "10"])?;
         engine.compose_file(&self.path, &["up", "--detach"])?;
-        has_records(written, engine.retry(PATIENCE, || self.on_host(engine, &READ, ""))?)
+        has_records(written, try_until(PATIENCE, || self.on_host(engine, &READ, ""))?)
     }
 
     fn on_host(&self, engine: &Engine, words: &[&str], input: &str) -> io::Result<String> {

@@ -7,9 +7,10 @@ use std::path::Path;
 
 use weir_tests::paths;
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use super::engine::Engine;
-use super::{AnyError, IMAGE, START_PATIENCE};
+use super::{AnyError, IMAGE};
 
 /// The user of the first releases' image, whose volumes people still have.
 const FORMER_USER: u32 = 10001;
@@ -44,7 +45,7 @@ fn binary(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyError> {
 /// `docker run -p 9092:9092` serves clients on the host and in other containers, and keeps their records.
 fn clients(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyError> {
     engine.docker(&["run", "--detach", "--publish", "9092:9092", "--name", CONTAINER, IMAGE])?;
-    let created = engine.retry(START_PATIENCE, || engine.docker(&create_in(CONTAINER)));
+    let created = try_until(PATIENCE, || engine.docker(&create_in(CONTAINER)));
     verdict.holds("a container by itself is a broker", created.is_ok(), || format!("{created:?}"));
     println!("container: ready {:.2} s after its start (goal: 0.3 s)", seconds_to_ready(engine, CONTAINER)?);
 
@@ -59,7 +60,7 @@ fn clients(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyError> {
     verdict.holds("another container can read it", is_read, || format!("{read:?}"));
 
     engine.docker(&["restart", "-t", "10", CONTAINER])?;
-    let kept = engine.retry(START_PATIENCE, || engine.weir_here(&[&READ[..], &FROM_HOST].concat(), ""));
+    let kept = try_until(PATIENCE, || engine.weir_here(&[&READ[..], &FROM_HOST].concat(), ""));
     let is_kept = kept.as_ref().is_ok_and(|kept| kept == "from the host\n");
     verdict.holds("what it stored outlives a restart", is_kept, || format!("{kept:?}"));
 
@@ -101,7 +102,7 @@ fn refuses(engine: &Engine, verdict: &mut Verdict, rule: &str, options: &[&str],
 /// Starts a container that must take a topic.
 fn serves(engine: &Engine, verdict: &mut Verdict, rule: &str, options: &[&str]) -> Result<(), AnyError> {
     engine.docker(&[&["run", "--detach", "--name", CONTAINER][..], options, &[IMAGE]].concat())?;
-    let created = engine.retry(START_PATIENCE, || engine.docker(&create_in(CONTAINER)));
+    let created = try_until(PATIENCE, || engine.docker(&create_in(CONTAINER)));
     let log = || engine.shell(r#"docker logs "$0" 2>&1"#, CONTAINER);
     verdict.holds(rule, created.is_ok(), || format!("{created:?}\n{:?}", log()));
     engine.docker(&["rm", "--force", "--volumes", CONTAINER])?;

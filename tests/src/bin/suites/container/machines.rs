@@ -11,8 +11,9 @@ use std::time::{Duration, Instant};
 
 use weir_tests::process::Process;
 use weir_tests::weir;
+use weir_wait::PATIENCE;
 
-use super::scaling::{PATIENCE, Source};
+use super::scaling::Source;
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Time for which a killed broker stays away, so that the cluster misses it.

@@ -26,6 +26,7 @@ use tempfile::TempDir;
 
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use engine::Engine;
 
@@ -34,8 +35,6 @@ const SERVICES: [&str; 3] = ["weir-a", "weir-b", "weir-c"];
 /// Address of the first zone for clients outside of the network, from the compose file.
 const OUTSIDE: &str = "127.0.0.1:19092";
 const TOPIC: &str = "zones";
-/// How long three zones may take to serve.
-const START_PATIENCE: Duration = Duration::from_secs(60);
 /// How long writes may take to go on without one zone.
 const FAILOVER_PATIENCE: Duration = Duration::from_secs(30);
 /// Exit status that tells `tests/run` that the suite cannot run here.
@@ -90,7 +89,7 @@ fn run_in_own_network() -> io::Error {
 /// Three zones: records are produced at one and consumed at another, while one zone is killed.
 fn zones(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyError> {
     engine.compose(&["up", "--detach"])?;
-    let formed = engine.retry(START_PATIENCE, || {
+    let formed = try_until(PATIENCE, || {
         let described = engine.weir_in(SERVICES[1], &["cluster", "describe"], "")?;
         let has_zones = ["zone-a", "zone-b", "zone-c"].iter().all(|zone| described.contains(zone));
         if has_zones { Ok(()) } else { Err(io::Error::other(described)) }
@@ -101,15 +100,15 @@ fn zones(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyError> {
     let written = engine.weir_in(SERVICES[0], &["produce", TOPIC], "before\n");
     verdict.holds("a record goes in", written.is_ok(), || format!("{written:?}"));
     engine.compose(&["kill", SERVICES[2]])?;
-    let written = engine.retry(FAILOVER_PATIENCE, || engine.weir_in(SERVICES[1], &["produce", TOPIC], "without\n"));
+    let written = try_until(FAILOVER_PATIENCE, || engine.weir_in(SERVICES[1], &["produce", TOPIC], "without\n"));
     verdict.holds("records go in without a zone", written.is_ok(), || format!("{written:?}"));
     let read = ["consume", TOPIC, "--from", "earliest", "--exit-at-end"];
-    let found = engine.retry(FAILOVER_PATIENCE, || engine.weir_in(SERVICES[0], &read, ""));
+    let found = try_until(FAILOVER_PATIENCE, || engine.weir_in(SERVICES[0], &read, ""));
     let has_both = found.as_ref().is_ok_and(|found| found.contains("before") && found.contains("without"));
     verdict.holds("nothing is lost with it", has_both, || format!("{found:?}"));
 
     engine.compose(&["start", SERVICES[2]])?;
-    let came_back = engine.retry(START_PATIENCE, || engine.whole(SERVICES[1], TOPIC));
+    let came_back = try_until(PATIENCE, || engine.whole(SERVICES[1], TOPIC));
     verdict.holds("the zone comes back into every in-sync set", came_back.is_ok(), || format!("{came_back:?}"));
     let outside = engine.weir_here(&["topic", "list", "--bootstrap", OUTSIDE], "");
     let is_seen = outside.as_ref().is_ok_and(|list| list.contains(TOPIC));

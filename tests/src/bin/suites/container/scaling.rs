@@ -15,6 +15,7 @@ use weir_tests::ports;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::weir::{Weir, WeirOptions};
+use weir_wait::{PATIENCE, matching, try_until};
 
 use super::AnyError;
 
@@ -24,8 +25,6 @@ pub(super) const FIRST_ID: i32 = 5000;
 pub(super) const CAPACITY: [&str; 2] = ["serverless.broker.bytes.in=180000", "serverless.brokers.max=3"];
 /// The setting by which brokers leave soon after the load has fallen.
 pub(super) const QUICK_SCALE_IN: &str = "serverless.scale.in.after.ms=3000";
-/// How long each stage may take.
-pub(super) const PATIENCE: Duration = Duration::from_secs(90);
 const PARTITIONS: i32 = 12;
 /// Partitions of the step's topic that each added broker must lead: a third, less one for the steady topic.
 const SHARE: usize = 3;
@@ -33,7 +32,6 @@ const SHARE: usize = 3;
 const PACE: Duration = Duration::from_millis(10);
 /// Time within which each partition of the steady load is written to, unless it is disturbed.
 const QUIET: Duration = Duration::from_millis(500);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// The added brokers, as seen at their source.
 pub(super) trait Source {
@@ -124,12 +122,6 @@ pub(super) fn until<T: std::fmt::Debug>(
     look: impl Fn() -> Result<T, AnyError>,
     is_reached: impl Fn(&T) -> bool,
 ) -> Result<(), AnyError> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        match look() {
-            Ok(seen) if is_reached(&seen) => return Ok(()),
-            seen if Instant::now() > deadline => return Err(format!("not in time: {goal}: {seen:?}").into()),
-            _ => thread::sleep(LOOK_EVERY),
-        }
-    }
+    let reached = try_until(PATIENCE, || matching(look(), |seen| seen.as_ref().is_ok_and(&is_reached)));
+    reached.map(drop).map_err(|seen| format!("not in time: {goal}: {seen}").into())
 }

@@ -15,11 +15,12 @@ use weir_tests::services::http::{Server, Service};
 use weir_tests::services::kubernetes::{Cluster, NAMESPACE};
 use weir_tests::services::webhook::{Hook, PATH};
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use super::engine::Engine;
 use super::machines::Machines;
 use super::scaling::{self, CAPACITY, FIRST_ID, QUICK_SCALE_IN, Source, until};
-use super::{AnyError, IMAGE, START_PATIENCE};
+use super::{AnyError, IMAGE};
 
 const TOKEN: &str = "token-of-the-suite";
 
@@ -111,12 +112,12 @@ fn with_a_gigabyte(engine: &Engine, dir: &Path, verdict: &mut Verdict) -> Result
     weir("bench produce --topic step --records 1000000")?;
     let cluster = Scaling::new(&bootstrap, dir);
     // The cluster must forget the load that filled it.
-    cluster.wait_for(scaling::PATIENCE, |status| status.reason.contains("the floor is 1"))?;
+    cluster.wait_for(PATIENCE, |status| status.reason.contains("the floor is 1"))?;
     cluster.set("serverless.brokers.max", BROKERS)?;
     let stepped = Instant::now();
     let (shared, written) = thread::scope(|scope| {
         let load = scope.spawn(|| weir("bench produce --topic step --rate 4200 --duration 25s"));
-        (cluster.wait_for_size(scaling::PATIENCE, |brokers| brokers == BROKERS).map(|_| stepped.elapsed()), load.join())
+        (cluster.wait_for_size(PATIENCE, |brokers| brokers == BROKERS).map(|_| stepped.elapsed()), load.join())
     });
     println!("container: docker: with 1 GB, eight brokers have their shares {shared:.1?} after the step (goal: 15 s)");
     let is_well = shared.is_ok() && matches!(written, Ok(Ok(_)));
@@ -130,7 +131,7 @@ fn with_a_gigabyte(engine: &Engine, dir: &Path, verdict: &mut Verdict) -> Result
 
 /// `docker/serverless.yaml`: the first node is a container in a network of its own.
 fn in_network(engine: &Engine, _: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let file = paths::tests_dir().join("../docker/serverless.yaml");
+    let file = paths::repository().join("docker/serverless.yaml");
     engine.compose_file(&file, &["up", "--detach"])?;
     let containers = Containers::of(engine)?;
     let outcome = stages_in_network(&containers, &file);
@@ -152,7 +153,7 @@ fn stages_in_network(containers: &Containers<'_>, file: &Path) -> Result<(), Any
     let engine = containers.engine;
     let first = || engine.compose_file(file, &["ps", "--quiet"]).map(|id| id.trim().to_owned());
     let inside = |line: &str| engine.docker(&["exec", &first()?, "sh", "-c", line]);
-    engine.retry(START_PATIENCE, || inside("weir topic create numbers --partitions 12"))?;
+    try_until(PATIENCE, || inside("weir topic create numbers --partitions 12"))?;
     // This producer sends nothing while a broker is away, which must not end the cluster's growth.
     inside(&format!("weir config set brokers {}", CAPACITY.join(" ")))?;
     engine.docker(&["exec", "--detach", &first()?, "sh", "-c", WRITE])?;
@@ -168,7 +169,7 @@ fn stages_in_network(containers: &Containers<'_>, file: &Path) -> Result<(), Any
     until("the killed broker leads again", leaders, both_lead)?;
 
     inside("touch /tmp/stop")?;
-    let count: u64 = engine.retry(START_PATIENCE, || inside("cat /tmp/acknowledged"))?.trim().parse()?;
+    let count: u64 = try_until(PATIENCE, || inside("cat /tmp/acknowledged"))?.trim().parse()?;
     engine.compose_file(file, &["stop"])?;
     for id in containers.ids("label=weir.node.id")?.lines() {
         engine.docker(&["stop", id])?;
@@ -194,7 +195,7 @@ fn processes_in_container(engine: &Engine, _: &Path, verdict: &mut Verdict) -> R
     const NAME: &str = "with-processes";
     let volume = format!("{NAME}:/var/lib/kafka/data");
     let run = ["run", "--detach", "--name", NAME, "--volume", &volume, IMAGE, "serve", "--mode", "serverless"];
-    let inside = |line: &str| engine.retry(START_PATIENCE, || engine.docker(&["exec", NAME, "sh", "-c", line]));
+    let inside = |line: &str| try_until(PATIENCE, || engine.docker(&["exec", NAME, "sh", "-c", line]));
     let count = || {
         engine.docker(&run)?;
         inside("weir config set brokers serverless.brokers.min=2 && weir health | grep '2 brokers in service'")?;

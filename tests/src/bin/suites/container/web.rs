@@ -4,9 +4,10 @@ use std::io;
 use std::net::TcpStream;
 
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use super::engine::Engine;
-use super::{AnyError, IMAGE, SERVICES, START_PATIENCE};
+use super::{AnyError, IMAGE, SERVICES};
 
 const CONTAINER: &str = "weir";
 const NETWORK: &str = "web";
@@ -22,7 +23,7 @@ pub(super) fn alone(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyErr
     start(&["--network", NETWORK, "--publish", "9080:9080"])?;
     register(engine, verdict, "the host registers a schema through a published port");
     let beside = ["run", "--rm", "--network", NETWORK, IMAGE];
-    lists(engine, verdict, &format!("{CONTAINER}:{PORT}"), |list| engine.docker(&[&beside, list].concat()));
+    lists(verdict, &format!("{CONTAINER}:{PORT}"), |list| engine.docker(&[&beside, list].concat()));
     remove()?;
     engine.docker(&["network", "rm", NETWORK])?;
 
@@ -39,21 +40,21 @@ pub(super) fn alone(engine: &Engine, verdict: &mut Verdict) -> Result<(), AnyErr
 pub(super) fn zones(engine: &Engine, verdict: &mut Verdict) {
     register(engine, verdict, "a zone takes a schema");
     for (service, published) in SERVICES.into_iter().zip(PORT..) {
-        lists(engine, verdict, &format!("localhost:{published}"), |list| engine.weir_here(list, ""));
-        lists(engine, verdict, &format!("{service}:{PORT}"), |list| engine.weir_in(SERVICES[0], list, ""));
+        lists(verdict, &format!("localhost:{published}"), |list| engine.weir_here(list, ""));
+        lists(verdict, &format!("{service}:{PORT}"), |list| engine.weir_in(SERVICES[0], list, ""));
     }
 }
 
 fn register(engine: &Engine, verdict: &mut Verdict, rule: &str) {
     let arguments = ["schema", "register", SUBJECT, "-", "--registry", "http://localhost:9080"];
     let schema = r#"{"type": "record", "name": "Note", "fields": []}"#;
-    let registered = engine.retry(START_PATIENCE, || engine.weir_here(&arguments, schema));
+    let registered = try_until(PATIENCE, || engine.weir_here(&arguments, schema));
     verdict.holds(rule, registered.is_ok(), || format!("{registered:?}"));
 }
 
 /// Checks that `weir` finds the schema at `address`.
-fn lists(engine: &Engine, verdict: &mut Verdict, address: &str, weir: impl Fn(&[&str]) -> io::Result<String>) {
-    let listed = engine.retry(START_PATIENCE, || {
+fn lists(verdict: &mut Verdict, address: &str, weir: impl Fn(&[&str]) -> io::Result<String>) {
+    let listed = try_until(PATIENCE, || {
         let list = weir(&["schema", "list", "--registry", &format!("http://{address}")])?;
         if list.contains(SUBJECT) { Ok(()) } else { Err(io::Error::other(list)) }
     });

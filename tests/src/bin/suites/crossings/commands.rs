@@ -10,8 +10,8 @@ use std::{env, fs, io, thread};
 
 use weir_tests::paths;
 use weir_tests::process::Process;
+use weir_wait::PATIENCE;
 
-use crate::crossings::PATIENCE;
 use crate::crossings::stage::Stage;
 
 /// Interval between two attempts at a command.

@@ -16,8 +16,7 @@ use weir_tests::transactions::TransactionLoad;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::wire::Wire;
-
-use crate::crossings::PATIENCE;
+use weir_wait::{PATIENCE, try_until};
 
 /// A topic as it is created.
 pub(crate) struct Topic {
@@ -88,7 +87,7 @@ pub(crate) fn begin_schemas(cluster: &Cluster) -> Result<Registrations, AnyError
     // A node that starts should find the topic compacted.
     let address = cluster.nodes()[0].options().bootstrap();
     for (key, value) in KEYED_CONFIGS {
-        cluster.watch().wait_for(PATIENCE, || Wire::connect(&address)?.set_topic_config(SCHEMAS_TOPIC, key, value))?;
+        try_until(PATIENCE, || Wire::connect(&address)?.set_topic_config(SCHEMAS_TOPIC, key, value))?;
     }
     Ok(registry)
 }

@@ -45,8 +45,6 @@ use operations::{OPERATIONS, Operation};
 use run::Run;
 use stage::Mode;
 
-/// How long anything may take that must happen, on a machine that others use too. Only a failure waits this long.
-const PATIENCE: Duration = Duration::from_secs(90);
 /// The longest life of a cluster. Its logs and the models grow all the time, and a failure should be quick to repeat.
 const LIFE_MAX: Duration = Duration::from_secs(600);
 

@@ -5,11 +5,11 @@ use std::io;
 use serde_json::{Value, json};
 
 use weir_tests::bucket::RECORD_TEXT;
+use weir_wait::{PATIENCE, try_until};
 
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::NOTES;
 use crate::crossings::site::held;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// An acknowledged record.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ impl Stage {
     pub(crate) fn read_note(&self, note: &Note) -> io::Result<()> {
         let path =
             format!("/topics/{}/partitions/0/records?format=schema&max_bytes=1&offset={}", NOTES.name, note.offset);
-        let read = eventually(PATIENCE, || {
+        let read = try_until(PATIENCE, || {
             let answer = self.registry.any_node().get(&path)?;
             answer.json().get(0).cloned().ok_or_else(|| io::Error::other(format!("{path}: {}", answer.text)))
         })?;
@@ -56,7 +56,7 @@ impl Stage {
     /// Posts one record to any node, until it is written or called invalid.
     pub(crate) fn post(&self, format: &str, body: &Value) -> io::Result<Written> {
         let path = format!("/topics/{}?format={format}", NOTES.name);
-        eventually(PATIENCE, || {
+        try_until(PATIENCE, || {
             let answer = self.registry.any_node().post(&path, body)?;
             let outcome = &answer.json()["offsets"][0];
             match outcome["offset"].as_i64() {

@@ -13,14 +13,15 @@ use weir_tests::bucket::Storage;
 use weir_tests::load::AnyError;
 use weir_tests::queue_load::QueueLoad;
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
+use crate::crossings::checks;
 use crate::crossings::deliveries::Record;
 use crate::crossings::fleet::Fleet;
 use crate::crossings::operations::{Effect, Operation};
 use crate::crossings::schedule::{self, Start};
 use crate::crossings::site::held;
-use crate::crossings::stage::{Mode, Stage, eventually, require};
-use crate::crossings::{PATIENCE, checks};
+use crate::crossings::stage::{Mode, Stage, require};
 
 /// How long an operation is repeated. One attempt may take many seconds.
 const REPETITION_PATIENCE: Duration = PATIENCE.saturating_mul(2);
@@ -116,7 +117,7 @@ fn lose_and_restore(mut stage: Stage, delivered: Vec<Record>, verdict: &mut Verd
         stage.sites.iter().try_for_each(|site| held(&site.node).kill())?;
         let mut dirs: Vec<_> = stage.sites.iter().flat_map(|site| site.log_dirs.clone()).collect();
         if let Some(Fleet { scaling, .. }) = &stage.fleet {
-            eventually(PATIENCE, || {
+            try_until(PATIENCE, || {
                 require(scaling.pids().is_empty(), || "added brokers outlive the nodes".to_owned())
             })?;
             dirs.extend(scaling.folders().into_values().map(|folder| folder.join("data")));

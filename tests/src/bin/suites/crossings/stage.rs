@@ -3,8 +3,6 @@
 use std::io;
 use std::path::Path;
 use std::sync::{Mutex, RwLock};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
 use rand::Rng;
@@ -19,8 +17,8 @@ use weir_tests::load::AnyError;
 use weir_tests::queue_load::{self, QueueLoad};
 use weir_tests::registrations::Registrations;
 use weir_tests::transactions;
+use weir_wait::{PATIENCE, try_until};
 
-use crate::crossings::PATIENCE;
 use crate::crossings::commands::Commands;
 use crate::crossings::deliveries::{Destinations, Target};
 use crate::crossings::fleet::Fleet;
@@ -31,9 +29,6 @@ use crate::crossings::links::{FAR_LEDGER, LASTING};
 use crate::crossings::loads::{self, Loads};
 use crate::crossings::notes::Note;
 use crate::crossings::site::{Prepared, Site};
-
-/// Interval between two attempts at something that has to succeed in the end.
-const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The start of the name of a queue that one operation creates and removes. No other operation draws its partitions.
 pub(crate) const SHORT_LIVED: &str = "errand-";
@@ -237,7 +232,7 @@ impl Stage {
         random: &mut StdRng,
         fits: impl Fn(&str, &PartitionState) -> bool,
     ) -> io::Result<Option<Drawn>> {
-        let mut all = eventually(PATIENCE, || self.watch.all_partitions())?;
+        let mut all = try_until(PATIENCE, || self.watch.all_partitions())?;
         all.retain(|(topic, state)| !topic.contains(SHORT_LIVED) && fits(topic, state));
         all.sort_by(|(a, of_a), (b, of_b)| (a, of_a.partition).cmp(&(b, of_b.partition)));
         Ok(all.choose(random).cloned().map(|(topic, state)| Drawn { topic, state }))
@@ -259,17 +254,6 @@ impl Stage {
     pub(crate) fn leader<'a>(&self, topic: &'a str, partition: i32) -> io::Result<Replica<'a>> {
         let state = self.partition(topic, partition)?;
         self.replica(topic, &state, state.leader)
-    }
-}
-
-/// Repeats `attempt` until it succeeds. Past `patience`, returns its last error.
-pub(crate) fn eventually<T>(patience: Duration, mut attempt: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-    let deadline = Instant::now() + patience;
-    loop {
-        match attempt() {
-            Err(_) if Instant::now() < deadline => thread::sleep(RETRY_INTERVAL),
-            outcome => return outcome,
-        }
     }
 }
 

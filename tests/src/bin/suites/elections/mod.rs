@@ -7,7 +7,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 use std::process::ExitCode;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -24,6 +24,7 @@ use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
 use weir_tests::wire::{PRODUCE, Wire, produce_request};
+use weir_wait::{PATIENCE, matching, try_until};
 
 /// One node that is only a controller, so that brokers can be killed alone, and three brokers.
 const ROLES: [Roles; 4] = [Roles::Controller, Roles::Broker, Roles::Broker, Roles::Broker];
@@ -36,8 +37,6 @@ const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 const NOT_ENOUGH_REPLICAS: i16 = 19;
 /// Records that are written before the power goes.
 const RECORDS: usize = 20;
-/// How long the cluster may take to reach an expected state, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(crate) fn main() -> Result<ExitCode, AnyError> {
     let dir = TempDir::new()?;
@@ -72,7 +71,7 @@ fn a_leader_that_was_away_acknowledges_nothing(cluster: &mut Cluster, verdict: &
     verdict.holds("a leader acknowledges", before == 0, || format!("error {before}"));
     cluster.node(place).freeze()?;
     let pid = cluster.node(place).pid().ok_or("the leader does not run")?;
-    cluster.watch().wait_for(PATIENCE, || is_stopped(pid))?;
+    try_until(PATIENCE, || is_stopped(pid))?;
     wire.send(&produce_request(TOPIC, 0, batch()?).with_acks(1), PRODUCE)?;
     wait_for(cluster, other, |state| state.leader >= 0 && state.leader != leader)?;
     cluster.node(place).thaw()?;
@@ -172,12 +171,8 @@ struct State {
 
 /// Asks one node for the partition's state until `is_so` accepts it.
 fn wait_for(cluster: &mut Cluster, place: usize, is_so: impl Fn(&State) -> bool) -> Result<State, AnyError> {
-    let (watch, address) = (cluster.watch(), cluster.node(place).options().bootstrap());
-    let state = watch.wait_for(PATIENCE, || {
-        let state = describe(&address)?;
-        if is_so(&state) { Ok(state) } else { Err(io::Error::other(format!("{state:?}"))) }
-    });
-    Ok(state?)
+    let address = cluster.node(place).options().bootstrap();
+    Ok(try_until(PATIENCE, || matching(describe(&address)?, &is_so))?)
 }
 
 /// Waits until every broker knows a leader and has all replicas in sync.

@@ -6,19 +6,14 @@ use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use weir_tests::certificates::Certificates;
 use weir_tests::process::Process;
 use weir_tests::{readiness, weir};
+use weir_wait::PATIENCE;
 
 use super::AnyError;
 use super::pages::configuration_file;
-
-/// How long a node may take to answer on a busy machine.
-const START_PATIENCE: Duration = Duration::from_secs(60);
-/// How long a node may take to stop.
-const STOP_PATIENCE: Duration = Duration::from_secs(30);
 
 /// The nodes of a session, by their `node.id`. Node N listens on 127.0.0.N.
 pub(crate) struct Nodes {
@@ -69,7 +64,7 @@ impl Nodes {
         for node in nodes {
             let mut process = self.running.remove(&node).ok_or_else(|| format!("{line}: node {node} does not run"))?;
             match verb {
-                "stop" => process.stop(STOP_PATIENCE)?,
+                "stop" => process.stop(PATIENCE)?,
                 "kill" => process.kill()?,
                 _ => return Err(format!("no node can {verb}").into()),
             };
@@ -87,7 +82,7 @@ impl Nodes {
         }
         for (node, process) in self.running.iter_mut().filter(|(node, _)| nodes.contains(node)) {
             let address = SocketAddr::from(([127, 0, 0, *node], self.ports[0]));
-            readiness::wait_until_answers(address, process, START_PATIENCE)?;
+            readiness::wait_until_answers(address, process, PATIENCE)?;
         }
         Ok(())
     }

@@ -14,13 +14,12 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use weir_tests::certificates::Certificates;
 use weir_tests::paths;
 use weir_tests::process::Process;
+use weir_wait::PATIENCE;
 
 use super::AnyError;
 use super::nodes::Nodes;
 use super::transcript::{Action, Step, with_single_blanks};
 
-/// How long a command may take on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// How often the output and the end of a command are looked for.
 const POLL: Duration = Duration::from_millis(5);
 /// Lines of output in a report.

@@ -15,10 +15,11 @@ use weir_tests::keyed_load::Replica;
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
 use weir_tests::wire::{FETCH, Wire, fetch_request};
+use weir_wait::try_until;
 
-use super::NODES;
 use super::loads::{COMPACTED, ONCE_COMPACTED};
 use super::site::Site;
+use super::{NODES, PATIENCE};
 
 const FETCH_BYTES: i32 = 1 << 20;
 
@@ -41,10 +42,10 @@ pub(super) fn check(kafka: &Site, weir: &Site, verdict: &mut Verdict) -> Result<
     let (mut compared, mut markers, mut thinned) = (0, 0, 0);
     for (topic, partition) in partitions.intersection(&copied) {
         let is_compacted = topic == COMPACTED || topic.ends_with("-changelog");
-        let source = kafka.wait_for(|| Log::read(&kafka.leader(topic, *partition)?, is_compacted, 0))?;
+        let source = try_until(PATIENCE, || Log::read(&kafka.leader(topic, *partition)?, is_compacted, 0))?;
         for index in 0..NODES {
             let copy =
-                weir.wait_for(|| Log::read(&weir.replica(topic, *partition, index)?, is_compacted, source.end))?;
+                try_until(PATIENCE, || Log::read(&weir.replica(topic, *partition, index)?, is_compacted, source.end))?;
             let placed = |difference| format!("{topic}-{partition} at node {}: {difference}", index + 1);
             if is_compacted {
                 unequal_compacted.extend(differences_after_compaction(&source, &copy).into_iter().map(placed));

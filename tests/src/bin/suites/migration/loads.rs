@@ -16,6 +16,7 @@ use weir_tests::keyed_load::{KeyedLoad, Rule};
 use weir_tests::load::{AnyError, Load};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
+use weir_wait::try_until;
 
 use super::site::Site;
 use super::{NODES, PARTITIONS, PATIENCE, create_topic};
@@ -52,7 +53,7 @@ impl Loads {
             create_topic(cluster, topic, PARTITIONS, configs, PATIENCE)?;
         }
         let once_compacted = KeyedLoad::begin(cluster, ONCE_COMPACTED, true, seed);
-        kafka.wait_for(|| check_cleaned(cluster, ONCE_COMPACTED, 1))?;
+        try_until(PATIENCE, || check_cleaned(cluster, ONCE_COMPACTED, 1))?;
         once_compacted.stop();
         kafka.set_topic_config(ONCE_COMPACTED, "cleanup.policy", "delete")?;
         let [keyed, compacted] = [KEYED, COMPACTED].map(|it| KeyedLoad::begin(cluster, it, it == COMPACTED, seed));
@@ -71,7 +72,7 @@ impl Loads {
 
     /// Judges every replica at Weir by the acknowledgements that Kafka gave.
     pub(super) fn judge(&self, weir: &Site, verdict: &mut Verdict) -> Result<(), AnyError> {
-        let cleaned = weir.wait_for(|| check_cleaned(&weir.cluster, COMPACTED, NODES));
+        let cleaned = try_until(PATIENCE, || check_cleaned(&weir.cluster, COMPACTED, NODES));
         verdict.check("Weir compacts every replica of a copy", cleaned.err().map(|it| it.to_string()).as_slice());
         let mut findings = Vec::new();
         for load in &self.keyed {
@@ -79,7 +80,7 @@ impl Loads {
             println!("migration:         {topic}: {acknowledged} records acknowledged, {committed} committed");
             verdict.holds("a keyed load commits transactions", committed > 0, || topic.to_owned());
             for (partition, index) in (0..PARTITIONS).flat_map(|it| (0..NODES).map(move |index| (it, index))) {
-                let (_, found) = weir.wait_for(|| load.judge(&weir.replica(topic, partition, index)?))?;
+                let (_, found) = try_until(PATIENCE, || load.judge(&weir.replica(topic, partition, index)?))?;
                 let place = format!("{topic}-{partition} at node {}", index + 1);
                 findings.extend(found.into_iter().map(|it| (it.rule, format!("{place}: {}", it.evidence))));
             }

@@ -25,6 +25,7 @@ use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer, ThreadedPr
 use tempfile::TempDir;
 use weir_tests::load::{AnyError, client};
 use weir_tests::verdict::Verdict;
+use weir_wait::try_until;
 
 use crate::applications::frameworks::reader::Reader;
 use crate::applications::frameworks::sender::Sender;
@@ -120,7 +121,7 @@ fn catch_up(programs: &mut [Program], site: &Site, sender: &mut Sender) -> Resul
 /// Waits until a reader of committed records at Weir gets a number that is not sent yet, from every partition.
 fn wait_for_copy(weir: &Site, sender: &mut Sender) -> Result<(), AnyError> {
     let (wanted, deadline) = (sender.sent()? + NUMBERS_PER_STEP, Instant::now() + PATIENCE);
-    weir.wait_for(|| weir.cluster.watch().leader_address(INPUT, 0))?;
+    try_until(PATIENCE, || weir.cluster.watch().leader_address(INPUT, 0))?;
     let (reader, mut behind) = (Reader::committed(&weir.cluster.bootstrap(), INPUT)?, Vec::from_iter(0..PARTITIONS));
     while !behind.is_empty() {
         sender.sent()?;

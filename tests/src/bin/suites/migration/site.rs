@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_tests::certificates::Certificates;
@@ -18,6 +17,7 @@ use weir_tests::load::AnyError;
 use weir_tests::process::output_of;
 use weir_tests::wire::Wire;
 use weir_tests::{ports, weir};
+use weir_wait::try_until;
 
 use super::PATIENCE;
 use crate::applications::NODES;
@@ -58,7 +58,6 @@ const KAFKA_SETTINGS: [&str; 4] = [
     "controller.quorum.election.timeout.ms=2000",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
 ];
-const POLL: Duration = Duration::from_millis(200);
 
 /// A running cluster.
 pub(super) struct Site {
@@ -145,23 +144,12 @@ impl Site {
     /// Starts a node that was killed, and waits until every partition is whole.
     pub(super) fn restart(&mut self, index: usize) -> io::Result<()> {
         self.cluster.node(index).start(PATIENCE)?;
-        self.wait_for(|| self.cluster.watch().wait_until_all_whole(Duration::ZERO))
-    }
-
-    /// Repeats `question` until it succeeds, at a pace that leaves the processors to the nodes.
-    pub(super) fn wait_for<T>(&self, mut question: impl FnMut() -> io::Result<T>) -> io::Result<T> {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            match question() {
-                Err(_) if Instant::now() < deadline => thread::sleep(POLL),
-                answer => return answer,
-            }
-        }
+        try_until(PATIENCE, || self.cluster.watch().wait_until_all_whole(Duration::ZERO))
     }
 
     /// The partitions of all topics but the internal ones.
     pub(super) fn partitions(&self) -> io::Result<BTreeSet<(String, i32)>> {
-        let all = self.wait_for(|| self.cluster.watch().all_partitions())?.into_iter();
+        let all = try_until(PATIENCE, || self.cluster.watch().all_partitions())?.into_iter();
         Ok(all.filter(|(topic, _)| !topic.starts_with('_')).map(|(topic, state)| (topic, state.partition)).collect())
     }
 
@@ -179,7 +167,7 @@ impl Site {
     /// Waits until no transaction is open, so that no marker is still to be written.
     pub(super) fn wait_until_stable(&self) -> io::Result<()> {
         self.partitions()?.iter().try_for_each(|(topic, partition)| {
-            self.wait_for(|| match self.leader(topic, *partition)?.offsets()? {
+            try_until(PATIENCE, || match self.leader(topic, *partition)?.offsets()? {
                 ends if ends.last_stable_offset == ends.high_watermark => Ok(()),
                 ends => Err(io::Error::other(format!("{topic}-{partition} is open at {}", ends.last_stable_offset))),
             })

@@ -33,6 +33,7 @@ use weir_tests::queue_load::{self, QueueLoad};
 use weir_tests::transactions::{self, TransactionLoad};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
+use weir_wait::try_until;
 
 use fault::{Fault, Kind};
 
@@ -119,7 +120,7 @@ fn run(
         watch.wait_until_all_whole(RECOVERY)?;
         // This may move the coordinator, so the coordinator is looked up afterwards.
         watch.return_leaders(TOPIC, RECOVERY)?;
-        let coordinator = watch.wait_for(RECOVERY, || watch.coordinator(GROUP))?;
+        let coordinator = try_until(RECOVERY, || watch.coordinator(GROUP))?;
         let coordinator = cluster.place_of(coordinator).ok_or("a coordinator that is no node")?;
         let fault = Fault::of(kind, coordinator, CUT_OFF_LASTS);
         left_broken.extend(strike(network, &cluster, &running, &fault)?);
@@ -190,7 +191,7 @@ fn strike(network: &Network, cluster: &Cluster, running: &Running, fault: &Fault
     let watch = cluster.watch();
     // Every node leads its share, so that a fault of any node interrupts writes.
     watch.return_leaders(TOPIC, RECOVERY)?;
-    let controller = watch.wait_for(RECOVERY, || watch.active_controller())?;
+    let controller = try_until(RECOVERY, || watch.active_controller())?;
     let controller = cluster.place_of(controller).ok_or("an active controller that is no node")?;
     let victim = fault.victim(controller);
     running.load.gaps().begin();

@@ -1,17 +1,16 @@
 //! Checks that a restarted broker keeps its promises.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::topic_partition_list::TopicPartitionList;
+use weir_wait::{PATIENCE, try_until};
 
 use crate::powercut::load::{DURABLE, GROUPS, PARTITIONS, Quiet, committer, read_up_to, reader};
 use crate::powercut::promises::Promises;
 use crate::powercut::{AnyError, Place};
 
-/// How long a partition may take to serve after a start.
-const PATIENCE: Duration = Duration::from_secs(30);
 /// How long one request may take.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the last read may take.
@@ -141,11 +140,5 @@ fn end_of(consumer: &BaseConsumer<Quiet>, topic: &str, partition: i32) -> Result
 
 /// Repeats a request until it is answered: right after a start a log may still be loading.
 fn until_answered<T>(ask: impl Fn() -> Result<T, AnyError>) -> Result<T, AnyError> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        match ask() {
-            Err(_) if Instant::now() < deadline => {}
-            other => return other,
-        }
-    }
+    Ok(try_until(PATIENCE, || ask().map_err(std::io::Error::other))?)
 }

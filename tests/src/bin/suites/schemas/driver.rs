@@ -21,8 +21,7 @@ use std::process::{Child, Command};
 use serde_json::Value;
 
 use weir_tests::paths::{cache_dir, tests_dir};
-
-use super::PATIENCE;
+use weir_wait::PATIENCE;
 
 /// Some clients bring cloud SDKs for field encryption. No driver uses them, and these keep them from looking for an account.
 const NO_CLOUD: [(&str, &str); 6] = [

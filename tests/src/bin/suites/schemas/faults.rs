@@ -10,8 +10,7 @@ use weir_client::host::SCHEMAS_TOPIC;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::AnyError;
 use weir_tests::registrations::Registrations;
-
-use super::PATIENCE;
+use weir_wait::{PATIENCE, try_until};
 
 const REGISTRARS: usize = 3;
 /// The longest time between two steps of the kills.
@@ -53,7 +52,7 @@ fn repeat(is_over: impl Fn() -> bool, mut work: impl FnMut() -> Result<(), AnyEr
 fn kill(cluster: &mut Cluster, random: &mut StdRng) -> io::Result<()> {
     thread::sleep(random.random_range(Duration::ZERO..STEP_MAX));
     let watch = cluster.watch();
-    let partitions = watch.wait_for(PATIENCE, || watch.partitions(SCHEMAS_TOPIC))?;
+    let partitions = try_until(PATIENCE, || watch.partitions(SCHEMAS_TOPIC))?;
     let leader = partitions.first().and_then(|state| cluster.place_of(state.leader));
     let place = leader.filter(|_| random.random()).unwrap_or(random.random_range(0..cluster.len()));
     cluster.node(place).kill()?;

@@ -21,12 +21,11 @@ use weir_tests::cluster::Cluster;
 use weir_tests::load::AnyError;
 use weir_tests::registrations::Registrations;
 use weir_tests::verdict::Verdict;
+use weir_wait::PATIENCE;
 
 use driver::Driver;
 use round::Round;
 
-/// How long anything may take that must happen, on a machine that others use too. Only a failure waits this long.
-const PATIENCE: Duration = Duration::from_secs(90);
 const NODES: usize = 3;
 const SETTINGS: [&str; 3] =
     ["auto.create.topics.enable=false", "min.insync.replicas=2", "broker.session.timeout.ms=4000"];

@@ -16,10 +16,11 @@ use weir_tests::cluster::Watch;
 use weir_tests::load::{AnyError, Load};
 use weir_tests::registrations::{Registrations, is_retriable};
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
+use super::NODES;
 use super::driver::Driver;
 use super::shape::{Shape, TEMPLATES, Template};
-use super::{NODES, PATIENCE};
 
 const ID_HEADER: Bytes = Bytes::from_static(b"__value_schema_id");
 
@@ -71,7 +72,7 @@ impl Round<'_> {
             pace: None,
             settle: PATIENCE,
         };
-        watch.wait_for(PATIENCE, || {
+        try_until(PATIENCE, || {
             // An attempt that lost its answer may have created the topic.
             let created = load.create_topic(NODES as i32, &[("schema.validation.value", "payload")]);
             created.or_else(|error| watch.leader_address(topic, 0).map(drop).map_err(|_| io::Error::other(error)))
@@ -107,7 +108,7 @@ impl Round<'_> {
 
     /// Sends a batch until it is written or called invalid. Returns the reason for the latter.
     fn refusal(&self, shape: &Shape, partition: &Partition, batch: &Bytes) -> io::Result<Option<String>> {
-        Watch::of(self.bootstrap).wait_for(PATIENCE, || {
+        try_until(PATIENCE, || {
             let answer = partition.leader()?.produce(&shape.topic, 0, batch.clone())?;
             match answer.error_code {
                 0 => Ok(None),
@@ -143,7 +144,7 @@ impl Round<'_> {
     /// Returns the records that a node decodes to another value than their writer's.
     fn read_over_http(&self, template: &Template, shape: &Shape, records: &[Record]) -> io::Result<Vec<String>> {
         let path = format!("/topics/{}/partitions/0/records?format=schema&key_format=text", shape.topic);
-        let read = Watch::of(self.bootstrap).wait_for(PATIENCE, || {
+        let read = try_until(PATIENCE, || {
             let answer = self.registry.any_node().get(&path)?;
             let read = answer.json().as_array().filter(|read| read.len() >= records.len()).cloned();
             read.ok_or_else(|| io::Error::other(format!("{path}: {}", answer.text)))
@@ -154,7 +155,7 @@ impl Round<'_> {
 
     /// Sends a client to any node, and to others until it has a success or a refusal that is final.
     fn ask(&self, driver: &mut Driver, mut request: Value) -> io::Result<Value> {
-        Watch::of(self.bootstrap).wait_for(self.patience, || {
+        try_until(self.patience, || {
             request["url"] = self.registry.any_node().url().into();
             let answer = driver.ask(&request)?;
             let is_refused =

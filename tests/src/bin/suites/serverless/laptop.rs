@@ -2,8 +2,6 @@
 //! released too soon loses records.
 
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use weir_tests::ledger::Place;
 use weir_tests::load::{AnyError, Load};
@@ -14,6 +12,7 @@ use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::Wire;
+use weir_wait::{matching, try_until};
 
 use crate::serverless::{COMPLAINTS, PARTITIONS, SETTLE, begin_group, capacity_for, load};
 
@@ -72,11 +71,7 @@ pub(crate) fn run(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
 }
 
 fn have_ended(scaling: &Scaling) -> bool {
-    let deadline = Instant::now() + SETTLE;
-    while !scaling.pids().is_empty() && Instant::now() < deadline {
-        thread::sleep(Duration::from_millis(20));
-    }
-    scaling.pids().is_empty()
+    try_until(SETTLE, || matching(scaling.pids(), |pids| pids.is_empty())).is_ok()
 }
 
 /// Lowers the capacity of a broker, which limits a partition too, to less than a partition's load. The topic grows as far

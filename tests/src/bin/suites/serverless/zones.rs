@@ -18,6 +18,7 @@ use weir_tests::scaling::Scaling;
 use weir_tests::transactions::{self, TransactionLoad};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
+use weir_wait::try_until;
 
 use crate::serverless::{COMPLAINTS, SETTLE, begin_group, capacity_for, load};
 
@@ -66,7 +67,7 @@ pub(crate) fn run(dir: &Path, events: usize, seed: u64, verdict: &mut Verdict) -
 
     transactions.wind_down();
     for group in groups {
-        let goes_on = cluster.watch().wait_for(SETTLE, || {
+        let goes_on = try_until(SETTLE, || {
             group.begin_gap();
             let gap = group.longest_gap();
             if gap < Duration::from_millis(500) { Ok(()) } else { Err(std::io::Error::other(format!("{gap:?}"))) }
@@ -84,10 +85,10 @@ pub(crate) fn run(dir: &Path, events: usize, seed: u64, verdict: &mut Verdict) -
 /// Kills the active controller, and starts it again once another has taken over. That one restarts its added processes.
 fn kill_controller(cluster: &mut Cluster) -> Result<String, AnyError> {
     let watch = cluster.watch();
-    let active = watch.wait_for(SETTLE, || watch.active_controller())?;
+    let active = try_until(SETTLE, || watch.active_controller())?;
     let place = cluster.place_of(active).ok_or("an added broker is the active controller")?;
     cluster.node(place).kill()?;
-    watch.wait_for(SETTLE, || match watch.active_controller()? {
+    try_until(SETTLE, || match watch.active_controller()? {
         same if same == active => Err(std::io::Error::other("no other controller has taken over")),
         _ => Ok(()),
     })?;

@@ -8,10 +8,11 @@ use weir_tests::cluster::Cluster;
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, try_until};
 
 use crate::upgrade::features::signs_of;
 use crate::upgrade::group_version::GROUP_VERSION;
-use crate::upgrade::nodes::{self, PATIENCE, Release, Version, create_topic};
+use crate::upgrade::nodes::{self, Release, Version, create_topic};
 use crate::upgrade::transaction_version::{TRANSACTION_VERSION, commit_one};
 
 const NOT_BY_ITSELF: &str = "auto.finalize.features.enable=false";
@@ -106,14 +107,17 @@ fn check_refusal(cluster: &mut Cluster, released: Version<'_>, case: &str, verdi
 
 /// Changes a long config again and again, until every node has a snapshot of the metadata.
 fn write_until_snapshots(cluster: &mut Cluster) -> io::Result<()> {
+    const CHANGES_PER_LOOK: usize = 10;
     create_topic(cluster, "long")?;
     let mut wire = Wire::connect(&cluster.node(0).options().bootstrap())?;
     let folders = [0, 1, 2].map(|index| cluster.node(index).options().data_dir().join(METADATA_LOG));
     let replicas = "1000000:1000000,".repeat(2_000);
     let mut changes = 0;
-    cluster.watch().wait_for(5 * PATIENCE, || {
-        changes += 1;
-        wire.set_topic_config("long", "leader.replication.throttled.replicas", &format!("{replicas}0:{changes}"))?;
+    try_until(5 * PATIENCE, || {
+        for _ in 0..CHANGES_PER_LOOK {
+            changes += 1;
+            wire.set_topic_config("long", "leader.replication.throttled.replicas", &format!("{replicas}0:{changes}"))?;
+        }
         folders.iter().try_for_each(|folder| {
             let is_snapshot = |entry: fs::DirEntry| entry.path().extension().is_some_and(|end| end == "checkpoint");
             let has_one = fs::read_dir(folder)?.flatten().any(is_snapshot);

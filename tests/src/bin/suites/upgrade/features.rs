@@ -10,8 +10,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use weir_tests::cluster::Cluster;
 use weir_tests::wire::Wire;
-
-use crate::upgrade::nodes::PATIENCE;
+use weir_wait::{PATIENCE, try_until};
 
 const API_VERSIONS: i16 = 4;
 const UPDATE_FEATURES: i16 = 1;
@@ -44,7 +43,7 @@ impl Feature {
     /// Waits until every node advertises `wanted`.
     pub(crate) fn wait_for(self, cluster: &Cluster, wanted: i16) -> io::Result<()> {
         cluster.bootstrap().split(',').try_for_each(|address| {
-            cluster.watch().wait_for(PATIENCE, || match self.level(&mut Wire::connect(address)?)? {
+            try_until(PATIENCE, || match self.level(&mut Wire::connect(address)?)? {
                 found if found == wanted => Ok(()),
                 found => Err(io::Error::other(format!("{} is {found} at {address}, not {wanted}", self.name))),
             })

@@ -11,9 +11,9 @@ use weir_protocol::error_code::ErrorCode;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{self, AnyError, Quiet};
 use weir_tests::wire::Wire;
+use weir_wait::PATIENCE;
 
 use crate::upgrade::features::Feature;
-use crate::upgrade::nodes::PATIENCE;
 
 pub(crate) const GROUP_VERSION: Feature = Feature { name: "group.version", try_out };
 /// Part of the log line that the feature is finalized.

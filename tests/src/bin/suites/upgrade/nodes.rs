@@ -2,15 +2,13 @@
 
 use std::io;
 use std::path::Path;
-use std::time::Duration;
 
 use weir_tests::cluster::{Cluster, NodeOptions};
 use weir_tests::load::Load;
+use weir_wait::{PATIENCE, try_until};
 
 use crate::upgrade::group_version::GROUP_VERSION;
 
-/// How long anything that must happen may take, on a machine that others use too.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 /// Texts in a node's log that report a fault.
 const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
 /// The error that 6144fda logs if a leadership ends while it loads groups, which is harmless. No later version has this module.
@@ -101,7 +99,7 @@ pub(crate) fn move_controller_to(cluster: &mut Cluster, places: &[usize]) -> io:
     const MAX_RESTARTS: usize = 10;
     for _ in 0..MAX_RESTARTS {
         let watch = cluster.watch();
-        let active = cluster.place_of(watch.wait_for(PATIENCE, || watch.active_controller())?);
+        let active = cluster.place_of(try_until(PATIENCE, || watch.active_controller())?);
         let active = active.ok_or_else(|| io::Error::other("an active controller that is no node"))?;
         if places.contains(&active) {
             return Ok(());

@@ -10,10 +10,11 @@ use weir_tests::group_load::{Group, GroupLoad};
 use weir_tests::load::{AnyError, Load};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
+use weir_wait::{PATIENCE, try_until};
 
 use crate::upgrade::features::signs_of;
 use crate::upgrade::group_version::{self, GROUP_VERSION};
-use crate::upgrade::nodes::{self, PATIENCE, Release, Version};
+use crate::upgrade::nodes::{self, Release, Version};
 use crate::upgrade::transaction_version::{self, TRANSACTION_VERSION};
 
 const TOPIC: &str = "upgrade";
@@ -104,7 +105,7 @@ impl Loaded {
         nodes::move_controller_to(&mut self.cluster, &[0, 1])?;
         // This version also writes the group's records: the released one has to load them on the way back.
         let watch = self.cluster.watch();
-        if watch.wait_for(PATIENCE, || watch.coordinator(GROUP))? == 3 {
+        if try_until(PATIENCE, || watch.coordinator(GROUP))? == 3 {
             let node = self.cluster.node(2);
             node.stop()?;
             node.start(PATIENCE)?;

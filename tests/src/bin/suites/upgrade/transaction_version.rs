@@ -13,9 +13,10 @@ use weir_protocol::error_code::ErrorCode;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{self, AnyError, Quiet};
 use weir_tests::wire::Wire;
+use weir_wait::PATIENCE;
 
 use crate::upgrade::features::Feature;
-use crate::upgrade::nodes::{self, PATIENCE};
+use crate::upgrade::nodes;
 
 pub(crate) const TRANSACTION_VERSION: Feature = Feature { name: "transaction.version", try_out };
 const STATE_TOPIC: &str = "__transaction_state";

@@ -12,6 +12,7 @@ use weir_tests::apache_kafka::java_from;
 use weir_tests::load::AnyError;
 use weir_tests::ports;
 use weir_tests::verdict::Verdict;
+use weir_wait::try_until;
 
 use super::output::{Output, check_counts, check_offsets};
 use super::reader::OpenTransactions;
@@ -78,7 +79,7 @@ fn exactly_once(dir: &Path, protocol: &str, naming: &str, verdict: &mut Verdict)
     output.kill_in_transaction(&mut task_manager, "the task manager")?;
     nodes::kill_each(&mut cluster, |fault| output.catch_up(fault))?;
     fs::write(&hold, "")?;
-    cluster.watch().wait_for(PATIENCE, || check_held(dir))?;
+    try_until(PATIENCE, || check_held(dir))?;
     let is_open = !OpenTransactions::new(&bootstrap, OUTPUT)?.oldest()?.is_empty();
     verdict.holds("the sink has not committed the checkpoint", is_open, || "no transaction is open".to_owned());
     fs::remove_file(&hold)?;

@@ -1,11 +1,12 @@
 //! The topic that a framework writes: followed while faults strike, and checked at the end.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
+use weir_wait::try_until;
 
 use super::reader::{GroupOffsets, OpenTransactions, Reader, Record, unread};
 use super::sender::Sender;
@@ -94,13 +95,12 @@ impl Output {
     pub(super) fn finish(&mut self) -> Result<u64, AnyError> {
         let sent = self.sender.finish()?;
         self.wait_for(sent)?;
-        let deadline = Instant::now() + PATIENCE;
-        while let Some((partition, offset)) = self.transactions.oldest()?.first() {
-            if Instant::now() > deadline {
-                return Err(format!("a transaction stays open in partition {partition} at offset {offset}").into());
+        try_until(PATIENCE, || match self.transactions.oldest().map_err(io::Error::other)?.first() {
+            Some((partition, offset)) => {
+                Err(io::Error::other(format!("a transaction stays open in partition {partition} at offset {offset}")))
             }
-            thread::sleep(POLL);
-        }
+            None => Ok(()),
+        })?;
         Ok(sent)
     }
 

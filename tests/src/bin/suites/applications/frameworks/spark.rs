@@ -12,6 +12,7 @@ use serde_json::Value;
 use weir_tests::apache_kafka::java_from;
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
+use weir_wait::try_until;
 
 use super::output::{Output, not_once};
 use super::reader::Reader;
@@ -34,14 +35,14 @@ pub(super) fn exactly_once(dir: &Path, verdict: &mut Verdict) -> Result<(), AnyE
     let mut output = Output::follow(&bootstrap, OUTPUT, Sender::to_topic(&bootstrap)?)?;
     output.catch_up("the start")?;
 
-    cluster.watch().wait_for(PATIENCE, || committed_numbers(&files))?;
+    try_until(PATIENCE, || committed_numbers(&files))?;
     spark.restart(true)?;
     output.catch_up("the kill of Spark")?;
     nodes::kill_each(&mut cluster, |fault| output.catch_up(fault))?;
 
     let sent = output.finish()?;
     // Numbers that never come are violations in the verdict.
-    let _ = cluster.watch().wait_for(PATIENCE, || match BTreeSet::from_iter(committed_numbers(&files)?).len() as u64 {
+    let _ = try_until(PATIENCE, || match BTreeSet::from_iter(committed_numbers(&files)?).len() as u64 {
         found if found < sent => Err(io::Error::other("numbers are missing")),
         _ => Ok(()),
     });

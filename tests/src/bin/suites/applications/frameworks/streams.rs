@@ -6,17 +6,16 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::thread;
-use std::time::Instant;
 
 use weir_tests::apache_kafka::java;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
+use weir_wait::{matching, try_until};
 
 use super::output::{Output, check_counts, check_offsets};
 use super::sender::Sender;
-use super::{INPUT, OUTPUT, PARTITIONS, PATIENCE, POLL, jvm_flags, nodes};
+use super::{INPUT, OUTPUT, PARTITIONS, PATIENCE, jvm_flags, nodes};
 use crate::applications::application::Application;
 
 /// The application's id, which names its group.
@@ -91,13 +90,9 @@ impl Run {
         // An instance that has not written its file yet knows no hosts.
         let read = || INSTANCES.map(|name| fs::read_to_string(self.dir.join(name).join("hosts")).unwrap_or_default());
         let agree = |[first, second]: &[String; 2]| first == second && has_standbys(first);
-        let (mut hosts, deadline) = (read(), Instant::now() + PATIENCE);
-        while !agree(&hosts) && Instant::now() < deadline {
-            thread::sleep(POLL);
-            hosts = read();
-        }
+        let hosts = try_until(PATIENCE, || matching(read(), agree));
         let promise = format!("both instances know each partition's active and standby task {when}");
-        verdict.holds(&promise, agree(&hosts), || format!("{hosts:?}"));
+        verdict.holds(&promise, hosts.is_ok(), || format!("{hosts:?}"));
     }
 
     fn finish(mut self, verdict: &mut Verdict) -> Result<(), AnyError> {

@@ -13,17 +13,17 @@ use weir_tests::verdict::Verdict;
 use weir_tests::web::Web;
 use weir_tests::weir;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{health, violations};
-use crate::crossings::PATIENCE;
 use crate::crossings::deliveries::{Record, Target, rules};
 use crate::crossings::loads::PLAIN;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// Judges the deliveries after the load has ended, and pauses them for the last backup. Returns the topic's records.
 pub(crate) fn at_end(stage: &Stage, verdict: &mut Verdict) -> Result<Vec<Record>, AnyError> {
     let (bootstrap, catalog) = (stage.bootstrap(), stage.registry.any_node());
-    let written = eventually(PATIENCE, || PLAIN.load(stage.bootstrap()).read_everything().map_err(io::Error::other))?;
+    let written = try_until(PATIENCE, || PLAIN.load(stage.bootstrap()).read_everything().map_err(io::Error::other))?;
     // A command that gave up during a round may have been carried out after the one that took it back. A delivery that
     // seems to run gets no command, which would hide that it is stuck.
     let listed = statuses(&bootstrap)?;
@@ -47,7 +47,7 @@ pub(crate) fn at_end(stage: &Stage, verdict: &mut Verdict) -> Result<Vec<Record>
 /// Resumes the deliveries in a cluster that was restored from the stage's bucket, and writes to each partition.
 pub(crate) fn after_restore(stage: &Stage, restored: &Cluster, mut written: Vec<Record>, verdict: &mut Verdict) {
     let write = |partition| {
-        let offset = eventually(PATIENCE, || {
+        let offset = try_until(PATIENCE, || {
             let mut wire = Wire::connect(&restored.watch().leader_address(PLAIN.name, partition)?)?;
             health::probe(&mut wire, partition)
         });
@@ -61,7 +61,7 @@ pub(crate) fn after_restore(stage: &Stage, restored: &Cluster, mut written: Vec<
 fn judge(stage: &Stage, catalog: &Web, written: &[Record], verdict: &mut Verdict) {
     for target in Target::ALL {
         let mut delivered = Vec::new();
-        let complete = eventually(PATIENCE, || {
+        let complete = try_until(PATIENCE, || {
             delivered = stage.destinations.read(target, target.lasting(), catalog)?;
             let missing = rules::missing(target, &delivered, written);
             require(missing.is_empty(), || format!("{}, and {} more", missing[0], missing.len() - 1))
@@ -84,5 +84,5 @@ fn command_all(bootstrap: &str, verb: &str) -> io::Result<()> {
 }
 
 fn insist(bootstrap: &str, line: &str) -> io::Result<String> {
-    eventually(PATIENCE, || output_of(&mut weir::command(bootstrap, line)))
+    try_until(PATIENCE, || output_of(&mut weir::command(bootstrap, line)))
 }

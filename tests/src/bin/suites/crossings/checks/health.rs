@@ -9,12 +9,12 @@ use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_tests::verdict::Verdict;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, try_until};
 
 use super::violations;
-use crate::crossings::PATIENCE;
 use crate::crossings::links::promoted::PROMOTED;
 use crate::crossings::loads::{NOTES, PLAIN};
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
 const FETCH_BYTES: i32 = 1_024;
@@ -27,7 +27,7 @@ pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
     verdict.check("`weir health` ends well once the operations are over", &violations(health));
     if is_well {
         let mut first_ends = HashMap::new();
-        let served = eventually(PATIENCE, || all_serve(stage, &mut first_ends));
+        let served = try_until(PATIENCE, || all_serve(stage, &mut first_ends));
         verdict.check("`weir health` ends well only if every partition takes writes and reads", &violations(served));
     }
 }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use weir_tests::keyed_load::{LastWrite, Reading, Writer, idle};
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use super::violations;
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::TABLE;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// The cleaner has a low priority, so on a busy machine it needs longer than anything else.
 const CLEANER_PATIENCE: Duration = PATIENCE.saturating_mul(3);
@@ -39,15 +39,15 @@ fn go_idle(stage: &Stage, writer: &mut Writer, round: usize) -> io::Result<Vec<(
     let mut tombstones = Vec::new();
     for (partition, last) in (0..TABLE.partitions).zip(LAST_WRITES.into_iter().cycle().skip(round)) {
         let conclude = || writer.conclude(partition, last).map_err(|code| io::Error::other(code.name()));
-        tombstones.push(eventually(PATIENCE, conclude)?);
+        tombstones.push(try_until(PATIENCE, conclude)?);
     }
     let clean_and_read = || {
         stage.attempt(&format!("topic clean {} --wait", TABLE.name))?;
         read_all(stage, &tombstones)
     };
-    eventually(CLEANER_PATIENCE, clean_and_read)?;
+    try_until(CLEANER_PATIENCE, clean_and_read)?;
     // The last write may have got its delete horizon one pass later than the tombstone before it.
-    eventually(CLEANER_PATIENCE, clean_and_read)
+    try_until(CLEANER_PATIENCE, clean_and_read)
 }
 
 /// Reads every replica. Fails while one has a transaction open, or has the tombstone of its partition.

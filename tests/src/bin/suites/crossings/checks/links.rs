@@ -8,14 +8,14 @@ use weir_tests::bucket::Partition;
 use weir_tests::cluster::{Cluster, Watch};
 use weir_tests::keyed_load::Reading;
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use super::violations;
-use crate::crossings::PATIENCE;
 use crate::crossings::links::promoted::PROMOTED;
 use crate::crossings::links::source::batch;
 use crate::crossings::links::{FAR_PLAIN, FAR_SPARE, FAR_TABLE, LASTING, SPARE, STANDBY, ask, read_replicas, rules};
 use crate::crossings::site::held;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// The copies that a restore may bring back empty.
 const NOT_TIERED: [&str; 2] = [FAR_PLAIN, FAR_SPARE];
@@ -36,7 +36,7 @@ pub(crate) fn after_restore(stage: &Stage, restored: &Cluster, verdict: &mut Ver
     let bootstrap = &restored.bootstrap();
     judge(stage, bootstrap, &NOT_TIERED, verdict);
     let promote = format!("link promote {} --quiet-for 200ms", STANDBY.name);
-    let promoted = eventually(PATIENCE, || ask(bootstrap, &promote)).and_then(|_| {
+    let promoted = try_until(PATIENCE, || ask(bootstrap, &promote)).and_then(|_| {
         for topic in STANDBY.topics {
             compare(stage, bootstrap, topic, NOT_TIERED.contains(topic))?;
             Partition::new(bootstrap, topic, 0).append(&batch("here", false)?)?;
@@ -49,7 +49,7 @@ pub(crate) fn after_restore(stage: &Stage, restored: &Cluster, verdict: &mut Ver
 /// A command that was killed or gave up may have been carried out after the one that took it back. A link that seems to
 /// copy gets no command, which would hide that it is stuck.
 fn tidy(stage: &Stage) -> io::Result<()> {
-    let listed = eventually(PATIENCE, || ask(&stage.bootstrap(), "link list"))?;
+    let listed = try_until(PATIENCE, || ask(&stage.bootstrap(), "link list"))?;
     let listed = listed.as_array().map_or(&[][..], Vec::as_slice);
     for link in listed {
         let (name, settings) = (link["name"].as_str().unwrap_or_default(), &link["settings"]);
@@ -64,7 +64,7 @@ fn tidy(stage: &Stage) -> io::Result<()> {
         }
     }
     let kept = held(&stage.promoted).as_ref().map(|promoted| promoted.topic.clone());
-    for (topic, _) in eventually(PATIENCE, || stage.watch.all_partitions())? {
+    for (topic, _) in try_until(PATIENCE, || stage.watch.all_partitions())? {
         if topic.starts_with(PROMOTED) && Some(&topic) != kept.as_ref() {
             stage.insist(&format!("topic delete {topic} --if-exists --yes"))?;
         }
@@ -83,7 +83,7 @@ fn judge(stage: &Stage, bootstrap: &str, emptied: &[&str], verdict: &mut Verdict
         require(link["state"] == "copying" && link["lag"] == 0, || format!("{name} is described as {link}"))
     };
     let described =
-        LASTING.iter().try_for_each(|link| eventually(PATIENCE, || is_well(link.name, link.describe(bootstrap)?)));
+        LASTING.iter().try_for_each(|link| try_until(PATIENCE, || is_well(link.name, link.describe(bootstrap)?)));
     verdict.check("a link has no problem and no lag without a cause", &violations(described));
 
     let kept = held(&stage.promoted).as_ref().map_or(Ok(()), |promoted| promoted.check(bootstrap));
@@ -103,7 +103,7 @@ fn compare(stage: &Stage, bootstrap: &str, topic: &str, may_start_late: bool) ->
                 rules::same_below(copy.end, copy, &source)
             }
         };
-        for (name, copy) in eventually(PATIENCE, || read_replicas(&watch, topic, index, source.end))? {
+        for (name, copy) in try_until(PATIENCE, || read_replicas(&watch, topic, index, source.end))? {
             judge(&copy).map_err(|error| io::Error::other(format!("{name}: {error}")))?;
         }
     }

@@ -4,21 +4,21 @@ use std::io;
 
 use weir_tests::keyed_load::{Finding, KeyedLoad, Rule};
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
-use crate::crossings::PATIENCE;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
     let (mut findings, mut unread) = (Vec::new(), Vec::new());
     for load in &stage.keyed {
         let topic = load.topic();
-        let partitions = eventually(PATIENCE, || stage.watch.partitions(topic));
+        let partitions = try_until(PATIENCE, || stage.watch.partitions(topic));
         let partitions = partitions.inspect_err(|error| unread.push(format!("{topic}: {error}"))).unwrap_or_default();
         for partition in partitions.iter().map(|state| state.partition) {
             let end = load.model().acknowledged_end(partition);
             // Once the rule is broken, the other partitions only add evidence.
             let patience = if unread.is_empty() { PATIENCE } else { PATIENCE / 10 };
-            if let Err(error) = eventually(patience, || judge_all(stage, load, partition, end, &mut findings)) {
+            if let Err(error) = try_until(patience, || judge_all(stage, load, partition, end, &mut findings)) {
                 unread.push(format!("{topic}-{partition}: {error}"));
             }
         }

@@ -5,11 +5,11 @@ use std::io;
 
 use weir_tests::scaling::has_settled;
 use weir_tests::verdict::Verdict;
+use weir_wait::{PATIENCE, try_until};
 
 use super::violations;
-use crate::crossings::PATIENCE;
 use crate::crossings::fleet::Fleet;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 pub(super) fn check(stage: &Stage, verdict: &mut Verdict) {
     let rest = come_to_rest(stage);
@@ -21,7 +21,7 @@ pub(crate) fn come_to_rest(stage: &Stage) -> io::Result<()> {
     let Some(fleet) = &stage.fleet else { return Ok(()) };
     // A command that gave up during the round may have been carried out after the one that took it back.
     stage.insist(&fleet.usual_bounds())?;
-    eventually(PATIENCE, || is_at_rest(stage, fleet))
+    try_until(PATIENCE, || is_at_rest(stage, fleet))
 }
 
 fn is_at_rest(stage: &Stage, fleet: &Fleet) -> io::Result<()> {

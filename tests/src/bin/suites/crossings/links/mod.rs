@@ -14,9 +14,9 @@ use weir_tests::cluster::Watch;
 use weir_tests::keyed_load::{Reading, Replica};
 use weir_tests::process::output_of;
 use weir_tests::weir;
+use weir_wait::{PATIENCE, try_until};
 
-use crate::crossings::PATIENCE;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// The number of partitions of each topic of the source.
 pub(crate) const PARTITIONS: i32 = 2;
@@ -49,7 +49,7 @@ impl Link<'_> {
 
     /// Creates it, unless a command that was killed or has given up has done so.
     pub(crate) fn establish(&self, stage: &Stage) -> io::Result<()> {
-        eventually(PATIENCE, || {
+        try_until(PATIENCE, || {
             let exists = stage.attempt(&self.create(stage))? || self.describe(&stage.bootstrap()).is_ok();
             require(exists, || format!("the link {} cannot be created", self.name))
         })

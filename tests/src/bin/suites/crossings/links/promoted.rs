@@ -5,11 +5,11 @@ use std::io;
 use weir_tests::bucket::Partition;
 use weir_tests::cluster::Watch;
 use weir_tests::keyed_load::Reading;
+use weir_wait::{PATIENCE, try_until};
 
 use super::source::batch;
 use super::{read_replicas, rules};
-use crate::crossings::PATIENCE;
-use crate::crossings::stage::{eventually, require};
+use crate::crossings::stage::require;
 
 /// The start of the names of such topics, and of their links.
 pub(crate) const PROMOTED: &str = "moved-";
@@ -35,7 +35,7 @@ impl Promoted {
                 require(has_open && !is_committed(source.end), || format!("{} is no aborted record", source.end))?;
                 require(is_committed(written), || format!("it lacks the write at {written}"))
             };
-            for (name, copy) in eventually(PATIENCE, || read_replicas(&watch, topic, index, written + 1))? {
+            for (name, copy) in try_until(PATIENCE, || read_replicas(&watch, topic, index, written + 1))? {
                 judge(&copy).map_err(|error| io::Error::other(format!("{name}: {error}")))?;
             }
         }

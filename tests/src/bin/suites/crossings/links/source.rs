@@ -18,11 +18,11 @@ use weir_tests::cluster::{Cluster, Node};
 use weir_tests::keyed_load::{Reading, Replica};
 use weir_tests::transactional::{Protocol, Transactional};
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{PATIENCE, try_until};
 
 use super::{FAR_LEDGER, FAR_PLAIN, FAR_SPARE, FAR_TABLE, LASTING, PARTITIONS, read_whole};
-use crate::crossings::PATIENCE;
 use crate::crossings::site::held;
-use crate::crossings::stage::{eventually, require};
+use crate::crossings::stage::require;
 
 const SETTINGS: [&str; 4] = [
     "broker.session.timeout.ms=4000",
@@ -98,7 +98,7 @@ impl Source {
     pub(crate) fn rest(&self) -> io::Result<()> {
         let mut writer = held(&self.writer);
         writer.is_resting = true;
-        eventually(PATIENCE, || writer.step())?;
+        try_until(PATIENCE, || writer.step())?;
         writer.clients = None;
         producer(&self.address, FAR_LEDGER).map(drop)
     }
@@ -140,7 +140,7 @@ impl Source {
             require(reading.end == end, || format!("{topic}-{index} has a transaction open at the source"))?;
             Ok(reading)
         };
-        INDEXES.into_iter().map(|index| eventually(PATIENCE, || read(index))).collect()
+        INDEXES.into_iter().map(|index| try_until(PATIENCE, || read(index))).collect()
     }
 }
 

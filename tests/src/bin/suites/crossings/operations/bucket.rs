@@ -6,9 +6,9 @@ use rand::Rng;
 use rand::rngs::StdRng;
 
 use weir_tests::bucket::Partition;
+use weir_wait::PATIENCE;
 
 use super::{Effect, Outcome, effect, linger, one_of};
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::{STREAM, SWITCHED};
 use crate::crossings::site::held;
 use crate::crossings::stage::Stage;

@@ -8,11 +8,11 @@ use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
 
 use weir_tests::authority::{Authority, Issued};
 use weir_tests::tls_client::TlsClient;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Effect, Outcome, linger, one_of};
-use crate::crossings::PATIENCE;
 use crate::crossings::site::{SUBJECT, Site, held};
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// Installs a good certificate, which the node must take.
 pub(super) fn renew(stage: &Stage, random: &mut StdRng) -> Outcome {
@@ -21,7 +21,7 @@ pub(super) fn renew(stage: &Stage, random: &mut StdRng) -> Outcome {
     *current = stage.authority.issue(SUBJECT)?;
     stage.journal.note(format!("node {} gets a new certificate", site.id));
     site.install(&current.pem)?;
-    eventually(PATIENCE, || shows(stage, site, &current))?;
+    try_until(PATIENCE, || shows(stage, site, &current))?;
     Ok(Effect::Taken)
 }
 
@@ -53,11 +53,11 @@ pub(super) fn offer_bad_one(stage: &Stage, random: &mut StdRng) -> Outcome {
     };
     stage.journal.note(format!("node {} gets a certificate {kind}", site.id));
     site.install(&pem)?;
-    let refused = eventually(PATIENCE, || has_failed(true).and_then(|()| shows(stage, site, &current)));
+    let refused = try_until(PATIENCE, || has_failed(true).and_then(|()| shows(stage, site, &current)));
     linger(random, 1_000);
     site.install(&current.pem)?;
     refused.map_err(|error| format!("node {} does not refuse a certificate {kind}: {error}", site.id))?;
-    eventually(PATIENCE, || has_failed(false))?;
+    try_until(PATIENCE, || has_failed(false))?;
     Ok(Effect::Taken)
 }
 

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use rand::Rng;
 use rand::rngs::StdRng;
+use weir_wait::try_until;
 
 use super::last_step::{BEFORE_REPLACE, cross};
 use super::move_dir::Move;
 use super::{Outcome, configs, deletion, effect, one_of, trim};
 use crate::crossings::loads::{SCRATCH, TABLE, WINDOW};
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// Offsets after which a partition has lost several of the keys that it had.
 const TURNOVER: i64 = 40;
@@ -49,7 +50,7 @@ pub(super) fn overtaken(stage: &Stage, random: &mut StdRng) -> Outcome {
 pub(super) fn outlast_tombstones(stage: &Stage, topic: &str, partition: i32, patience: Duration) -> io::Result<()> {
     let until = stage.keyed(topic).model().acknowledged_end(partition) + TURNOVER;
     let mut cleaner = stage.launch(&format!("topic clean {topic}"))?;
-    let outlasted = eventually(patience, || {
+    let outlasted = try_until(patience, || {
         let reading = stage.leader(topic, partition)?.read()?;
         require(reading.end >= until, String::new)?;
         let is_done = !reading.records.iter().any(|seen| seen.is_tombstone && seen.offset < until);

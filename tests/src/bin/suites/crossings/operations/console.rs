@@ -5,13 +5,13 @@ use std::io;
 use rand::rngs::StdRng;
 use serde_json::Value;
 use weir_tests::web::Answer;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Effect, Outcome, effect, linger, one_of, trim};
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::{NOTES, STREAM, TABLE, WINDOW};
 use crate::crossings::notes::Note;
 use crate::crossings::site::held;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 const PANICKED: u16 = 500;
 const DONE: u16 = 303;
@@ -61,7 +61,7 @@ pub(super) fn trim(stage: &Stage, random: &mut StdRng) -> Outcome {
 }
 
 fn get(stage: &Stage, path: &str) -> io::Result<String> {
-    let answer = eventually(PATIENCE, || {
+    let answer = try_until(PATIENCE, || {
         let answer = stage.registry.any_node().get(&format!("/console/{path}"))?;
         require(matches!(answer.status, 200 | PANICKED), || format!("/console/{path}: {}", answer.text))?;
         Ok(answer)

@@ -7,12 +7,12 @@ use rand::rngs::StdRng;
 use uuid::Uuid;
 
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, try_until};
 
 use super::last_step::{BEFORE_DELETION, cross};
 use super::{Effect, Outcome, effect, linger};
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::{KEYED_CONFIGS, SCRATCH};
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
 
@@ -38,8 +38,8 @@ pub(super) fn recreate_before_rename(stage: &Stage, random: &mut StdRng) -> Outc
 fn replace(stage: &Stage, begin: impl FnOnce(&str, &str) -> Outcome) -> Outcome {
     let Ok(_turn) = stage.deletion.try_lock() else { return Ok(Effect::Missed) };
     let (topic, load) = (SCRATCH.name, stage.keyed(SCRATCH.name));
-    let old = eventually(PATIENCE, || common_id(stage))?.ok_or("the topic is gone by itself")?;
-    let partitions = eventually(PATIENCE, || stage.watch.partitions(topic))?.len();
+    let old = try_until(PATIENCE, || common_id(stage))?.ok_or("the topic is gone by itself")?;
+    let partitions = try_until(PATIENCE, || stage.watch.partitions(topic))?.len();
     let delete = format!("topic delete {topic} --if-exists --yes");
     let mut create = format!("topic create {topic} -p {partitions} -r {}", SCRATCH.replicas.min(stage.sites.len()));
     let configs = KEYED_CONFIGS.into_iter().chain([("cleanup.policy", SCRATCH.policy)]);
@@ -48,7 +48,7 @@ fn replace(stage: &Stage, begin: impl FnOnce(&str, &str) -> Outcome) -> Outcome 
     load.model().begin_deletion();
     let effect = begin(&delete, &create)?;
     // Until the last broker knows the new topic, a record may be acknowledged in the old one.
-    eventually(PATIENCE, || {
+    try_until(PATIENCE, || {
         let next = match common_id(stage)? {
             None => &create,
             Some(id) if id == old => &delete,

@@ -4,12 +4,12 @@ use std::io;
 
 use rand::Rng;
 use rand::rngs::StdRng;
+use weir_wait::{PATIENCE, try_until};
 
 use super::queues::kill_midway;
 use super::{Outcome, effect, linger, one_of};
-use crate::crossings::PATIENCE;
 use crate::crossings::deliveries::{Target, rules};
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// Options that change the work of a delivery, and not its records.
 const OPTIONS: [(Target, &str, &str); 5] = [
@@ -54,13 +54,13 @@ pub(super) fn taken_back(stage: &Stage, random: &mut StdRng) -> Outcome {
     linger(random, 3_000);
 
     let read = || stage.destinations.read(target, &name, stage.registry.any_node());
-    let broken = rules::disorder(target, &eventually(PATIENCE, read)?);
+    let broken = rules::disorder(target, &try_until(PATIENCE, read)?);
     require(broken.is_empty(), || format!("{name}: {}", broken[0]))?;
     let purges = target == Target::Table;
     let delete = format!("delivery delete {name} --if-exists --yes{}", if purges { " --purge" } else { "" });
     kill_midway(stage, random, &delete)?;
     // A `create` that was killed or has given up may be carried out after the `delete`.
-    eventually(PATIENCE, || {
+    try_until(PATIENCE, || {
         stage.insist(&delete)?;
         require(!purges || read()?.is_empty(), || format!("the purged table {name} has rows"))
     })?;
@@ -70,7 +70,7 @@ pub(super) fn taken_back(stage: &Stage, random: &mut StdRng) -> Outcome {
 /// Lets a lasting delivery run, whether it was paused or deleted.
 fn revive(stage: &Stage, target: Target) -> io::Result<()> {
     let name = target.lasting();
-    eventually(PATIENCE, || {
+    try_until(PATIENCE, || {
         let runs = stage.attempt(&format!("delivery resume {name}"))?
             || stage.attempt(&stage.destinations.create(target, name))?;
         require(runs, || format!("the delivery {name} can be neither resumed nor created"))

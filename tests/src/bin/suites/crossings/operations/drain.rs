@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use rand::rngs::StdRng;
+use weir_wait::try_until;
 
 use super::{Outcome, effect, linger};
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// How long a drain may take to begin before it counts as missed.
 const BEGIN_PATIENCE: Duration = Duration::from_secs(5);
@@ -19,7 +20,7 @@ pub(super) fn taken_back(stage: &Stage, random: &mut StdRng) -> Outcome {
         let drain = stage.launch(&format!("cluster drain {broker}"))?;
         // Either it moves replicas, or it says that the broker is closed to new ones.
         let tells = |output: String| output.contains("replicas left") || output.contains("gets no new replicas");
-        has_begun |= eventually(BEGIN_PATIENCE, || require(tells(drain.log_tail(usize::MAX)), String::new)).is_ok();
+        has_begun |= try_until(BEGIN_PATIENCE, || require(tells(drain.log_tail(usize::MAX)), String::new)).is_ok();
         linger(random, 700);
     }
     stage.insist(&format!("cluster undrain {broker}"))?;

@@ -6,11 +6,11 @@ use rand::rngs::StdRng;
 
 use weir_tests::cluster::Node;
 use weir_tests::hold_points::Hold;
+use weir_wait::PATIENCE;
 
 use super::last_step::{AFTER_RENAME, BEFORE_RENAME, BEFORE_REPLACE, reach};
 use super::move_dir::Move;
 use super::{Effect, Outcome, linger, one_of};
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::TABLE;
 use crate::crossings::site::held;
 use crate::crossings::stage::Stage;

@@ -7,17 +7,17 @@ use rand::Rng;
 use rand::rngs::StdRng;
 
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, try_until};
 
 use super::queues::kill_midway;
 use super::{Effect, Outcome, effect, linger, one_of};
-use crate::crossings::PATIENCE;
 use crate::crossings::links::promoted::{PROMOTED, Promoted};
 use crate::crossings::links::source::batch;
 use crate::crossings::links::{
     FAR_LEDGER, FAR_PLAIN, FAR_SPARE, FAR_TABLE, Link, PARTITIONS, SPARE, STANDBY, read_replicas, rules,
 };
 use crate::crossings::site::held;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// How long a copy may be unreadable before its reading counts as missed.
 const READ_PATIENCE: Duration = Duration::from_secs(3);
@@ -72,10 +72,10 @@ pub(super) fn read(stage: &Stage, random: &mut StdRng) -> Outcome {
         require(!is_stopped, || format!("a copy is stopped: {}", link["problems"]))?;
     }
 
-    let Ok(copies) = eventually(READ_PATIENCE, || read_replicas(&stage.watch, topic, index, 1)) else {
+    let Ok(copies) = try_until(READ_PATIENCE, || read_replicas(&stage.watch, topic, index, 1)) else {
         return Ok(Effect::Missed);
     };
-    let source = eventually(PATIENCE, || stage.source.read(topic, index))?;
+    let source = try_until(PATIENCE, || stage.source.read(topic, index))?;
     for (name, copy) in copies {
         let same = match topic {
             FAR_TABLE => rules::same_where_kept(&copy, &source),

@@ -10,12 +10,13 @@ use rand::Rng;
 use rand::rngs::StdRng;
 
 use weir_tests::wire::Wire;
+use weir_wait::try_until;
 
 use super::last_step::{AFTER_RENAME, BEFORE_RENAME, cross};
 use super::{Effect, Outcome, cleaning, deletion, effect, linger, move_replicas, one_of, trim};
 use crate::crossings::loads::{SCRATCH, STREAM, TABLE, WINDOW};
 use crate::crossings::site::Site;
-use crate::crossings::stage::{Drawn, Stage, eventually, require};
+use crate::crossings::stage::{Drawn, Stage, require};
 
 const ALTER_REPLICA_LOG_DIRS: i16 = 1;
 const ANSWER_PATIENCE: Duration = Duration::from_secs(10);
@@ -67,7 +68,7 @@ impl<'a> Move<'a> {
 
     fn arrives(&self) -> bool {
         let place = || self.site.directory_of(&self.partition.topic, self.partition.state.partition);
-        eventually(MOVE_PATIENCE, || require(place() == Some(self.to), String::new)).is_ok()
+        try_until(MOVE_PATIENCE, || require(place() == Some(self.to), String::new)).is_ok()
     }
 }
 

@@ -7,12 +7,12 @@ use std::time::Duration;
 use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Effect, Outcome, cleaning, effect, linger};
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::{PLAIN, WINDOW};
 use crate::crossings::site::held;
-use crate::crossings::stage::{Drawn, Stage, eventually, require};
+use crate::crossings::stage::{Drawn, Stage, require};
 
 /// How long a move or an election may take before it counts as missed: another operation may have replaced it.
 const STEP_PATIENCE: Duration = Duration::from_secs(5);
@@ -29,7 +29,7 @@ fn command(partition: &Drawn, replicas: &[i32]) -> String {
 /// Whether the partition soon has exactly these replicas.
 fn arrives(stage: &Stage, partition: &Drawn, replicas: &[i32]) -> bool {
     let present = || stage.partition(&partition.topic, partition.state.partition).map(|state| state.replicas);
-    eventually(STEP_PATIENCE, || require(present()? == replicas, String::new)).is_ok()
+    try_until(STEP_PATIENCE, || require(present()? == replicas, String::new)).is_ok()
 }
 
 /// All brokers but one.
@@ -80,7 +80,7 @@ fn during_slow_move(
     }
     let mover = stage.launch(&format!("{} --throttle 1KiB", command(&partition, &without(stage, goes))))?;
     let present = || stage.partition(&partition.topic, partition.state.partition).map(|state| state.replicas.len());
-    let is_moving = eventually(STEP_PATIENCE, || require(present()? > pair.len(), String::new)).is_ok();
+    let is_moving = try_until(STEP_PATIENCE, || require(present()? > pair.len(), String::new)).is_ok();
     linger(random, 300);
     let is_crossed = is_moving && second(&partition, stays)?;
     drop(mover);
@@ -135,5 +135,5 @@ pub(super) fn hand_over(stage: &Stage, partition: &Drawn, broker: i32) -> io::Re
     let is_elected = stage.attempt(&command(partition, &replicas))?
         && stage.attempt(&format!("partition elect {}", partition.name()))?;
     let leader = || stage.partition(&partition.topic, partition.state.partition).map(|state| state.leader);
-    Ok(is_elected && eventually(STEP_PATIENCE, || require(leader()? == broker, String::new)).is_ok())
+    Ok(is_elected && try_until(STEP_PATIENCE, || require(leader()? == broker, String::new)).is_ok())
 }

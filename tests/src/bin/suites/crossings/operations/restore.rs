@@ -14,12 +14,12 @@ use tempfile::TempDir;
 
 use weir_tests::cluster::Node;
 use weir_tests::process::output_of;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Effect, Outcome, cleaning, move_replicas};
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::TABLE;
 use crate::crossings::site::{Site, held};
-use crate::crossings::stage::{Drawn, Stage, eventually, require};
+use crate::crossings::stage::{Drawn, Stage, require};
 
 pub(super) fn whole_node(stage: &Stage, random: &mut StdRng) -> Outcome {
     restore(stage, random, |site| &site.log_dirs)
@@ -51,7 +51,7 @@ fn restore(stage: &Stage, random: &mut StdRng, dirs_of: fn(&Site) -> &[PathBuf])
     put_back(stage, site, dirs_of(site), copy.path(), random.random())?;
 
     // Only a leader aborts a transaction that no coordinator knows.
-    let state = eventually(PATIENCE, || stage.partition(TABLE.name, partition))?;
+    let state = try_until(PATIENCE, || stage.partition(TABLE.name, partition))?;
     if state.replicas.contains(&site.id) {
         move_replicas::hand_over(stage, &Drawn { topic: TABLE.name.to_owned(), state }, site.id)?;
     }
@@ -66,7 +66,7 @@ fn take_copy(stage: &Stage, site: &Site, dirs: &[PathBuf], to: &Path, while_runn
     let copy = || output_of(Command::new("cp").arg("-a").args(dirs).arg(to)).map(drop);
     if while_running {
         node.freeze()?;
-        let copied = eventually(PATIENCE, || is_frozen(&node)).and_then(|()| copy());
+        let copied = try_until(PATIENCE, || is_frozen(&node)).and_then(|()| copy());
         node.thaw().and(copied)
     } else {
         node.stop()?;
@@ -99,14 +99,14 @@ fn put_back(stage: &Stage, site: &Site, dirs: &[PathBuf], copy: &Path, kills: bo
         fs::rename(copy.join(dir.file_name().unwrap_or_default()), dir)?;
     }
     // The others elect a controller without the node's help, so that controller has every committed entry.
-    let successor = eventually(PATIENCE, || {
+    let successor = try_until(PATIENCE, || {
         require(stage.watch.active_controller()? != site.id, || "the stopped node is the active controller".to_owned())
     });
     node.start(PATIENCE).and(successor)?;
     drop(node);
     stage.journal.note(format!("node {} serves", site.id));
     // This node's metadata are the first to be sure to have its new registration.
-    eventually(PATIENCE, || {
+    try_until(PATIENCE, || {
         let mut behind = site.watch.all_partitions()?;
         behind.retain(|(_, state)| state.replicas.contains(&site.id) && !state.in_sync.contains(&site.id));
         require(behind.is_empty(), || format!("node {} does not catch up: {behind:?}", site.id))

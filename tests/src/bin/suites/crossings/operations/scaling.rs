@@ -3,11 +3,11 @@
 use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Effect, Outcome, effect, linger, one_of};
-use crate::crossings::PATIENCE;
 use crate::crossings::fleet::bounds;
-use crate::crossings::stage::{Stage, eventually};
+use crate::crossings::stage::Stage;
 
 /// Moves the floor and the ceiling, and takes that back at any moment.
 pub(super) fn resize(stage: &Stage, random: &mut StdRng) -> Outcome {
@@ -23,7 +23,7 @@ pub(super) fn resize(stage: &Stage, random: &mut StdRng) -> Outcome {
 pub(super) fn wide_topic(stage: &Stage, random: &mut StdRng) -> Outcome {
     const TOPIC: &str = "wide";
     let fleet = stage.fleet()?;
-    let brokers = eventually(PATIENCE, || stage.watch.brokers())?.len();
+    let brokers = try_until(PATIENCE, || stage.watch.brokers())?.len();
     let replicas = brokers + 1;
     if replicas > fleet.ceiling {
         // A topic on all brokers would keep the cluster at its ceiling, for the next attempt too.

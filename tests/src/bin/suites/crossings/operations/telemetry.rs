@@ -8,11 +8,11 @@ use rand::rngs::StdRng;
 
 use weir_protocol::messages::GetTelemetrySubscriptionsRequest;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Effect, Outcome, linger};
-use crate::crossings::PATIENCE;
 use crate::crossings::site::Site;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
 
@@ -24,7 +24,7 @@ pub(super) fn subscribe(stage: &Stage, random: &mut StdRng) -> Outcome {
         stage.journal.note(format!("{name} gets the metrics {metrics:?}"));
         let witness = stage.any_site(random);
         // A change that has timed out may still arrive after a later one, so each attempt begins with the change.
-        eventually(PATIENCE, || {
+        try_until(PATIENCE, || {
             connect(stage.any_site(random))?.set_subscription(&name, "metrics", metrics.as_deref())?;
             let asked = requested_metrics(witness, &name)?;
             require(asked == metrics.as_slice(), || format!("node {} asks for {asked:?}, not {metrics:?}", witness.id))

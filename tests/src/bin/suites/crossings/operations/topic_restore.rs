@@ -9,10 +9,10 @@ use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 
 use weir_tests::bucket::Partition;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Outcome, effect, linger};
-use crate::crossings::PATIENCE;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 const BATCHES: i64 = 4;
 const RECORDS_PER_BATCH: i64 = 5;
@@ -55,7 +55,7 @@ fn lose_and_restore(stage: &Stage, random: &mut StdRng, topic: &str) -> io::Resu
         if !stage.attempt(&restore)? {
             return Ok(false);
         }
-        eventually(PATIENCE, || {
+        try_until(PATIENCE, || {
             let read = partition.read()?;
             require(read == written, || format!("after `{loss}`, {} of {} records are back", read.len(), written.len()))
         })?;

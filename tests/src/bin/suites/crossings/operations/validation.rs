@@ -2,12 +2,12 @@
 
 use rand::rngs::StdRng;
 use serde_json::json;
+use weir_wait::{PATIENCE, try_until};
 
 use super::{Effect, Outcome, effect, linger, one_of};
-use crate::crossings::PATIENCE;
 use crate::crossings::loads::{NOTES, PLAIN, STREAM, TABLE};
 use crate::crossings::notes::Written;
-use crate::crossings::stage::{Stage, eventually, require};
+use crate::crossings::stage::{Stage, require};
 
 /// Has a topic refuse keys without a schema, and then take them again. Its other writers send no keys.
 ///
@@ -15,7 +15,7 @@ use crate::crossings::stage::{Stage, eventually, require};
 pub(super) fn on_and_off(stage: &Stage, random: &mut StdRng) -> Outcome {
     for mode in [one_of(random, ["id", "payload"]), "off"] {
         // A change that has timed out may still arrive after a later one, so each attempt begins with the change.
-        eventually(PATIENCE, || {
+        try_until(PATIENCE, || {
             stage.insist(&format!("topic alter {} --set schema.validation.key={mode}", NOTES.name))?;
             let written = stage.post("text", &json!({ "records": [{ "key": "plain", "value": null }] }))?;
             let is_taken = matches!(written, Written::At(_));
