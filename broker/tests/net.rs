@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use weir_broker::net::{ConnectionLimits, ListenerConfig, ListenerSecurity, NetworkConfig, SHUTDOWN_BOUND};
+use weir_wait::until;
 
 use crate::net_support::{
     FILE_BYTES, Server, answers_requests_in_pieces, frame, is_closed, listener, read_frame, request,
@@ -13,6 +14,9 @@ use crate::net_support::{
 
 /// The most bytes of an incomplete request that stay in the socket until more follow.
 const UNREAD_BYTES: u64 = 32 * 1024;
+
+/// Idle time after which connections are closed, in the tests of that. A busy machine may pause a client for seconds.
+const IDLE: Duration = Duration::from_secs(3);
 
 #[test]
 fn answers_leave_in_request_order_although_they_ripen_out_of_order() {
@@ -176,10 +180,7 @@ fn a_client_that_reads_nothing_is_not_received_from_for_ever() {
 
 #[test]
 fn a_client_that_leaves_answers_unread_too_long_is_closed() {
-    let server = Server::start_with(NetworkConfig {
-        connections_max_idle: Some(Duration::from_millis(50)),
-        ..NetworkConfig::default()
-    });
+    let server = Server::start_with(NetworkConfig { connections_max_idle: Some(IDLE), ..NetworkConfig::default() });
     let mut client = server.connect();
     client.write_all(&request("file 0 8000000")).unwrap();
     server.handler.disconnected(1);
@@ -187,7 +188,7 @@ fn a_client_that_leaves_answers_unread_too_long_is_closed() {
 
 #[test]
 fn an_idle_connection_is_closed_and_a_parked_one_is_not() {
-    let idle = Some(Duration::from_millis(50));
+    let idle = Some(IDLE);
     let server = Server::start_with(NetworkConfig { connections_max_idle: idle, ..NetworkConfig::default() });
     let mut parked = server.connect();
     parked.write_all(&request("wait a")).unwrap();
@@ -251,7 +252,7 @@ fn a_muted_connection_keeps_no_memory_for_requests_from_others() {
 
 #[test]
 fn a_request_that_has_long_begun_is_finished_during_a_mute_and_the_next_is_not() {
-    let connections_max_idle = Some(Duration::from_secs(1));
+    let connections_max_idle = Some(IDLE);
     let server = Server::start_with(NetworkConfig { connections_max_idle, ..NetworkConfig::default() });
     let large = request(&format!("echo {}", "x".repeat(20_000_000)));
     let mut client = server.connect();
@@ -267,7 +268,7 @@ fn a_request_that_has_long_begun_is_finished_during_a_mute_and_the_next_is_not()
 
 #[test]
 fn a_muted_connection_is_closed_when_it_is_idle() {
-    let connections_max_idle = Some(Duration::from_millis(50));
+    let connections_max_idle = Some(IDLE);
     let server = Server::start_with(NetworkConfig { connections_max_idle, ..NetworkConfig::default() });
     let mut client = server.connect();
     client.write_all(&request("mute 3600000")).unwrap();
@@ -398,15 +399,16 @@ fn awaiting_logins(config: NetworkConfig) -> Server {
 fn a_client_that_talks_and_does_not_log_in_is_closed() {
     let server =
         awaiting_logins(NetworkConfig { login_timeout: Duration::from_millis(200), ..NetworkConfig::default() });
-    let (mut client, deadline) = (server.connect(), Instant::now() + Duration::from_secs(20));
-    while client.write_all(&request("echo in")).is_ok() && client.read_exact(&mut [0; 6]).is_ok() {
-        assert!(Instant::now() < deadline);
-    }
+    let mut client = server.connect();
+    until("the connection is closed", || {
+        client.write_all(&request("echo in")).is_err() || client.read_exact(&mut [0; 6]).is_err()
+    });
 }
 
 #[test]
 fn the_oldest_connection_without_a_login_makes_room_for_a_new_one() {
-    let server = awaiting_logins(NetworkConfig { max_pending_logins: 2, ..NetworkConfig::default() });
+    let login_timeout = Duration::from_secs(3600);
+    let server = awaiting_logins(NetworkConfig { max_pending_logins: 2, login_timeout, ..NetworkConfig::default() });
     let [mut oldest, mut older, _newest] = [(); 3].map(|()| {
         let mut client = server.connect();
         echo(&mut client);

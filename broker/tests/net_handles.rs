@@ -7,12 +7,12 @@ use std::io::Write;
 use std::net::TcpStream;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
 
 use net_support::{Server, Toy, ToyHandler, listener, read_frame, request};
 use rustix::process::{Resource, getrlimit, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 use weir_broker::net::{BoundNetwork, ListenerSecurity, NetworkConfig};
+use weir_wait::{PATIENCE, until};
 
 /// Held by the test that changes the limit.
 static LIMIT: Mutex<()> = Mutex::new(());
@@ -41,14 +41,10 @@ fn a_listener_without_a_handle_at_its_start_accepts_once_there_is_one() {
         })
         .unwrap();
     // The thread sleeps once its acceptor has found no handle.
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while network.metrics().threads[0].busy_ns.load(Ordering::Relaxed) == 0 {
-        assert!(Instant::now() < deadline);
-        std::thread::yield_now();
-    }
+    until("the thread sleeps", || network.metrics().threads[0].busy_ns.load(Ordering::Relaxed) > 0);
     setrlimit(Resource::Nofile, plenty).unwrap();
     let mut client = TcpStream::connect(address).unwrap();
-    client.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
+    client.set_read_timeout(Some(PATIENCE)).unwrap();
     client.write_all(&request("echo at last")).unwrap();
     assert_eq!(read_frame(&mut client), b"at last");
     network.shutdown();

@@ -16,6 +16,7 @@ use rustls::{
     SupportedProtocolVersion, Tls12CipherSuite,
 };
 use weir_broker::net::{ClientAuth, ListenerSecurity, NetworkConfig, TlsServerConfig};
+use weir_wait::until;
 
 use crate::net_support::{Server, answers_requests_in_pieces, frame, is_closed, read_frame, request};
 
@@ -156,7 +157,7 @@ fn clients_without_a_certificate_are_refused_where_one_is_required() {
         // The alert contains the reason.
         assert!(answer.unwrap_err().to_string().contains("CertificateRequired") || *version == TLS12);
     }
-    assert!(server.metrics().listeners[0].handshake_failures.load(Ordering::Relaxed) >= 1);
+    until("a failure is counted", || server.metrics().listeners[0].handshake_failures.load(Ordering::Relaxed) >= 1);
 }
 
 #[test]
@@ -203,7 +204,7 @@ fn plaintext_on_a_tls_listener_is_closed_and_others_are_served() {
     plaintext.write_all(&request("echo in the clear")).unwrap();
     let mut alert = Vec::new();
     let _ = plaintext.read_to_end(&mut alert);
-    assert_eq!(server.metrics().listeners[0].handshake_failures.load(Ordering::Relaxed), 1);
+    until("the failure is counted", || server.metrics().listeners[0].handshake_failures.load(Ordering::Relaxed) == 1);
     let mut client = authority.connect(&server, &TLS13, false);
     client.write_all(&request("echo ciphered")).unwrap();
     assert_eq!(read_frame(&mut client), b"ciphered");

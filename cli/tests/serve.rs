@@ -5,7 +5,6 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{
@@ -13,13 +12,12 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use weir_client::{Connection, TlsConfig};
+use weir_wait::{PATIENCE, matching, until_async};
 
 use crate::broker::Broker;
 
 /// Kafka's resource type for the configs of brokers.
 const BROKER: i8 = 4;
-/// Longest wait for something that must happen.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Sets a config of a broker, or of every broker if the name is empty. Returns the error code and message.
 async fn set(connection: &Connection, broker: &str, key: &str, value: &str) -> (i16, Option<String>) {
@@ -113,10 +111,10 @@ fn a_listener_takes_its_new_certificate_without_a_restart() {
         for _ in 0..2 {
             let new = write_store(&store);
             assert_eq!(set(&admin, "1", key, &store.display().to_string()).await, (0, None));
-            let deadline = Instant::now() + PATIENCE;
-            while let Err(error) = connect(broker.listener("SSL"), believe(&new)).await {
-                assert!(Instant::now() < deadline, "{error}");
-            }
+            until_async("the new certificate", async || {
+                connect(broker.listener("SSL"), believe(&new)).await.map_err(std::io::Error::other)
+            })
+            .await;
             connect(broker.listener("SSL"), believe(&old)).await.unwrap_err();
         }
     });
@@ -142,14 +140,10 @@ fn a_client_is_told_the_address_that_it_used() {
             let told = &cluster.brokers[0];
             assert_eq!(format!("{}:{}", told.host, told.port), expected);
             let group = FindCoordinatorRequest::default().with_coordinator_keys(vec![StrBytes::from_static_str("g")]);
-            let deadline = Instant::now() + PATIENCE;
-            let told = loop {
-                let found = connection.ask(&group).await.unwrap().coordinators.remove(0);
-                if found.error_code == 0 {
-                    break found;
-                }
-                assert!(Instant::now() < deadline, "{found:?}");
-            };
+            let told = until_async("a coordinator", async || {
+                matching(connection.ask(&group).await.unwrap().coordinators.remove(0), |found| found.error_code == 0)
+            })
+            .await;
             assert_eq!(format!("{}:{}", told.host, told.port), expected);
         }
     });

@@ -14,9 +14,8 @@ use weir_tests::process::output_of;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{PATIENCE, matching, until};
 
-/// How long a node may take to start, a topic to be whole, and a load to settle, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 const HOUR_S: i64 = 3600;
 const TOPIC: &str = "changed";
 const SAFE: [&str; 2] = ["default.replication.factor=3", "min.insync.replicas=2"];
@@ -59,15 +58,9 @@ fn clocks_an_hour_apart_fence_nobody_lose_nothing_and_do_not_hold_up_a_failover(
         cluster.node(index).kill().expect("killed");
         // The next node is killed only after the others have gone on without this one.
         let gone = i32::try_from(index + 1).expect("a node id");
-        watch
-            .wait_for(PATIENCE, || {
-                if watch.partitions("apart")?.iter().all(|one| !one.in_sync.contains(&gone)) {
-                    Ok(())
-                } else {
-                    Err(std::io::Error::other(format!("node {gone} is in sync")))
-                }
-            })
-            .expect("the others go on");
+        until("the others go on", || {
+            matching(watch.partitions("apart")?, |all| all.iter().all(|one| !one.in_sync.contains(&gone)))
+        });
         cluster.node(index).start(PATIENCE).expect("it comes back");
         watch.wait_until_whole("apart", PATIENCE).expect("whole");
     }

@@ -4,8 +4,6 @@
 mod quotas;
 
 use std::process::{Command, Output};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -23,11 +21,8 @@ use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::paths;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire, topic_name};
+use weir_wait::{PATIENCE, matching, until};
 
-/// How long a test waits for a condition, such as a complete quorum.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// How often the condition is checked.
-const POLL: Duration = Duration::from_millis(20);
 const METADATA_LOG: &str = "__cluster_metadata";
 
 fn describe(wire: &mut Wire) -> DescribeQuorumResponse {
@@ -125,14 +120,11 @@ fn every_node_of_a_cluster_tells_how_far_each_voter_is() {
     let cluster = Cluster::start(dir.path(), 3, &[]).expect("the cluster starts");
     for bootstrap in cluster.bootstrap().split(',') {
         let mut wire = Wire::connect(bootstrap).expect("connected");
-        let begun = Instant::now();
         // A voter that started late may still be joining.
-        while let quorum = describe(&mut wire)
-            && let Err(lacks) = is_whole(&quorum)
-        {
-            assert!(begun.elapsed() < PATIENCE, "{lacks}: {quorum:?}");
-            thread::sleep(POLL);
-        }
+        until("a whole quorum", || {
+            let quorum = describe(&mut wire);
+            is_whole(&quorum).map_err(|lacks| std::io::Error::other(format!("{lacks}: {quorum:?}")))
+        });
     }
 }
 
@@ -145,7 +137,9 @@ fn a_controller_listener_tells_the_controllers_takes_changes_and_serves_no_data(
     for address in controllers.split(',') {
         let mut wire = Wire::connect(address).expect("connected");
         let of_kind = |kind| DescribeClusterRequest::default().with_endpoint_type(kind);
-        let told = wire.call(&of_kind(2), 1).expect("an answer");
+        let told = until("three controllers", || {
+            matching(wire.call(&of_kind(2), 1).expect("an answer"), |it| it.brokers.len() == 3)
+        });
         let found: Vec<(i32, i32)> = told.brokers.iter().map(|node| (node.broker_id.0, node.port)).collect();
         assert_eq!((told.error_code, told.endpoint_type), (0, 2), "{told:?}");
         assert_eq!(found, [(1, ports[0]), (2, ports[1]), (3, ports[2])]);
@@ -182,13 +176,13 @@ fn json(cluster: &Cluster, arguments: &[&str]) -> Value {
     serde_json::from_str(&done(cluster, &[arguments, &["-o", "json"]].concat())).expect("JSON")
 }
 
-/// Waits until a condition holds.
+/// Waits until every node knows this many partitions of a topic.
 #[track_caller]
-fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < PATIENCE, "gave up waiting until {what}");
-        thread::sleep(POLL);
+fn until_known(cluster: &Cluster, topic: &str, partitions: usize) {
+    for place in 0..cluster.len() {
+        until("the node knows the topic", || {
+            matching(cluster.watch_from(place).partitions(topic)?, |it| it.len() == partitions)
+        });
     }
 }
 
@@ -197,8 +191,10 @@ fn every_command_does_its_work_on_a_cluster_of_three() {
     let dir = TempDir::new().expect("a directory");
     let cluster = Cluster::start(dir.path(), 3, &[]).expect("the cluster starts");
     done(&cluster, &["topic", "create", "orders", "--partitions", "3", "--replication-factor", "2"]);
+    until_known(&cluster, "orders", 3);
     assert!(done(&cluster, &["topic", "list"]).contains("orders"));
     done(&cluster, &["topic", "alter", "orders", "--partitions", "4", "--set", "retention.ms=86400000"]);
+    until_known(&cluster, "orders", 4);
     let described = json(&cluster, &["topic", "describe", "orders"]);
     assert_eq!(described[0]["partitions"].as_array().map(Vec::len), Some(4), "{described}");
     done(&cluster, &["produce", "orders", "--value", "hello", "--partition", "0"]);
@@ -206,10 +202,10 @@ fn every_command_does_its_work_on_a_cluster_of_three() {
 
     let replicas = || json(&cluster, &["topic", "describe", "orders"])[0]["partitions"][0]["replicas"].clone();
     done(&cluster, &["partition", "move", "orders-0=1,3", "--throttle", "10000000"]);
-    wait_until("the partition has moved", || replicas() == serde_json::json!([1, 3]));
+    until("the partition has moved", || replicas() == serde_json::json!([1, 3]));
     done(&cluster, &["partition", "move", "orders-0=2,3"]);
     done(&cluster, &["partition", "moves"]);
-    wait_until("the partition has moved", || replicas() == serde_json::json!([2, 3]));
+    until("the partition has moved", || replicas() == serde_json::json!([2, 3]));
     let nothing = refused(&cluster, &["partition", "cancel", "orders-0"]);
     assert!(nothing.contains("NO_REASSIGNMENT_IN_PROGRESS"), "{nothing}");
     done(&cluster, &["partition", "elect"]);
@@ -241,6 +237,7 @@ fn a_broker_becomes_a_controller_and_a_broker_again_while_the_others_run() {
     let roles = [Roles::Combined, Roles::Combined, Roles::Combined, Roles::Broker];
     let nodes = NodeOptions::of(dir.path(), &roles, &[]).expect("free ports");
     let mut cluster = Cluster::of(nodes).expect("four nodes form a cluster");
+    until("three voters", || voters(&cluster) == [1, 2, 3]);
     let file_of_the_others = cluster.node(3).options().voters.clone();
     cluster.node(3).stop().expect("stopped");
     let options = cluster.node(3).options_mut();
@@ -264,7 +261,7 @@ fn a_broker_becomes_a_controller_and_a_broker_again_while_the_others_run() {
 fn what_is_told_of_controllers_agrees_and_a_vote_is_taken_and_given_by_the_node_alone() {
     let dir = TempDir::new().expect("a directory");
     let mut cluster = Cluster::start(dir.path(), 3, &[]).expect("the cluster starts");
-    wait_until("three voters", || voters(&cluster) == [1, 2, 3]);
+    until("three voters", || voters(&cluster) == [1, 2, 3]);
     let leader = json(&cluster, &["cluster", "quorum"])["leader"].clone();
     assert_eq!(json(&cluster, &["cluster", "describe"])["active_controller"], leader);
 
@@ -283,7 +280,7 @@ fn what_is_told_of_controllers_agrees_and_a_vote_is_taken_and_given_by_the_node_
     assert_eq!(voters(&cluster), [1, 2, 3]);
     // The active controller can lose its vote as well: another node takes over.
     done(&cluster, &["cluster", "remove-voter", &leader.to_string()]);
-    wait_until("another leads", || {
+    until("another leads", || {
         let quorum = json(&cluster, &["cluster", "quorum"]);
         !quorum["leader"].is_null() && quorum["leader"] != leader
     });
@@ -293,24 +290,26 @@ fn what_is_told_of_controllers_agrees_and_a_vote_is_taken_and_given_by_the_node_
 fn a_broker_that_runs_is_not_said_to_be_forgotten_and_one_that_is_away_is_shown() {
     let dir = TempDir::new().expect("a directory");
     let mut cluster = Cluster::start(dir.path(), 3, &[]).expect("the cluster starts");
+    until("three voters", || voters(&cluster) == [1, 2, 3]);
     let why = refused(&cluster, &["cluster", "unregister", "3"]);
     assert!(why.contains("broker 3 runs"), "{why}");
     cluster.node(2).stop().expect("stopped");
     let state = |cluster: &Cluster| json(cluster, &["cluster", "describe"])["brokers"][2]["in_service"].clone();
-    wait_until("it is out of service", || state(&cluster) == false);
+    until("it is out of service", || state(&cluster) == false);
     assert!(done(&cluster, &["cluster", "describe"]).contains("out of service"));
     let output = weir(&cluster, &["cluster", "unregister", "3"]);
     assert!(output.status.success(), "{output:?}");
     let remark = String::from_utf8_lossy(&output.stderr);
     assert!(remark.contains("is still a voter"), "{remark}");
-    let brokers = json(&cluster, &["cluster", "describe"])["brokers"].as_array().map(Vec::len);
-    assert_eq!(brokers, Some(2));
+    let brokers = || json(&cluster, &["cluster", "describe"])["brokers"].as_array().map(Vec::len);
+    until("it is forgotten", || matching(brokers(), |count| *count == Some(2)));
 }
 
 #[test]
 fn the_last_of_three_nodes_says_that_the_quorum_is_lost() {
     let dir = TempDir::new().expect("a directory");
     let mut cluster = Cluster::start(dir.path(), 3, &[]).expect("the cluster starts");
+    until("three voters", || voters(&cluster) == [1, 2, 3]);
     done(&cluster, &["topic", "create", "orders", "--partitions", "3"]);
     let leader = json(&cluster, &["cluster", "quorum"])["leader"].as_i64().expect("a leader");
     // The survivor is the former active controller, which still holds its term.
@@ -318,7 +317,7 @@ fn the_last_of_three_nodes_says_that_the_quorum_is_lost() {
     for dead in (0..3).filter(|place| *place != survivor) {
         cluster.node(dead).kill().expect("killed");
     }
-    wait_until("it knows", || {
+    until("it knows", || {
         cluster.node(survivor).metric("weir_controller_reachable").is_ok_and(|reachable| reachable == 0.0)
     });
     let quorum = json(&cluster, &["cluster", "quorum"]);
@@ -339,7 +338,7 @@ fn a_new_cluster_of_three_has_every_feature_at_the_highest_level_that_it_uses() 
         .with_client_software_name(StrBytes::from_static_str("test"))
         .with_client_software_version(StrBytes::from_static_str("1"));
     for address in cluster.bootstrap().split(',') {
-        let has_all = cluster.watch().wait_for(PATIENCE, || {
+        until("every feature is finalized", || {
             let told = Wire::connect(address)?.call(&request, 4)?;
             // Level 2 of this feature waits for the first ACL for a range of addresses.
             let used = |name: &str, highest| if name == "weir.security.version" { 1 } else { highest };
@@ -352,6 +351,5 @@ fn a_new_cluster_of_three_has_every_feature_at_the_highest_level_that_it_uses() 
             let has_all = levels == highest && levels.contains(&("group.version", 1));
             has_all.then_some(()).ok_or_else(|| std::io::Error::other(format!("{levels:?}")))
         });
-        has_all.expect("every feature is finalized");
     }
 }

@@ -4,18 +4,13 @@ mod passwords;
 mod renewals;
 mod securing;
 
-use std::time::{Duration, Instant};
-
 use tempfile::TempDir;
 use weir_tests::certificates::Certificates;
-use weir_tests::cluster::{Cluster, NodeOptions, Roles};
+use weir_tests::cluster::{Cluster, Node, NodeOptions, Roles};
 use weir_tests::load::Load;
 use weir_tests::ports;
+use weir_wait::{PATIENCE, matching, until};
 
-use crate::limits::wait_until;
-
-/// How long the cluster may take to be whole.
-const PATIENCE: Duration = Duration::from_secs(60);
 const TOPIC: &str = "encrypted";
 
 /// Nodes that take clients over plaintext, and brokers and controllers over TLS.
@@ -59,20 +54,24 @@ fn create_topic(cluster: &Cluster) {
     cluster.watch().wait_until_whole(TOPIC, PATIENCE).unwrap();
 }
 
+/// Waits until the node's log has these words.
+#[track_caller]
+fn until_logged(node: &Node, words: &str) {
+    until(words, || {
+        if node.log_tail(usize::MAX).contains(words) { Ok(()) } else { Err(std::io::Error::other(node.log_tail(50))) }
+    });
+}
+
 #[test]
 fn nodes_that_trust_each_others_certificates_replicate_and_outlive_one_of_them() {
     let dir = TempDir::new().unwrap();
     let mut cluster = Cluster::of(encrypted(&dir)).unwrap();
     create_topic(&cluster);
     let watch = cluster.watch();
-    let controller = watch.wait_for(PATIENCE, || watch.active_controller()).unwrap();
+    let controller = until("an active controller", || watch.active_controller());
     let place = cluster.place_of(controller).unwrap();
     cluster.node(place).kill().unwrap();
-    let successor = watch.wait_for(PATIENCE, || match watch.active_controller()? {
-        same if same == controller => Err(std::io::Error::other("the dead node is the active controller")),
-        other => Ok(other),
-    });
-    assert_ne!(successor.unwrap(), controller);
+    until("another active controller", || matching(watch.active_controller()?, |id| *id != controller));
     cluster.node(place).start(PATIENCE).unwrap();
     watch.wait_until_whole(TOPIC, PATIENCE).unwrap();
     assert_eq!(cluster.complaints(&[]).unwrap(), Vec::<String>::new());
@@ -84,18 +83,11 @@ fn a_node_whose_certificate_nobody_trusts_is_kept_out() {
     let mut nodes = encrypted(&dir);
     let strange = Certificates::make(&dir.path().join("strange")).unwrap();
     nodes[2].settings.push(format!("ssl.keystore.location={}", strange.keystore().display()));
-    let mut stranger = weir_tests::cluster::Node::new(nodes.pop().unwrap());
-    let cluster = Cluster::of(nodes).unwrap();
+    let mut stranger = Node::new(nodes.pop().unwrap());
+    let _cluster = Cluster::of(nodes).unwrap();
     stranger.spawn().unwrap();
     // The node goes on trying, and logs why the others refuse it.
-    let said = cluster.watch().wait_for(PATIENCE, || {
-        if stranger.log_tail(500).contains("received fatal alert") {
-            Ok(())
-        } else {
-            Err(std::io::Error::other(stranger.log_tail(500)))
-        }
-    });
-    said.unwrap();
+    until_logged(&stranger, "received fatal alert");
 }
 
 #[test]
@@ -109,7 +101,7 @@ fn certificates_that_are_renewed_while_nodes_run_are_used_for_dialling_too() {
     cluster.node(2).start(PATIENCE).unwrap();
     // A node that was ahead of the other tries its files again after 5 s, which is the timeout of the client.
     for node in &cluster.nodes()[..2] {
-        wait_until("the node has its new certificates", || node.log_tail(usize::MAX).contains("certificates reloaded"));
+        until_logged(node, "certificates reloaded");
     }
     create_topic(&cluster);
 }
@@ -133,13 +125,9 @@ fn nodes_that_check_no_host_names_form_a_cluster_whatever_their_certificates_nam
 #[test]
 fn a_host_in_the_common_name_alone_is_refused_with_that_reason_also_under_an_unknown_algorithm() {
     let dir = TempDir::new().unwrap();
-    let mut nodes: Vec<_> = with_common_name(&dir).into_iter().map(weir_tests::cluster::Node::new).collect();
+    let mut nodes: Vec<_> = with_common_name(&dir).into_iter().map(Node::new).collect();
     nodes[0].options_mut().settings.push("ssl.endpoint.identification.algorithm=none".to_owned());
     nodes.iter_mut().for_each(|node| node.spawn().unwrap());
-    let deadline = Instant::now() + PATIENCE;
-    while !nodes[0].log_tail(500).contains("the host 127.0.0.1 in its common name (CN) alone") {
-        assert!(Instant::now() < deadline, "{}", nodes[0].log_tail(50));
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    until_logged(&nodes[0], "the host 127.0.0.1 in its common name (CN) alone");
     assert!(nodes[0].log_tail(500).contains("host names are checked as for https"));
 }

@@ -3,7 +3,6 @@
 
 use std::io::Write;
 use std::thread;
-use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes, BytesMut};
 use kafka_protocol::messages::FetchRequest;
@@ -20,16 +19,13 @@ use weir_protocol::messages::{
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::until;
 
 const TOPIC: &str = "committed";
 /// First version of OffsetCommit and of OffsetFetch with topic ids.
 const BY_ID: i16 = 10;
 /// Number of groups: enough that another number of partitions would put some of them elsewhere.
 const GROUPS: i64 = 8;
-/// How long the coordinator may take to be available.
-const PATIENCE: Duration = Duration::from_secs(30);
-/// How often it is asked meanwhile.
-const POLL: Duration = Duration::from_millis(5);
 
 #[test]
 fn offsets_are_found_again_whatever_number_of_partitions_is_configured_since() {
@@ -96,7 +92,7 @@ fn a_coordinator_that_may_have_been_replaced_tells_no_stable_offsets() {
     ];
     let mut cluster = Cluster::start(dir.path(), 3, &settings.map(str::to_owned)).expect("the cluster starts");
     let watch = cluster.watch();
-    let coordinator = watch.wait_for(PATIENCE, || watch.coordinator(&group_id(5))).expect("a coordinator");
+    let coordinator = until("a coordinator", || watch.coordinator(&group_id(5)));
     let coordinator = cluster.place_of(coordinator).expect("a node");
     let mut wire = Wire::connect(&cluster.node(coordinator).options().bootstrap()).expect("connected");
     wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
@@ -138,7 +134,7 @@ fn a_follower_whose_partitions_rest_confirms_its_coordinator_with_two_fetches() 
     let nodes = NodeOptions::of(dir.path(), &roles, &settings.map(str::to_owned)).expect("free ports");
     let cluster = Cluster::of(nodes).expect("the cluster starts");
     let watch = cluster.watch();
-    let coordinator = watch.wait_for(PATIENCE, || watch.coordinator(&group_id(5))).expect("a coordinator");
+    let coordinator = until("a coordinator", || watch.coordinator(&group_id(5)));
     let place = cluster.place_of(coordinator).expect("a node");
     let (leader, follower) = (&cluster.nodes()[place], &cluster.nodes()[3 - place]);
     let connect = || Wire::connect(&leader.options().bootstrap()).expect("connected");
@@ -171,9 +167,7 @@ fn a_follower_whose_partitions_rest_confirms_its_coordinator_with_two_fetches() 
         thread::scope(|scope| {
             let asking = scope.spawn(|| fetch(&mut wire, 5, &[topic_id]));
             // The request waits for its roll call.
-            while watched() <= before && !asking.is_finished() {
-                thread::sleep(POLL);
-            }
+            until("a roll call", || watched() > before || asking.is_finished());
             fetch_twice();
             assert_eq!(asking.join().expect("an answer"), [(topic_id, 5, ErrorCode::None)]);
         });
@@ -197,16 +191,10 @@ fn group_id(group: i64) -> StrBytes {
 
 /// Waits until the group's offsets are loaded: until then requests for them are refused.
 fn await_coordinator(wire: &mut Wire, group: i64) {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
+    until(&format!("the coordinator of group {group}"), || {
         let found = wire.call(&FindCoordinatorRequest::default().with_key(group_id(group)), 3).expect("an answer");
-        let loaded = found.error_code == 0 && ask_offsets(wire, group, &[]).groups[0].error_code == 0;
-        if loaded {
-            return;
-        }
-        assert!(Instant::now() < deadline, "the coordinator of group {group} is not there");
-        thread::sleep(POLL);
-    }
+        found.error_code == 0 && ask_offsets(wire, group, &[]).groups[0].error_code == 0
+    });
 }
 
 /// Commits the number of the group as its offset of each partition; returns the error codes by topic and partition.

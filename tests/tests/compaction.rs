@@ -1,17 +1,13 @@
 //! Compaction of a topic with replicas on three nodes: what one may remove depends on the others.
 
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
 use weir_tests::cluster::Cluster;
 use weir_tests::paths;
+use weir_wait::{PATIENCE, try_until};
 
-/// How long a test waits for a condition.
-const PATIENCE: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(100);
 /// The place of the node that is away for a while.
 const AWAY: usize = 2;
 
@@ -32,12 +28,13 @@ fn records(cluster: &Cluster) -> Vec<(Value, Value)> {
 /// Compacts the topic again and again until `condition` holds.
 #[track_caller]
 fn compact_until(cluster: &Cluster, condition: impl Fn(&Cluster) -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !condition(cluster) {
-        assert!(Instant::now() < deadline, "{:?}\n{}", records(cluster), weir(cluster, "topic describe state"));
-        weir(cluster, "topic clean state --wait");
-        thread::sleep(POLL);
-    }
+    let compacted = try_until(PATIENCE, || {
+        if condition(cluster) {
+            return Ok(());
+        }
+        Err(std::io::Error::other(weir(cluster, "topic clean state --wait")))
+    });
+    assert!(compacted.is_ok(), "{:?}\n{}", records(cluster), weir(cluster, "topic describe state"));
 }
 
 #[test]

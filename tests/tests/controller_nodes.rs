@@ -17,6 +17,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::{AddRaftVoterRequest, ApiKey, UnregisterControllerRequest};
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{matching, until};
 
 const TIMEOUT_MS: i32 = 30_000;
 const CONTROLLERS: i8 = 2;
@@ -111,7 +112,9 @@ fn every_controller_describes_the_cluster_and_the_quorum() {
     for address in cluster.controllers().split(',') {
         let mut wire = Wire::connect(address).expect("connected");
         let request = DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS);
-        let told = wire.call(&request, 1).expect("an answer");
+        let told = until("three controllers", || {
+            matching(wire.call(&request, 1).expect("an answer"), |it| it.brokers.len() == 3)
+        });
         let found: Vec<(i32, i32)> = told.brokers.iter().map(|node| (node.broker_id.0, node.port)).collect();
         assert_eq!((told.error_code, &*found), (0, &expected[..]), "{told:?}");
         let log = TopicData::default()

@@ -1,7 +1,5 @@
 //! A fetch reads again only the partitions that have changed, and misses no record for it.
 
-use std::thread;
-
 use bytes::Bytes;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
@@ -11,6 +9,7 @@ use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{self, NewTopic, Wire};
+use weir_wait::until;
 
 const TOPIC: &str = "many";
 const PARTITIONS: i32 = 20;
@@ -160,9 +159,5 @@ fn a_connection_without_a_session_watches_the_partitions_of_its_last_fetch_until
         assert_eq!(with_records(&answer(&mut wire)), [written]);
     }
     drop(wire);
-    let is_left = |_| {
-        thread::sleep(std::time::Duration::from_millis(10));
-        watched() == 0.0
-    };
-    assert!((0..3000).any(is_left), "the watch outlasts its connection");
+    until("the watch ends with its connection", || watched() == 0.0);
 }

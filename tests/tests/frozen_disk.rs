@@ -16,12 +16,11 @@ use weir_tests::cluster::{Cluster, Node, NodeOptions};
 use weir_tests::disk::{Disk, NoDisk};
 use weir_tests::transactional::{Protocol, Transactional};
 use weir_tests::wire::{self, NewTopic, Wire};
+use weir_wait::{PATIENCE, matching, until};
 
 const TOPIC: &str = "orders";
 /// Enough that both disks hold the offsets of some.
 const GROUPS: usize = 16;
-/// How long anything may take on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// How long a commit may take that does not need the frozen disk.
 const COMMIT_WITHIN: Duration = Duration::from_secs(3);
 
@@ -62,16 +61,11 @@ fn commit(bootstrap: &str, within: Duration) -> usize {
 /// Scrapes until the lag in seconds of the groups that are told is as wanted.
 #[track_caller]
 fn until_lags(node: &Node, is_wanted: impl Fn(&[f64]) -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
+    until("the lags", || {
         let page = node.http("/metrics").expect("an answer");
         let lag = |line: &str| line.strip_prefix("weir_group_lag_seconds{")?.rsplit(' ').next()?.parse().ok();
-        let lags: Vec<f64> = page.lines().filter_map(lag).collect();
-        if is_wanted(&lags) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{lags:?}");
-    }
+        matching(page.lines().filter_map(lag).collect::<Vec<f64>>(), |lags| is_wanted(lags))
+    });
 }
 
 /// A node whose second disk can be frozen; `None` if this machine cannot make such a disk.
@@ -131,13 +125,12 @@ fn a_marker_that_waits_for_its_disk_holds_up_no_marker_on_another() {
     for producer in [held_up, free] {
         assert_eq!(producers[producer].end(true).expect("an answer"), ErrorCode::None);
     }
-    let deadline = Instant::now() + PATIENCE;
+
     let mut until_marked = |partition: usize| {
         let request = wire::fetch_request(TOPIC, partition as i32, 0, 1 << 20).with_isolation_level(1);
-        while wire.call(&request, wire::FETCH).expect("fetched").responses[0].partitions[0].last_stable_offset < 2 {
-            assert!(Instant::now() < deadline, "partition {partition} has no marker");
-            thread::sleep(Duration::from_millis(5));
-        }
+        until(&format!("a marker in partition {partition}"), || {
+            wire.call(&request, wire::FETCH).expect("fetched").responses[0].partitions[0].last_stable_offset >= 2
+        });
     };
     until_marked(free);
     disk.thaw().expect("thawed");

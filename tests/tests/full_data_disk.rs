@@ -20,13 +20,12 @@ use weir_tests::load::{Load, client};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{PATIENCE, matching, until};
 
 const NODES: usize = 3;
 const DISK_BYTES: u64 = 512 << 20;
 /// Free space on such a disk that is less than its reserve (2 %), and more than half of it.
 const IN_RESERVE_BYTES: u64 = 8 << 20;
-/// How long a node may take to start, a topic to be whole, and a load to settle, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// How long writes may stand still on such a machine.
 const STANDSTILL_MAX: Duration = Duration::from_secs(10);
 /// The loaded topics, with their settings.
@@ -98,7 +97,7 @@ fn end(cluster: &Cluster, loads: [VerifiedLoad; LOADED.len()]) {
 }
 
 /// Waits until writes to every partition go on, or until none does.
-fn until_writes(watch: &Watch, loads: &[VerifiedLoad], go_on: bool) {
+fn until_writes(loads: &[VerifiedLoad], go_on: bool) {
     const SHORT: Duration = Duration::from_secs(2);
     let look = || {
         // Leaves the time since the last write to each partition.
@@ -110,23 +109,16 @@ fn until_writes(watch: &Watch, loads: &[VerifiedLoad], go_on: bool) {
             Err(io::Error::other(if go_on { "writes still wait" } else { "writes still go on" }))
         }
     };
-    watch.wait_for(PATIENCE, look).expect("writes go on or wait");
+    until("writes go on or wait", look);
 }
 
-fn until_full(watch: &Watch, node: &Node, is_full: bool) {
-    let look = || {
-        if node.metric(METRIC)? == f64::from(u8::from(is_full)) {
-            Ok(())
-        } else {
-            Err(io::Error::other(format!("{METRIC} has another value")))
-        }
-    };
-    watch.wait_for(PATIENCE, look).expect("it notices");
+fn until_full(node: &Node, is_full: bool) {
+    until(METRIC, || matching(node.metric(METRIC)?, |full| *full == f64::from(u8::from(is_full))));
 }
 
 /// Waits until the node, which stays ready, names the full directory, and other brokers go on without it.
 fn until_others_go_on(watch: &Watch, node: &Node, disk: &SmallDisk) {
-    until_full(watch, node, true);
+    until_full(node, true);
     let ready = node.http("/health/ready").expect("an answer");
     let remark = format!("log directory {} is full", data_dir(disk));
     assert!(ready.starts_with("HTTP/1.1 200") && ready.contains(&remark), "{ready}");
@@ -139,7 +131,7 @@ fn until_others_go_on(watch: &Watch, node: &Node, disk: &SmallDisk) {
                 Err(io::Error::other(format!("node {id} leads or is in sync")))
             }
         };
-        watch.wait_for(PATIENCE, elsewhere).expect("the others go on without it");
+        until("the others go on without it", elsewhere);
     }
 }
 
@@ -195,7 +187,7 @@ fn a_broker_whose_data_disk_is_full_stops_nobody_and_is_back_by_itself_once_ther
             until_others_go_on(&watch, cluster.node(full), disk);
         }
         disk.free();
-        until_full(&watch, cluster.node(full), false);
+        until_full(cluster.node(full), false);
         until_whole(&watch);
     }
     end(&cluster, loads);
@@ -209,14 +201,14 @@ fn where_all_disks_are_at_their_reserve_only_writes_wait_and_they_go_on_by_thems
     let loads = begin(&cluster, NODES as i32, Duration::from_millis(10));
     let (bootstrap, watch) = (cluster.bootstrap(), cluster.watch());
     // Creates the topic that holds the offsets.
-    watch.wait_for(PATIENCE, || commit(&bootstrap)).expect("offsets are committed");
+    until("offsets are committed", || commit(&bootstrap));
     disks.iter().for_each(|disk| disk.fill_to(IN_RESERVE_BYTES));
-    (0..NODES).for_each(|node| until_full(&watch, cluster.node(node), true));
-    until_writes(&watch, &loads, false);
+    (0..NODES).for_each(|node| until_full(cluster.node(node), true));
+    until_writes(&loads, false);
     until_whole(&watch);
-    watch.wait_for(PATIENCE, || commit(&bootstrap)).expect("offsets are still committed");
+    until("offsets are still committed", || commit(&bootstrap));
     disks.iter().for_each(SmallDisk::free);
-    until_writes(&watch, &loads, true);
+    until_writes(&loads, true);
     until_whole(&watch);
     end(&cluster, loads);
 }
@@ -227,7 +219,7 @@ fn a_node_that_is_alone_starts_on_a_full_disk_and_goes_on_once_a_topic_is_delete
     const KEYS: u64 = 9;
     let dir = TempDir::new().expect("a directory");
     let Some((mut cluster, disks)) = cluster(dir.path(), 1) else { return };
-    let (bootstrap, watch) = (cluster.bootstrap(), cluster.watch());
+    let bootstrap = cluster.bootstrap();
     let mut wire = Wire::connect(&bootstrap).expect("connected");
     wire.create_topics(&[NewTopic { name: "old".into(), partitions: 1, configs: &[] }]).expect("a topic");
     for first in (0..BATCHES).map(|batch| batch * KEYS) {
@@ -236,16 +228,16 @@ fn a_node_that_is_alone_starts_on_a_full_disk_and_goes_on_once_a_topic_is_delete
     let loads = begin(&cluster, 1, Duration::from_millis(1));
     disks[0].fill();
     // Another program takes the space that the node gives up.
-    until_full(&watch, cluster.node(0), true);
+    until_full(cluster.node(0), true);
     disks[0].fill();
     cluster.node(0).kill().expect("killed");
     cluster.node(0).start(PATIENCE).expect("it starts on a full disk");
-    until_full(&watch, cluster.node(0), true);
-    until_writes(&watch, &loads, false);
+    until_full(cluster.node(0), true);
+    until_writes(&loads, false);
     let read = Wire::connect(&bootstrap).and_then(|mut wire| wire.fetch("old", 0, 0, 1 << 20)).expect("an answer");
     assert!(read.error_code == 0 && read.records.is_some_and(|records| !records.is_empty()), "it can be read");
     delete_topic(&bootstrap, "old");
-    until_writes(&watch, &loads, true);
+    until_writes(&loads, true);
     end(&cluster, loads);
 }
 
@@ -257,7 +249,7 @@ fn compaction_makes_room_on_a_full_disk_for_however_many_versions_of_the_same_ke
     const STORAGE_ERROR: i16 = 56;
     let dir = TempDir::new().expect("a directory");
     let Some((cluster, _disks)) = cluster(dir.path(), 1) else { return };
-    let (bootstrap, watch) = (cluster.bootstrap(), cluster.watch());
+    let bootstrap = cluster.bootstrap();
     let mut wire = Wire::connect(&bootstrap).expect("connected");
     let (topic, configs) = LOADED[1];
     wire.create_topics(&[NewTopic { name: topic.into(), partitions: 1, configs }]).expect("a topic");
@@ -271,7 +263,7 @@ fn compaction_makes_room_on_a_full_disk_for_however_many_versions_of_the_same_ke
             }
             code => panic!("error {code}"),
         };
-        watch.wait_for(PATIENCE, write).expect("the cleaner makes room");
+        until("the cleaner makes room", write);
     }
     println!("{refused} attempts found the disk full");
     let load =

@@ -6,17 +6,16 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
-use weir_tests::cluster::{Cluster, Node, NodeOptions, Watch};
+use weir_tests::cluster::{Cluster, Node, NodeOptions};
 use weir_tests::disk::{NoDisk, SmallDisk};
 use weir_tests::load::Load;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{PATIENCE, until};
 
 const NODES: usize = 3;
 const METADATA_DISK_BYTES: u64 = 8 << 20;
-/// How long a node may take to start, a topic to be whole, and a load to settle, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// How long metadata changes, and writes to any partition, may stand still: for an election, and for the session
 /// timeout of the broker that is out.
 const STANDSTILL_MAX: Duration = Duration::from_secs(10);
@@ -63,11 +62,11 @@ fn load(cluster: &Cluster) -> VerifiedLoad {
 
 /// Asks the node to create topics until one is created; returns its name, and how long that took. Each attempt is a
 /// change of tens of kilobytes, which does not fit into the pages that the log already has.
-fn create(watch: &Watch, broker: &str, name: &str) -> (String, Duration) {
+fn create(broker: &str, name: &str) -> (String, Duration) {
     const PARTITIONS: u32 = 300;
     let asked = Instant::now();
     let mut attempt = 0;
-    let created = watch.wait_for(PATIENCE, || {
+    let created = until("a topic is created", || {
         attempt += 1;
         let name = format!("{name}-{attempt}");
         let mut wire = Wire::connect(broker)?;
@@ -75,10 +74,10 @@ fn create(watch: &Watch, broker: &str, name: &str) -> (String, Duration) {
         wire.create_topics(&[NewTopic { name: name.clone(), partitions: PARTITIONS, configs: &[] }])?;
         Ok(name)
     });
-    (created.expect("a topic is created"), asked.elapsed())
+    (created, asked.elapsed())
 }
 
-fn until_it_says(watch: &Watch, node: &Node) {
+fn until_it_says(node: &Node) {
     let says = || {
         if !(node.complaints(&[SAYS])?.is_empty() || node.metric(METRIC)? < 1.0) {
             Ok(())
@@ -86,7 +85,7 @@ fn until_it_says(watch: &Watch, node: &Node) {
             Err(io::Error::other("it does not say that its disk is full"))
         }
     };
-    watch.wait_for(PATIENCE, says).expect("it says what is wrong");
+    until("it says what is wrong", says);
     let line = node.complaints(&[SAYS]).expect("a log").remove(0);
     let directory = node.options().dir.join("metadata");
     assert!(line.contains(&directory.display().to_string()) && line.contains("free "), "{line}");
@@ -94,7 +93,7 @@ fn until_it_says(watch: &Watch, node: &Node) {
     assert!(readiness.contains("is full"), "{readiness}");
 }
 
-fn until_it_has(watch: &Watch, node: &Node, topics: &[String]) {
+fn until_it_has(node: &Node, topics: &[String]) {
     let all_there = || {
         let metadata = Wire::connect(&node.options().bootstrap()).and_then(|mut wire| wire.metadata())?;
         let there: Vec<String> =
@@ -104,7 +103,7 @@ fn until_it_has(watch: &Watch, node: &Node, topics: &[String]) {
             Some(missing) => Err(io::Error::other(format!("{missing} is not among {there:?}"))),
         }
     };
-    watch.wait_for(PATIENCE, all_there).expect("it has what it missed");
+    until("it has what it missed", all_there);
 }
 
 /// Fills the disk of the active controller, or of a follower, under load; then frees it.
@@ -113,16 +112,16 @@ fn filled(leads: bool) {
     let Some((mut cluster, disks)) = cluster(dir.path()) else { return };
     let running = load(&cluster);
     let watch = cluster.watch();
-    let active = watch.wait_for(PATIENCE, || watch.active_controller()).expect("a controller");
+    let active = until("a controller", || watch.active_controller());
     let active = cluster.place_of(active).expect("a node");
     let full = if leads { active } else { (active + 1) % NODES };
     let other = cluster.node((full + 1) % NODES).options().bootstrap();
     running.gaps().begin();
     disks[full].fill();
     let others = cluster.watch_from((full + 1) % NODES);
-    let (created, took) = create(&others, &other, "meanwhile");
+    let (created, took) = create(&other, "meanwhile");
     assert!(took < STANDSTILL_MAX, "the first change took {took:?}");
-    until_it_says(&others, cluster.node(full));
+    until_it_says(cluster.node(full));
     let id = cluster.node(full).options().id;
     let elsewhere = || {
         if others.partitions(LOADED)?.iter().all(|one| one.leader >= 0 && !one.in_sync.contains(&id)) {
@@ -131,8 +130,8 @@ fn filled(leads: bool) {
             Err(io::Error::other(format!("node {id} leads or is in sync")))
         }
     };
-    others.wait_for(PATIENCE, elsewhere).expect("its broker is out of service");
-    let (more, _) = create(&others, &other, "more");
+    until("its broker is out of service", elsewhere);
+    let (more, _) = create(&other, "more");
     let longest = running.longest_gap();
     println!("leads: {leads}; the first change took {took:?}, the longest gap of a partition was {longest:?}");
     assert!(longest < STANDSTILL_MAX, "a partition stood still for {longest:?}");
@@ -141,10 +140,10 @@ fn filled(leads: bool) {
     assert_eq!(cluster.node(full).metric(METRIC).expect("a metric"), 0.0);
     watch.wait_until_whole(LOADED, PATIENCE).expect("its replicas are in sync again");
     // The node has the changes that it missed.
-    until_it_has(&watch, cluster.node(full), &[created, more]);
+    until_it_has(cluster.node(full), &[created, more]);
     // With another node gone, no change is committed without this one.
     cluster.node((full + 2) % NODES).kill().expect("killed");
-    create(&others, &other, "after");
+    create(&other, "after");
     cluster.node((full + 2) % NODES).start(PATIENCE).expect("it comes back");
     let mut verdict = Verdict::new("full disk");
     running.end(&mut verdict).expect("the load ends");
@@ -167,11 +166,11 @@ fn a_controller_that_is_started_with_a_full_disk_is_back_once_there_is_room_and_
     let dir = TempDir::new().expect("a directory");
     let Some((mut cluster, disks)) = cluster(dir.path()) else { return };
     let broker = cluster.node(1).options().bootstrap();
-    let watch = cluster.watch_from(1);
-    let (before, _) = create(&watch, &broker, "before");
+
+    let (before, _) = create(&broker, "before");
     disks[0].fill();
-    let (meanwhile, _) = create(&watch, &broker, "meanwhile");
-    until_it_says(&watch, cluster.node(0));
+    let (meanwhile, _) = create(&broker, "meanwhile");
+    until_it_says(cluster.node(0));
     cluster.node(0).kill().expect("killed");
     // The node waits for room, or ends with the reason.
     let refused = cluster.node(0).start(START_PATIENCE).expect_err("there is no room").to_string();
@@ -183,7 +182,7 @@ fn a_controller_that_is_started_with_a_full_disk_is_back_once_there_is_room_and_
     }
     cluster.node(0).wait_until_ready(PATIENCE).expect("it is back");
     cluster.node(2).kill().expect("killed");
-    let (after, _) = create(&watch, &broker, "after");
-    until_it_has(&watch, cluster.node(0), &[before, meanwhile, after]);
+    let (after, _) = create(&broker, "after");
+    until_it_has(cluster.node(0), &[before, meanwhile, after]);
     assert!(cluster.complaints(&["panicked"]).expect("logs").is_empty());
 }

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tempfile::TempDir;
 use weir_protocol::error_code::ErrorCode;
 use weir_tests::transactional::{Protocol, Transactional};
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{PATIENCE, matching, until};
 
 /// The threads of a node without settings, besides the main thread and one network thread for each processor.
 const AT_START: [&str; 8] = [
@@ -22,8 +23,6 @@ const AT_START: [&str; 8] = [
     "weir-replicas",
     "weir-side",
 ];
-const PATIENCE: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(10);
 /// Longer than the time between two searches for hanging transactions.
 const QUIET: Duration = Duration::from_secs(4);
 
@@ -41,12 +40,9 @@ fn threads(pid: u32) -> BTreeMap<String, u64> {
 
 /// Waits until the node has the threads of its start and `added`, and no other. A new thread takes a moment to name itself.
 fn expect_threads(pid: u32, added: &[&str]) {
-    let (mut expected, started) = ([&AT_START[..], added].concat(), Instant::now());
+    let mut expected = [&AT_START[..], added].concat();
     expected.sort_unstable();
-    while !threads(pid).keys().eq(&expected) {
-        assert!(started.elapsed() < PATIENCE, "expected {expected:?}, found {:?}", threads(pid).keys());
-        sleep(POLL);
-    }
+    until(&format!("the threads {expected:?}"), || matching(threads(pid), |found| found.keys().eq(&expected)));
 }
 
 #[test]
@@ -64,13 +60,10 @@ fn the_threads_of_a_feature_start_at_its_first_use_and_sleep_after_it() {
     // The coordinator's topic is compacted.
     expect_threads(pid, &["weir-clean-0", "weir-hanging", "weir-markers", "weir-timers"]);
 
-    let (sleeps, started) = (|| threads(pid)["weir-hanging"], Instant::now());
-    loop {
+    let sleeps = || threads(pid)["weir-hanging"];
+    until("the search for hanging transactions rests", || {
         let before = sleeps();
         sleep(QUIET);
-        if sleeps() == before {
-            break;
-        }
-        assert!(started.elapsed() < PATIENCE, "the search for hanging transactions goes on without a transaction");
-    }
+        sleeps() == before
+    });
 }

@@ -4,8 +4,6 @@
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -18,6 +16,7 @@ use weir_protocol::records::{BatchBuilder, batches, patch};
 use weir_tests::paths;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{self, NewTopic, Wire};
+use weir_wait::{matching, until};
 
 const OFFSETS: &str = "__consumer_offsets";
 const TOPIC: &str = "committed";
@@ -26,9 +25,6 @@ const PRODUCE_VERSIONS: [i16; 2] = [3, 12];
 const FIND_COORDINATOR: i16 = 3;
 const OFFSET_COMMIT: i16 = 8;
 const DELETE_RECORDS: i16 = 2;
-/// How long the coordinator may take to be available.
-const PATIENCE: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(5);
 
 fn text(value: &str) -> StrBytes {
     StrBytes::from_string(value.to_owned())
@@ -49,16 +45,11 @@ fn commit(wire: &mut Wire, group: &str) {
         .with_group_id(GroupId(text(group)))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
-    let deadline = Instant::now() + PATIENCE;
-    loop {
+    until(&format!("a commit of {group}"), || {
         wire.call(&FindCoordinatorRequest::default().with_key(text(group)), FIND_COORDINATOR).expect("an answer");
         let response = wire.call(&request, OFFSET_COMMIT).expect("an answer");
-        match ErrorCode::from_code(response.topics[0].partitions[0].error_code) {
-            ErrorCode::None => return,
-            code => assert!(Instant::now() < deadline, "{group}: {code:?}"),
-        }
-        thread::sleep(POLL);
-    }
+        matching(ErrorCode::from_code(response.topics[0].partitions[0].error_code), |code| *code == ErrorCode::None)
+    });
 }
 
 fn start(dir: &TempDir) -> (Weir, Wire) {

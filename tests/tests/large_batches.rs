@@ -1,7 +1,6 @@
 //! A batch that is larger than followers ask for in one answer.
 
 use std::process::Command;
-use std::time::Duration;
 
 use bytes::Bytes;
 use tempfile::TempDir;
@@ -10,9 +9,8 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::cluster::Cluster;
 use weir_tests::paths;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, matching, until};
 
-/// How long anything may take on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 const TOPIC: &str = "large";
 /// More than `replica.fetch.response.max.bytes` (10 MiB by default), and than any reserve above it.
 const BATCH_BYTES: usize = 40 << 20;
@@ -26,7 +24,9 @@ fn batch() -> Bytes {
 #[test]
 fn a_batch_that_is_larger_than_followers_ask_for_is_replicated_and_acknowledged() {
     let dir = TempDir::new().expect("a directory");
-    let settings = ["min.insync.replicas=3".to_owned()];
+    // No follower leaves the ISR, however long a busy machine needs for the batch.
+    let settings = ["min.insync.replicas=3", "replica.lag.time.max.ms=60000", "broker.session.timeout.ms=60000"]
+        .map(str::to_owned);
     let cluster = Cluster::start(dir.path(), 3, &settings).expect("the cluster starts");
     let watch = cluster.watch();
     let bootstrap = cluster.bootstrap();
@@ -39,6 +39,7 @@ fn a_batch_that_is_larger_than_followers_ask_for_is_replicated_and_acknowledged(
     let leader = watch.partitions(TOPIC).expect("an answer")[0].leader;
     let place = usize::try_from(leader - 1).expect("an id");
     let mut wire = Wire::connect(nodes[place]).expect("connected");
+    until("the leader has taken its role", || matching(wire.fetch(TOPIC, 0, 0, 1)?.error_code, |code| *code == 0));
     let answer = wire.produce(TOPIC, 0, batch()).expect("an answer");
     assert_eq!((answer.error_code, answer.base_offset), (0, 0), "{answer:?}");
 }

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
-use std::{fs, io, thread};
+use std::{fs, thread};
 
 use bytes::Bytes;
 use tempfile::TempDir;
@@ -14,9 +14,8 @@ use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::hold_points::HoldPoints;
 use weir_tests::paths;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, matching, until};
 
-/// How long anything may take on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 /// Time for which a request that has to wait is seen not to end.
 const HELD: Duration = Duration::from_millis(500);
 const TOPIC: &str = "orders";
@@ -51,12 +50,7 @@ impl Nodes {
     /// The index of the directory that has the partition.
     fn lies_in(&self, id: i32) -> usize {
         let has_it = |index: &usize| self.log_dir(id, *index).join("orders-0").exists();
-        self.until(|| (0..2).find(has_it))
-    }
-
-    fn until<T>(&self, mut question: impl FnMut() -> Option<T>) -> T {
-        let answer = || question().ok_or_else(|| io::Error::other("not yet"));
-        self.cluster.watch().wait_for(PATIENCE, answer).expect("the condition becomes true")
+        until("the partition has a folder", || (0..2).find(has_it))
     }
 
     /// Runs a command of `weir`, and returns whether it succeeded and what it printed.
@@ -79,7 +73,9 @@ impl Nodes {
         let mut batch = BatchBuilder::new(Codec::None);
         batch.append(weir_coordinator::clock::now_ms(), Some(key.as_bytes()), value.map(str::as_bytes), &[]).unwrap();
         let batch = batch.build().unwrap().freeze();
-        self.until(|| self.leader()?.produce(TOPIC, 0, batch.clone()).ok().filter(|answer| answer.error_code == 0));
+        until("a write", || {
+            self.leader()?.produce(TOPIC, 0, batch.clone()).ok().filter(|answer| answer.error_code == 0)
+        });
     }
 
     /// Every record that the leader has.
@@ -88,7 +84,7 @@ impl Nodes {
         let (mut all, mut next) = (Vec::new(), 0);
         loop {
             let answer =
-                self.until(|| self.leader()?.fetch(TOPIC, 0, next, 1 << 20).ok().filter(|it| it.error_code == 0));
+                until("a read", || self.leader()?.fetch(TOPIC, 0, next, 1 << 20).ok().filter(|it| it.error_code == 0));
             let bytes = answer.records.unwrap_or_default();
             for (header, batch) in batches(&bytes).map(Result::unwrap) {
                 let records = RecordIter::new(bytes.slice_ref(batch), 1 << 20).unwrap().map(Result::unwrap);
@@ -165,7 +161,7 @@ fn a_move_that_is_taken_back_in_its_last_step_ends_where_it_began_with_every_rec
             let (is_done, said) = taken_back.join().unwrap();
             assert!(is_done, "{said}");
         });
-        nodes.until(|| (back.join("orders-0").exists() && !away.join("orders-0").exists()).then_some(()));
+        until("the replica is back", || back.join("orders-0").exists() && !away.join("orders-0").exists());
         nodes.write("after", Some("2"));
         nodes.while_stopped(1, |_| {});
         assert_eq!(nodes.read(), records(&[("before", "1"), ("after", "2")]), "{point}");
@@ -187,7 +183,9 @@ fn a_replica_whose_folder_is_gone_is_not_well() {
     nodes.run("health");
 
     nodes.while_stopped(1, |_| fs::remove_dir_all(&folder).unwrap());
-    nodes.until(|| nodes.weir("health").1.contains("the folder of orders-0 was gone at the start").then_some(()));
+    until("health names the folder", || {
+        nodes.weir("health").1.contains("the folder of orders-0 was gone at the start")
+    });
     assert!(!nodes.weir("health").0);
 }
 
@@ -198,14 +196,16 @@ fn an_only_replica_that_a_restored_directory_lacks_is_not_well() {
     nodes.write("key", Some("1"));
     let move_to = |nodes: &Nodes, index| {
         nodes.run(&format!("partition move-dir orders-0 --broker 1 --to {}", nodes.log_dir(1, index).display()));
-        nodes.until(|| (!nodes.log_dir(1, 1 - index).join("orders-0").exists()).then_some(()));
+        until("the replica has moved", || !nodes.log_dir(1, 1 - index).join("orders-0").exists());
     };
     move_to(&nodes, 0);
     let disk = nodes.log_dir(1, 1);
     nodes.while_stopped(1, |nodes| nodes.back_up(&disk));
     move_to(&nodes, 1);
     nodes.while_stopped(1, |nodes| nodes.restore(&disk));
-    nodes.until(|| nodes.weir("health").1.contains("the folder of orders-0 was gone at the start").then_some(()));
+    until("health names the folder", || {
+        nodes.weir("health").1.contains("the folder of orders-0 was gone at the start")
+    });
 }
 
 #[test]
@@ -225,7 +225,7 @@ fn a_restored_replica_brings_no_deleted_key_back() {
         for leader_first in ["1,2,3", "2,3,1"] {
             nodes.run(&format!("partition move orders-0={leader_first}"));
             nodes.cluster.watch().return_leaders(TOPIC, PATIENCE).unwrap();
-            nodes.until(|| (nodes.weir("topic clean orders --wait").0 && nodes.read() == expected).then_some(()));
+            until("the tombstone is gone", || nodes.weir("topic clean orders --wait").0 && nodes.read() == expected);
         }
         nodes.run(&format!("topic alter orders --set cleanup.policy={policy}"));
         nodes.while_stopped(3, |nodes| nodes.restore(&disk));
@@ -244,9 +244,9 @@ fn a_replica_that_was_only_stopped_keeps_its_log_although_the_leader_has_compact
     nodes.until_whole();
     nodes.while_stopped(3, |nodes| {
         ["1", "2", "3"].iter().for_each(|value| nodes.write("overwritten", Some(value)));
-        nodes.until(|| {
+        until("the leader has compacted", || {
             nodes.weir("topic clean orders");
-            (nodes.read().len() < 4).then_some(())
+            nodes.read().len() < 4
         });
     });
     nodes.until_whole();
@@ -259,7 +259,9 @@ fn a_restored_replica_does_not_lead_although_it_was_the_last_one_in_sync() {
         let mut nodes = Nodes::start(&[Roles::Combined, Roles::Combined, Roles::Combined, Roles::Broker]);
         nodes.run("topic create orders -r 2 -c min.insync.replicas=1");
         nodes.run("partition move orders-0=4,3");
-        nodes.until(|| nodes.cluster.watch().partitions(TOPIC).ok().filter(|it| it[0].replicas == [4, 3]));
+        until("the partition has moved", || {
+            matching(nodes.cluster.watch().partitions(TOPIC)?, |it| it[0].replicas == [4, 3])
+        });
         nodes.write("before", Some("1"));
         nodes.until_whole();
         let disk = nodes.log_dir(4, nodes.lies_in(4));
@@ -278,7 +280,9 @@ fn a_restored_replica_does_not_lead_although_it_was_the_last_one_in_sync() {
         // Its metadata log may be older too, while the same controller stays active.
         nodes.while_stopped(4, |nodes| nodes.restore(&disk));
         nodes.node(3).start(PATIENCE).unwrap();
-        let state = nodes.until(|| nodes.cluster.watch().partitions(TOPIC).ok().filter(|it| it[0].in_sync.len() == 2));
+        let state = until("two replicas are in sync", || {
+            matching(nodes.cluster.watch().partitions(TOPIC)?, |it| it[0].in_sync.len() == 2)
+        });
         assert_eq!(nodes.read(), records(&[("before", "1"), ("after", "2")]), "live: {is_taken_live}, {state:?}");
     }
 }

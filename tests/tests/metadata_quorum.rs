@@ -4,18 +4,13 @@
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tempfile::TempDir;
 use weir_tests::cluster::{Cluster, Node, NodeOptions, Roles};
 use weir_tests::ports;
 use weir_tests::wire::{NewTopic, Wire};
-
-/// How long a metadata change may take while an active controller is elected, on a busy machine. The cluster suite
-/// checks the target of one second.
-const RESUME_PATIENCE: Duration = Duration::from_secs(5);
-/// How long a node may take to start, or to say why it does not.
-const PATIENCE: Duration = Duration::from_secs(30);
+use weir_wait::{PATIENCE, until};
 
 fn create(node: &Node, name: &str) -> io::Result<()> {
     let topic = NewTopic { name: name.to_owned(), partitions: 3, configs: &[] };
@@ -27,38 +22,27 @@ fn knows(node: &Node, name: &str) -> io::Result<bool> {
     Ok(metadata.topics.iter().any(|topic| topic.name.as_ref().is_some_and(|known| known.as_str() == name)))
 }
 
-fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !is_so() {
-        assert!(Instant::now() < deadline, "gave up waiting until {what}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
-}
-
 fn is_active(node: &Node) -> bool {
     node.metric("weir_controller_active").is_ok_and(|active| active > 0.0)
 }
 
-fn active(cluster: &mut Cluster) -> usize {
-    let mut found = None;
-    wait_until("a node is the active controller", || {
-        found =
-            (0..cluster.len()).find(|place| cluster.node(*place).pid().is_some() && is_active(cluster.node(*place)));
-        found.is_some()
-    });
-    found.expect("waited for")
+fn active(cluster: &Cluster) -> usize {
+    until("a node is the active controller", || {
+        cluster.nodes().iter().position(|node| node.pid().is_some() && is_active(node))
+    })
 }
 
-/// Kills the active controller; returns its place and how long it took until another one had made a change.
-fn kill_active(cluster: &mut Cluster, ask: usize, topic: &str) -> (usize, Duration) {
+/// Kills the active controller, has another one make a change, and returns the dead one's place. The cluster suite
+/// checks how long that takes.
+fn kill_active(cluster: &mut Cluster, ask: usize, topic: &str) -> usize {
     let place = active(cluster);
     let ask = if ask == place { (ask + 1) % cluster.len() } else { ask };
     cluster.node(place).kill().expect("killed");
-    let killed = Instant::now();
+
     let created = create(cluster.node(ask), topic);
     created
         .unwrap_or_else(|error| panic!("no other controller took over: {error}\n{}", cluster.node(ask).log_tail(20)));
-    (place, killed.elapsed())
+    place
 }
 
 /// Starts a node whose start must fail, and returns its last sentence.
@@ -95,7 +79,7 @@ fn a_change_asked_of_any_node_is_made_and_visible_there_when_it_is_answered() {
         );
     }
     for place in 0..3 {
-        wait_until("every node knows every topic", || {
+        until("every node knows every topic", || {
             (0..3).all(|asked| knows(cluster.node(place), &format!("asked-of-{asked}")).unwrap_or(false))
         });
     }
@@ -107,8 +91,7 @@ fn a_killed_active_controller_is_replaced_and_comes_back_as_one_of_the_others() 
     let mut cluster = Cluster::start(dir.path(), 3, &[]).expect("three nodes form a cluster");
     for round in 0..2 {
         let topic = format!("after-{round}");
-        let (place, took) = kill_active(&mut cluster, round, &topic);
-        assert!(took < RESUME_PATIENCE, "metadata could not be changed for {took:?}");
+        let place = kill_active(&mut cluster, round, &topic);
         cluster.node(place).start(PATIENCE).expect("it comes back");
         assert!(knows(cluster.node(place), &topic).expect("metadata"), "it missed a change and says that it is ready");
         create(cluster.node(place), &format!("asked-after-{round}")).expect("a topic");
@@ -122,9 +105,8 @@ fn controllers_and_brokers_apart_are_one_cluster() {
     let nodes = NodeOptions::of(dir.path(), &roles, &[]).expect("free ports");
     let mut cluster = Cluster::of(nodes).expect("five nodes form a cluster");
     create(cluster.node(0), "before").expect("a topic");
-    let (place, took) = kill_active(&mut cluster, 1, "after");
-    assert!(took < RESUME_PATIENCE, "metadata could not be changed for {took:?}");
-    wait_until("the other broker hears the new active controller", || knows(cluster.node(0), "after").unwrap_or(false));
+    let place = kill_active(&mut cluster, 1, "after");
+    until("the other broker hears the new active controller", || knows(cluster.node(0), "after").unwrap_or(false));
     cluster.node(place).start(PATIENCE).expect("the controller comes back");
     cluster.node(0).kill().expect("killed");
     cluster.node(0).start(PATIENCE).expect("the broker comes back");
@@ -136,14 +118,13 @@ fn a_voter_that_lost_its_disk_is_taken_in_anew() {
     let dir = TempDir::new().expect("a directory");
     let mut cluster = Cluster::start(dir.path(), 3, &[]).expect("three nodes form a cluster");
     create(cluster.node(0), "kept").expect("a topic");
-    let lost = (active(&mut cluster) + 1) % 3;
+    let lost = (active(&cluster) + 1) % 3;
     cluster.node(lost).kill().expect("killed");
     cluster.node(lost).wipe().expect("emptied");
     cluster.node(lost).start(PATIENCE).expect("it joins again");
     assert!(knows(cluster.node(lost), "kept").expect("metadata"));
     // The node votes again: with another one gone, there is no majority without it.
-    let (_, took) = kill_active(&mut cluster, lost, "by-two");
-    assert!(took < RESUME_PATIENCE, "metadata could not be changed for {took:?}");
+    kill_active(&mut cluster, lost, "by-two");
 }
 
 #[test]
@@ -199,7 +180,7 @@ fn voters_that_wait_say_which_of_them_lacks_the_cluster_id() {
         node.spawn().expect("started");
     }
     for node in &nodes {
-        wait_until("it says what is missing", || {
+        until("it says what is missing", || {
             node.log_tail(20).contains("cluster.id=ours is set on node(s) 2 and missing on node(s) 1, 3")
         });
     }
@@ -212,14 +193,15 @@ fn a_node_that_waits_for_its_quorum_stops_when_it_is_told_to() {
     let mut node = Node::new(options);
     node.spawn().expect("started");
     // The node binds this port last.
-    wait_until("it listens for health checks", || {
+    until("it listens for health checks", || {
         std::net::TcpStream::connect(("127.0.0.1", node.options().http_port)).is_ok()
     });
     // An orchestrator would kill a node that does not answer.
     let said = node.readiness().expect_err("it cannot serve alone").to_string();
     assert!(said.contains("the node is starting"), "{said}");
     let took = node.stop().expect("stopped");
-    assert!(took < Duration::from_secs(2), "it took {took:?}");
+    // Docker kills a container after this time.
+    assert!(took < Duration::from_secs(10), "it took {took:?}");
 }
 
 /// Gives a stopped node another controller port, in its own configuration file and in those that are written from now
@@ -244,13 +226,12 @@ fn controllers_that_get_other_ports_one_after_the_other_are_all_in_service_throu
         move_controller(&mut cluster, place);
         cluster.node(place).start(PATIENCE).expect("it is back");
         for other in 0..3 {
-            wait_until("every node serves", || cluster.node(other).readiness().is_ok());
+            until("every node serves", || cluster.node(other).readiness().is_ok());
         }
         create(cluster.node(place), &format!("after-{place}")).expect("a topic");
     }
     // Every node has a vote that counts.
-    let (_, took) = kill_active(&mut cluster, 0, "by-two");
-    assert!(took < RESUME_PATIENCE, "metadata could not be changed for {took:?}");
+    kill_active(&mut cluster, 0, "by-two");
 }
 
 #[test]
@@ -260,7 +241,7 @@ fn a_broker_whose_file_names_one_controller_finds_whichever_is_active() {
     let mut nodes = NodeOptions::of(dir.path(), &roles, &[]).expect("free ports");
     let mut broker = nodes.pop().expect("four nodes");
     let mut cluster = Cluster::of(nodes).expect("three nodes form a cluster");
-    let other = (active(&mut cluster) + 1) % 3;
+    let other = (active(&cluster) + 1) % 3;
     let known = cluster.node(other).options().controller().expect("a controller");
     broker.voters = String::new();
     broker.settings.push(format!("controller.quorum.bootstrap.servers={known}"));

@@ -16,9 +16,8 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::cluster::{Cluster, NodeOptions, PartitionState};
 use weir_tests::paths;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, matching, until};
 
-/// How long anything may take on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 const MIB: u64 = 1 << 20;
 /// Size of one batch.
 const BATCH_BYTES: usize = 512 << 10;
@@ -87,13 +86,8 @@ impl Harness {
         assert!(created.status.success(), "{created:?}");
         let moves = partitions.iter().zip(0..).map(|(ids, index)| (partition(name, index), Some(ids_of(ids))));
         self.move_partitions(&moves.collect::<Vec<_>>());
-        self.wait_for(|| {
-            if self.moves().is_empty() && self.cluster.watch().wait_until_whole(name, PATIENCE).is_ok() {
-                Ok(())
-            } else {
-                Err(io::Error::other("it moves"))
-            }
-        });
+        self.until_moved();
+        self.cluster.watch().wait_until_whole(name, PATIENCE).expect("whole");
         let leaders = self.admin.elect_leaders(weir_client::Election::Preferred, None);
         self.runtime.block_on(leaders).expect("elected");
         for (ids, index) in partitions.iter().zip(0..) {
@@ -110,10 +104,8 @@ impl Harness {
         let place = usize::try_from(leader - 1).expect("an id");
         let mut wire = Wire::connect(bootstrap.split(',').nth(place).expect("a node")).expect("connected");
         for batch in batches {
-            let answer = self.wait_for(|| {
-                let answer = wire.produce(topic, index, batch.clone())?;
-                if answer.error_code == 0 { Ok(answer) } else { Err(io::Error::other(format!("{answer:?}"))) }
-            });
+            let answer =
+                until("a write", || matching(wire.produce(topic, index, batch.clone())?, |it| it.error_code == 0));
             assert!(answer.base_offset >= 0);
         }
     }
@@ -156,8 +148,27 @@ impl Harness {
         replicas.find(|replica| replica.partition == *wanted).map(|replica| replica.size_bytes)
     }
 
-    fn wait_for<T>(&self, question: impl FnMut() -> io::Result<T>) -> T {
-        self.cluster.watch().wait_for(PATIENCE, question).expect("the condition becomes true")
+    #[track_caller]
+    fn until_moved(&self) {
+        until("no partition moves", || matching(self.moves(), Vec::is_empty));
+    }
+
+    /// Waits until the first node, which learns of a change after the controller, shows these replicas of `orders`.
+    #[track_caller]
+    fn until_replicas(&self, replicas: [i32; 2]) {
+        until("the replicas", || matching(replicas_of(&self.partitions("orders")), |all| *all == [replicas]));
+    }
+
+    /// Waits until the brokers, which learn of a change one after the other, show this many throttles.
+    #[track_caller]
+    fn until_throttles(&self, count: usize) {
+        until("the throttles", || matching(self.throttled(), |all| all.len() == count));
+    }
+
+    /// Waits until the size of a broker's replica of `orders-0` is as wanted.
+    #[track_caller]
+    fn until_size_on(&self, broker: i32, is_wanted: impl Fn(&Option<u64>) -> bool) {
+        until("the size of the replica", || matching(self.size_on(broker, &partition("orders", 0)), &is_wanted));
     }
 }
 
@@ -190,10 +201,9 @@ fn a_drained_broker_is_emptied_at_the_rate_that_was_asked_for_and_gets_nothing_n
     assert!(drained.status.success(), "{drained:?}");
     // Six MiB at one MiB a second, less the first second's allowance and the answer under way at the end.
     assert!(took > Duration::from_secs(2), "took {took:?}");
-    for mut replicas in replicas_of(&harness.partitions("orders")) {
-        replicas.sort_unstable();
-        assert_eq!(replicas, [1, 3]);
-    }
+    let is_drained = |replicas: &Vec<i32>| matches!(replicas[..], [1, 3] | [3, 1]);
+    until("it is drained", || matching(replicas_of(&harness.partitions("orders")), |all| all.iter().all(is_drained)));
+    harness.until_throttles(0);
     let fetched = harness.cluster.node(2).metric("weir_replica_throttled_fetched_bytes_total").expect("a metric");
     assert!(fetched >= (6 * MIB) as f64, "{fetched}");
     let described = harness.weir_json(&["topic", "describe", "orders"]);
@@ -205,12 +215,8 @@ fn a_drained_broker_is_emptied_at_the_rate_that_was_asked_for_and_gets_nothing_n
     assert!(harness.weir(&["topic", "create", "new", "-p", "4", "-r", "2"]).status.success());
     assert!(replicas_of(&harness.partitions("new")).iter().all(|replicas| !replicas.contains(&2)));
     assert!(harness.weir(&["cluster", "undrain", "2"]).status.success());
-    harness.wait_for(|| {
-        if harness.weir(&["topic", "create", "wide", "--replication-factor", "3"]).status.success() {
-            Ok(())
-        } else {
-            Err(io::Error::other("still cordoned"))
-        }
+    until("it gets replicas again", || {
+        harness.weir(&["topic", "create", "wide", "--replication-factor", "3"]).status.success()
     });
 }
 
@@ -227,8 +233,8 @@ fn a_replica_whose_log_starts_within_a_batch_can_be_moved() {
     let deleted = harness.runtime.block_on(harness.admin.delete_records(&before)).expect("an answer");
     assert!(matches!(&deleted[..], [(_, Ok(5))]), "{deleted:?}");
     harness.move_partitions(&[(partition("orders", 0), Some(ids_of(&[1, 3])))]);
-    harness.wait_for(|| if harness.moves().is_empty() { Ok(()) } else { Err(io::Error::other("it moves")) });
-    assert_eq!(replicas_of(&harness.partitions("orders")), [[1, 3]]);
+    harness.until_moved();
+    harness.until_replicas([1, 3]);
 }
 
 #[test]
@@ -237,25 +243,16 @@ fn a_move_goes_on_after_the_broker_that_it_goes_to_was_killed() {
     harness.topic("orders", &[&[1, 2]], 4 * MIB as usize);
     harness.throttle("orders", Some(MIB / 2));
     harness.move_partitions(&[(partition("orders", 0), Some(ids_of(&[1, 3])))]);
-    harness.wait_for(|| {
-        if harness.size_on(3, &partition("orders", 0)).is_some_and(|size| size > 0) {
-            Ok(())
-        } else {
-            Err(io::Error::other("nothing is copied yet"))
-        }
-    });
+    harness.until_size_on(3, |size| *size > Some(0));
     assert_eq!(harness.moves()[0].adding, ids_of(&[3]));
     harness.cluster.node(2).kill().expect("killed");
     assert_eq!(harness.moves()[0].adding, ids_of(&[3]));
     harness.cluster.node(2).start(PATIENCE).expect("it starts");
     harness.throttle("orders", None);
     harness.cluster.watch().wait_until_whole("orders", PATIENCE).expect("whole");
-    harness.wait_for(|| if harness.moves().is_empty() { Ok(()) } else { Err(io::Error::other("it moves")) });
-    assert_eq!(replicas_of(&harness.partitions("orders")), [[1, 3]]);
-    harness.wait_for(|| match harness.size_on(2, &partition("orders", 0)) {
-        None => Ok(()),
-        Some(_) => Err(io::Error::other("the old replica is still there")),
-    });
+    harness.until_moved();
+    harness.until_replicas([1, 3]);
+    harness.until_size_on(2, Option::is_none);
 }
 
 #[test]
@@ -264,23 +261,14 @@ fn a_move_that_is_called_off_leaves_everything_as_it_was() {
     harness.topic("orders", &[&[1, 2]], 4 * MIB as usize);
     harness.throttle("orders", Some(MIB / 4));
     harness.move_partitions(&[(partition("orders", 0), Some(ids_of(&[3, 2])))]);
-    harness.wait_for(|| {
-        if harness.size_on(3, &partition("orders", 0)).is_some_and(|size| size > 0) {
-            Ok(())
-        } else {
-            Err(io::Error::other("nothing is copied yet"))
-        }
-    });
+    harness.until_size_on(3, |size| *size > Some(0));
     assert!(harness.weir(&["partition", "cancel", "orders-0"]).status.success());
     assert!(harness.moves().is_empty());
-    let mut replicas = replicas_of(&harness.partitions("orders"));
     // The order of the replicas is the one that the move had asked for, as in Kafka.
-    replicas[0].sort_unstable();
-    assert_eq!(replicas, [[1, 2]]);
-    harness.wait_for(|| match harness.size_on(3, &partition("orders", 0)) {
-        None => Ok(()),
-        Some(_) => Err(io::Error::other("the copy is still there")),
+    until("the former replicas", || {
+        matching(replicas_of(&harness.partitions("orders")), |all| *all == [[1, 2]] || *all == [[2, 1]])
     });
+    harness.until_size_on(3, Option::is_none);
     // The partition takes writes at the leader that it had before.
     harness.produce("orders", 0, 1, BATCH_BYTES);
 }
@@ -292,16 +280,16 @@ fn a_throttled_move_takes_its_throttle_away_when_it_has_ended_and_when_it_is_cal
     let moved = harness.weir(&["partition", "move", "orders-0=1,3", "--throttle", "2097152"]);
     assert!(moved.status.success(), "{moved:?}");
     assert_eq!(String::from_utf8_lossy(&moved.stdout), "orders-0 has moved\n");
-    assert_eq!(replicas_of(&harness.partitions("orders")), [[1, 3]]);
-    assert_eq!(harness.throttled(), Vec::<String>::new());
+    harness.until_replicas([1, 3]);
+    harness.until_throttles(0);
     let slow = harness.begin(&["partition", "move", "orders-0=1,2", "--throttle", "1024"]);
-    harness.wait_for(|| if harness.moves().is_empty() { Err(io::Error::other("not begun")) } else { Ok(()) });
-    assert_eq!(harness.throttled().len(), 3 * RATES.len() + REPLICAS.len());
+    until("the move has begun", || !harness.moves().is_empty());
+    harness.until_throttles(3 * RATES.len() + REPLICAS.len());
     harness.move_partitions(&[(partition("orders", 0), None)]);
     let called_off = slow.wait_with_output().expect("it ends");
     assert!(!called_off.status.success());
     assert!(String::from_utf8_lossy(&called_off.stderr).contains("cancelled the move"), "{called_off:?}");
-    assert_eq!(harness.throttled(), Vec::<String>::new());
+    harness.until_throttles(0);
 }
 
 #[test]
@@ -310,7 +298,7 @@ fn an_interrupted_move_says_what_it_leaves_and_one_command_takes_that_away() {
     harness.topic("orders", &[&[1, 2]], 3 * MIB as usize);
     let interrupted = || {
         let slow = harness.begin(&["partition", "move", "orders-0=1,3", "--throttle", "1024"]);
-        harness.wait_for(|| if harness.moves().is_empty() { Err(io::Error::other("not begun")) } else { Ok(()) });
+        until("the move has begun", || !harness.moves().is_empty());
         rustix::process::kill_process(rustix::process::Pid::from_child(&slow), rustix::process::Signal::INT)
             .expect("it runs");
         slow.wait_with_output().expect("it ends")
@@ -321,15 +309,16 @@ fn an_interrupted_move_says_what_it_leaves_and_one_command_takes_that_away() {
     assert!(said.contains("stay throttled") && said.contains("`weir partition unthrottle`"), "{said}");
     assert!(!harness.moves().is_empty() && !harness.throttled().is_empty());
     assert!(harness.weir(&["partition", "unthrottle"]).status.success());
-    assert_eq!(harness.throttled(), Vec::<String>::new());
-    harness.wait_for(|| if harness.moves().is_empty() { Ok(()) } else { Err(io::Error::other("it moves")) });
+    harness.until_throttles(0);
+    harness.until_moved();
     harness.move_partitions(&[(partition("orders", 0), Some(ids_of(&[1, 2])))]);
-    harness.wait_for(|| if harness.moves().is_empty() { Ok(()) } else { Err(io::Error::other("it moves")) });
+    harness.until_moved();
     interrupted();
     assert!(harness.weir(&["partition", "cancel", "orders-0"]).status.success());
-    assert_eq!(harness.throttled(), Vec::<String>::new());
+    harness.until_throttles(0);
     // The command warns of a throttle that is set while nothing moves.
     harness.throttle("orders", Some(MIB));
+    harness.until_throttles(3 * RATES.len() + REPLICAS.len());
     let told = harness.weir(&["partition", "moves"]);
     assert!(String::from_utf8_lossy(&told.stderr).contains("`weir partition unthrottle`"), "{told:?}");
 }
@@ -343,7 +332,7 @@ fn a_replica_that_is_away_with_everything_committed_is_told_as_an_eligible_leade
     let described = harness.weir_json(&["topic", "describe", "wide"]);
     assert_eq!(described[0]["partitions"][0]["eligible_leader_replicas"], serde_json::json!([]));
     harness.cluster.node(2).kill().expect("killed");
-    harness.wait_for(|| {
+    until("an eligible leader", || {
         let described = harness.weir_json(&["topic", "describe", "wide"]);
         let partition = &described[0]["partitions"][0];
         if partition["eligible_leader_replicas"] == serde_json::json!([3]) && partition["last_known_elr"].is_array() {
@@ -367,9 +356,10 @@ fn a_cluster_is_balanced_after_a_dry_run_has_said_how_and_changed_nothing() {
     assert!(replicas_of(&harness.partitions("orders")).iter().all(|replicas| *replicas == [1]));
     let balanced = harness.weir(&["cluster", "balance", "--sample", "0"]);
     assert!(balanced.status.success(), "{balanced:?}");
-    let after = replicas_of(&harness.partitions("orders"));
-    for broker in 1..=3 {
-        assert_eq!(after.iter().filter(|replicas| **replicas == [broker]).count(), 2, "{after:?}");
+    let is_even = |all: &Vec<Vec<i32>>| (1..=3).all(|broker| all.iter().filter(|it| **it == [broker]).count() == 2);
+    for place in 0..3 {
+        let watch = harness.cluster.watch_from(place);
+        until("two replicas on each broker", || matching(replicas_of(&watch.partitions("orders")?), is_even));
     }
     let again = harness.weir_json(&["cluster", "balance", "--sample", "0", "--dry-run"]);
     assert_eq!(again["steps"].as_array().map(Vec::len), Some(0), "{again}");
@@ -389,20 +379,13 @@ fn the_offsets_topic_gets_a_replica_on_each_node_that_joins_until_there_are_thre
     }
     let mut harness = Harness::of(cluster, dir);
     let client = harness.admin.client().clone();
-    harness.wait_for(|| {
+    until("a coordinator", || {
         let found = harness.runtime.block_on(client.coordinator(CoordinatorKind::Group, "group"));
         found.map_err(io::Error::other)
     });
     let offsets = "__consumer_offsets";
     assert!(replicas_of(&harness.partitions(offsets)).iter().all(|replicas| replicas.len() == 2));
     harness.cluster.node(2).start(PATIENCE).expect("it starts");
-    harness.wait_for(|| {
-        let partitions = harness.partitions(offsets);
-        let is_safe = |it: &PartitionState| it.replicas.len() == 3 && it.in_sync.len() == 3;
-        if partitions.len() == 4 && partitions.iter().all(is_safe) {
-            Ok(())
-        } else {
-            Err(io::Error::other(format!("{partitions:?}")))
-        }
-    });
+    let is_safe = |it: &PartitionState| it.replicas.len() == 3 && it.in_sync.len() == 3;
+    until("three replicas", || matching(harness.partitions(offsets), |all| all.len() == 4 && all.iter().all(is_safe)));
 }

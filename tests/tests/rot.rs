@@ -4,8 +4,6 @@ use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -14,9 +12,7 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::cluster::Cluster;
 use weir_tests::paths;
 use weir_tests::wire::Wire;
-
-const PATIENCE: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(50);
+use weir_wait::{PATIENCE, matching, try_until};
 
 /// Settings with which a round follows the last one soon.
 const QUICK_ROUNDS: [&str; 3] =
@@ -116,11 +112,8 @@ impl Site {
 
     #[track_caller]
     fn until(&mut self, what: &str, mut holds: impl FnMut(&mut Self) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        while !holds(self) {
-            assert!(Instant::now() < deadline, "no {what}: {}\n{}", self.health(), self.cluster.node(0).log_tail(20));
-            sleep(POLL);
-        }
+        let reached = try_until(PATIENCE, || matching(holds(self), |holds| *holds));
+        assert!(reached.is_ok(), "no {what}: {}\n{}", self.health(), self.cluster.node(0).log_tail(20));
     }
 
     fn metric(&mut self, node: usize, name: &str) -> f64 {

@@ -14,8 +14,9 @@ use weir_tests::scaling::Scaling;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::Wire;
 use weir_tests::{paths, ports};
+use weir_wait::{PATIENCE, until};
 
-use crate::limits::{PATIENCE, produce, wait_until, weir};
+use crate::limits::{produce, weir};
 
 const TOPIC_RESOURCE: i8 = 2;
 
@@ -36,7 +37,7 @@ fn bucket(dir: &TempDir) -> Vec<String> {
 fn create(node: &Weir, name: &'static str, replicas: i16, validate_only: bool) -> CreatableTopicResult {
     let topic = CreatableTopic::default().with_name(TopicName(name.into())).with_num_partitions(2);
     let request = CreateTopicsRequest::default().with_topics(vec![topic.with_replication_factor(replicas)]);
-    let mut wire = Wire::connect_within(&node.bootstrap(), PATIENCE).unwrap();
+    let mut wire = Wire::connect(&node.bootstrap()).unwrap();
     wire.call(&request.with_validate_only(validate_only), 7).unwrap().topics.remove(0)
 }
 
@@ -74,7 +75,7 @@ fn with_a_bucket_every_topic_that_can_be_tiered_is_unless_it_says_otherwise() {
     options.settings.extend(bucket(&dir));
     let node = Weir::start(options).unwrap();
     let run = |arguments| weir(&node.bootstrap(), arguments);
-    wait_until("the earlier topic is tiered", || is_tiered(&node, "earlier"));
+    until("the earlier topic is tiered", || is_tiered(&node, "earlier"));
 
     for arguments in [
         "topic create new",
@@ -106,7 +107,7 @@ fn a_resize_copies_nothing_that_is_in_the_bucket() {
         produce(&mut wire, ("orders", partition), BATCH_BYTES);
     }
     let uploaded = || node.metric("weir_bucket_size_bytes").unwrap_or(0.0);
-    wait_until("the records are uploaded", || uploaded() >= 2.0 * BATCH_BYTES as f64);
+    until("the records are uploaded", || uploaded() >= 2.0 * BATCH_BYTES as f64);
 
     scaling.set("serverless.brokers.min", 2).unwrap();
     scaling.wait_for_size(PATIENCE, |brokers| brokers == 2).unwrap();
@@ -169,19 +170,19 @@ fn three_nodes_and_an_added_broker(dir: &TempDir) -> (Cluster, Scaling, usize) {
 fn added_processes_outlive_one_of_three_nodes_are_restarted_afterwards_and_end_with_the_last() {
     let dir = TempDir::new().unwrap();
     let (mut cluster, scaling, starter) = three_nodes_and_an_added_broker(&dir);
-    let (first, watch) = (scaling.pids(), cluster.watch());
+    let first = scaling.pids();
     assert_eq!(first.len(), 1);
     cluster.node(starter).kill().unwrap();
-    watch.wait_for(PATIENCE, || scaling.status()).unwrap();
+    until("another active controller", || scaling.status());
     assert_eq!(scaling.pids(), first);
 
     cluster.node(starter).start(PATIENCE).unwrap();
-    wait_until("the added broker is restarted", || scaling.pids().get(&5000).is_some_and(|pid| *pid != first[&5000]));
+    until("the added broker is restarted", || scaling.pids().get(&5000).is_some_and(|pid| *pid != first[&5000]));
     wait_for_four_brokers(&scaling);
     for place in 0..3 {
         cluster.node(place).kill().unwrap();
     }
-    wait_until("the added broker has ended", || scaling.pids().is_empty());
+    until("the added broker has ended", || scaling.pids().is_empty());
 }
 
 #[test]
@@ -192,7 +193,7 @@ fn an_added_broker_is_restarted_although_its_starter_died_before_it_wrote_the_pr
     std::fs::write(scaling.folders()[&5000].join("lock"), "").unwrap();
     cluster.node(starter).kill().unwrap();
     cluster.node(starter).start(PATIENCE).unwrap();
-    wait_until("the added broker is restarted", || scaling.pids().get(&5000).is_some_and(|pid| *pid != first));
+    until("the added broker is restarted", || scaling.pids().get(&5000).is_some_and(|pid| *pid != first));
 }
 
 #[test]
@@ -201,11 +202,11 @@ fn health_names_an_added_broker_until_it_is_restarted_with_the_present_settings(
     let (mut cluster, scaling, starter) = three_nodes_and_an_added_broker(&dir);
     let (first, bootstrap) = (scaling.pids(), cluster.bootstrap());
     cluster.node(starter).kill().unwrap();
-    wait_until("health names the added broker", || {
+    until("health names the added broker", || {
         let health = Command::new(paths::weir_binary()).args(["health", "--bootstrap", &bootstrap]).output().unwrap();
         String::from_utf8_lossy(&health.stdout).contains("added brokers (5000) wait for a restart")
     });
     cluster.node(starter).start(PATIENCE).unwrap();
-    wait_until("health ends well", || weir(&bootstrap, "health").is_ok());
+    until("health ends well", || weir(&bootstrap, "health").is_ok());
     assert_ne!(scaling.pids(), first);
 }

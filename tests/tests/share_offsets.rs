@@ -3,7 +3,7 @@
 //! The topics with a retention are tiered, because the first check of other topics comes only 30 s after a start.
 
 use std::io;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use tempfile::TempDir;
 use weir_client::{Address, Admin, Client, ClientConfig, ConfigChange, ConfigResource, CoordinatorKind};
@@ -24,8 +24,8 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::cluster::Cluster;
 use weir_tests::weir;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, matching, until};
 
-const PATIENCE: Duration = Duration::from_secs(30);
 const GROUP: &str = "jobs";
 /// Records in each partition.
 const RECORDS: i64 = 10;
@@ -72,8 +72,7 @@ impl Nodes {
 
     #[track_caller]
     fn until(&self, what: &str, mut holds: impl FnMut() -> io::Result<bool>) {
-        let ask = || if holds()? { Ok(()) } else { Err(io::Error::other("it never came true")) };
-        self.cluster.watch().wait_for(PATIENCE, ask).expect(what);
+        until(what, || matching(holds()?, |holds| *holds));
     }
 
     fn leader(&self, topic: &str, partition: i32) -> io::Result<Wire> {

@@ -13,6 +13,7 @@ use weir_tests::handles;
 use weir_tests::usage;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, until};
 
 const CONNECTIONS: u64 = 10_000;
 /// Open files of this process and of the broker for anything else.
@@ -21,9 +22,6 @@ const OTHER_HANDLES: u64 = 200;
 const MAX_BYTES_EACH: f64 = 10.0 * 1024.0;
 /// How long a request of another client may take meanwhile.
 const MAX_WAIT: Duration = Duration::from_secs(1);
-/// How long a test waits for what must happen.
-const PATIENCE: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(5);
 
 /// Bytes that a connection sends before it falls silent: none, half a length, the beginning of a frame of 16 MiB.
 const SAID: [&[u8]; 3] = [&[], &[0, 0], &[1, 0, 0, 0, 0, 3, 0]];
@@ -32,14 +30,6 @@ fn start(dir: &TempDir, settings: &[&str]) -> Weir {
     let options = WeirOptions::new(dir.path()).expect("free ports");
     let options = settings.iter().fold(options, |options, setting| options.with_setting(setting));
     Weir::start(options).expect("the broker starts")
-}
-
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "{what}: not after {PATIENCE:?}");
-        thread::sleep(POLL);
-    }
 }
 
 fn open(weir: &Weir, said: &[u8]) -> TcpStream {
@@ -104,7 +94,7 @@ fn ten_thousand_silent_connections_cost_little_and_others_are_served() {
 #[test]
 fn a_connection_that_says_nothing_for_connections_max_idle_ms_is_closed_and_a_busy_one_is_not() {
     let dir = TempDir::new().expect("a directory");
-    let weir = start(&dir, &["connections.max.idle.ms=1000"]);
+    let weir = start(&dir, &["connections.max.idle.ms=5000"]);
     let mut busy = Wire::connect(&weir.bootstrap()).expect("connected");
     let opened = Instant::now();
     let mut silent: Vec<_> = SAID.iter().map(|said| open(&weir, said)).collect();
@@ -114,7 +104,7 @@ fn a_connection_that_says_nothing_for_connections_max_idle_ms_is_closed_and_a_bu
         busy.api_versions().expect("the busy connection stays");
         weir.metric("weir_connections").expect("metrics") == 1.0
     });
-    assert!(opened.elapsed() >= Duration::from_millis(900), "closed early, after {:?}", opened.elapsed());
+    assert!(opened.elapsed() >= Duration::from_millis(4900), "closed early, after {:?}", opened.elapsed());
     assert!(silent.iter_mut().all(is_closed));
     busy.api_versions().expect("the busy connection stays");
 }

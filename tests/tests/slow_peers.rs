@@ -13,6 +13,7 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::usage;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{self, NewTopic, Wire};
+use weir_wait::{PATIENCE, matching, until};
 
 const MIB: f64 = 1024.0 * 1024.0;
 const TOPIC: &str = "large";
@@ -26,8 +27,6 @@ const MAX_WAIT: Duration = Duration::from_secs(1);
 /// How long a stop may take with all peers connected: the target of 300 ms, and an allowance for other tests on the
 /// machine.
 const MAX_STOP: Duration = Duration::from_millis(600);
-/// How long a test waits for what must happen.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 struct Ground {
     weir: Weir,
@@ -87,14 +86,6 @@ impl Ground {
         let took = stopping.elapsed();
         println!("the stop took {took:?}");
         assert!(took <= MAX_STOP, "the stop took {took:?}");
-    }
-}
-
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "{what}: not after {PATIENCE:?}");
-        thread::sleep(Duration::from_millis(10));
     }
 }
 
@@ -264,9 +255,10 @@ fn parked_requests_of_one_connection_are_bounded_and_nobody_waits_for_them() {
     let fetch = wire::encode(&fetch, wire::FETCH, 7).expect("a frame");
     write_until_full(&mut patient, &fetch, fetch.len() * REQUESTS);
     ground.others_are_served();
-    let watched = ground.weir.metric("weir_purgatory_watched").expect("metrics");
+    let watched =
+        until("fetches wait", || matching(ground.weir.metric("weir_purgatory_watched")?, |count| *count >= 1.0));
     println!("{watched} fetches wait");
-    assert!((1.0..=128.0).contains(&watched), "{watched} fetches wait");
+    assert!(watched <= 128.0, "{watched} fetches wait");
     let grown = ground.peak_growth(before);
     assert!(grown <= MAX_GROWTH, "{:.1} MiB", grown / MIB);
     ground.stops_in_time();

@@ -6,12 +6,12 @@ use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use tempfile::TempDir;
 use weir_tests::process::{Process, output_of};
 use weir_tests::weir::{Weir, WeirOptions, serve};
 use weir_tests::{paths, readiness};
+use weir_wait::PATIENCE;
 
 fn options(dir: &TempDir) -> WeirOptions {
     WeirOptions::new(dir.path()).expect("free ports")
@@ -276,7 +276,6 @@ fn no_start_shows_the_value_of_a_sensitive_key() {
 
 #[test]
 fn one_of_several_brokers_with_zookeeper_is_refused_in_the_image_unless_it_has_data() {
-    const PATIENCE: Duration = Duration::from_secs(60);
     let dir = TempDir::new().expect("a directory");
     let (options, defaults) = (options(&dir), dir.path().join("image.properties"));
     let (address, data) = (format!("127.0.0.1:{}", options.port), options.data_dir());

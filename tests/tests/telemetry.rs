@@ -14,8 +14,10 @@ use weir_protocol::messages::{
 use weir_tests::cluster::Cluster;
 use weir_tests::load;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, try_until};
 
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Half the time after which the series of a client expire without its last push.
+const BEFORE_EXPIRY: Duration = Duration::from_secs(30);
 
 fn subscribe(cluster: &Cluster, metrics: &str, interval_ms: &str) {
     let set = |(key, value): (&str, &str)| (key.to_owned(), ConfigChange::Set(value.to_owned()));
@@ -47,7 +49,7 @@ fn the_series_of_a_client_come_with_its_pushes_and_go_with_it() {
                 text.contains("\nweir_client_producer_connection_creation_total{client_id=\"a \\\"till\\\"\",");
             if is_there == is_shown { Ok(text) } else { Err(io::Error::other(text)) }
         };
-        cluster.watch().wait_for(PATIENCE, scrape).expect("the scrape changes")
+        try_until(if is_shown { PATIENCE } else { BEFORE_EXPIRY }, scrape).expect("the scrape changes")
     };
     let mut config = load::client(&cluster.bootstrap());
     config.set("client.id", "a \"till\"").set("enable.metrics.push", "true");

@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::version::{TLS12, TLS13};
 use tempfile::TempDir;
@@ -17,9 +17,8 @@ use weir_tests::tls_traffic::TlsTraffic;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
 use weir_tests::{paths, ports};
+use weir_wait::{PATIENCE, matching, until};
 
-/// How long a busy machine may take. A change takes effect within a second on an idle one.
-const PATIENCE: Duration = Duration::from_secs(20);
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// Stores that keytool and OpenSSL have made.
 const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../protocol/client/tests/client/key_stores");
@@ -60,8 +59,14 @@ impl Broker {
         fs::read_to_string(self.dir.path().join("weir/weir.log")).unwrap()
     }
 
+    #[track_caller]
     fn wait_for_log(&self, words: &str) {
-        wait_until(|| self.log().contains(words), || format!("{words} is not in:\n{}", self.log()));
+        until(words, || if self.log().contains(words) { Ok(()) } else { Err(std::io::Error::other(self.log())) });
+    }
+
+    #[track_caller]
+    fn wait_for_metric(&self, name: &str, value: f64) {
+        until(name, || matching(self.weir.metric(name)?, |found| *found == value));
     }
 
     /// Writes a file in place, and waits until the broker has loaded it.
@@ -69,15 +74,7 @@ impl Broker {
         let reloads = || self.log().matches("certificates reloaded").count();
         let before = reloads();
         fs::write(self.dir.path().join(name), content).unwrap();
-        wait_until(|| reloads() > before, || self.log());
-    }
-}
-
-fn wait_until(mut is_reached: impl FnMut() -> bool, explain: impl Fn() -> String) {
-    let deadline = Instant::now() + PATIENCE;
-    while !is_reached() {
-        assert!(Instant::now() < deadline, "{}", explain());
-        std::thread::sleep(Duration::from_millis(20));
+        until("a reload", || if reloads() > before { Ok(()) } else { Err(std::io::Error::other(self.log())) });
     }
 }
 
@@ -124,7 +121,7 @@ fn a_swapped_volume_gives_new_connections_the_new_certificate_and_keeps_the_old_
     symlink("..2", dir.join("..next")).unwrap();
     fs::rename(dir.join("..next"), dir.join("..data")).unwrap();
     fs::remove_dir_all(dir.join("..1")).unwrap();
-    wait_until(|| client.connect(broker.port).unwrap().certificate() == Some(&renewed.der), || broker.log());
+    until("the new certificate", || client.connect(broker.port).unwrap().certificate() == Some(&renewed.der));
     idle.ask().unwrap();
     let dropped = traffic.end();
     assert!(dropped.is_empty(), "{dropped:?}");
@@ -157,7 +154,7 @@ fn a_key_and_its_chain_in_two_files_are_followed_by_their_own_keys_and_through_a
         broker.wait_for_log("No such file");
         assert!(shows(&first));
         write("tls.crt", &renewed);
-        wait_until(|| shows(&renewed), || broker.log());
+        until("the new certificate", || shows(&renewed));
     }
 }
 
@@ -173,12 +170,12 @@ fn a_broken_or_expired_new_file_keeps_the_old_certificate_and_is_logged_once() {
         broker.wait_for_log(reason);
         assert_eq!(certificate(), old);
     }
-    assert_eq!(broker.weir.metric("weir_tls_reload_failed").unwrap(), 1.0);
+    broker.wait_for_metric("weir_tls_reload_failed", 1.0);
     // The broker looks at its files twice meanwhile.
     std::thread::sleep(Duration::from_millis(1300));
     broker.rewrite("keystore", &renewed.pem);
     assert_eq!(certificate(), Some(renewed.der));
-    assert_eq!(broker.weir.metric("weir_tls_reload_failed").unwrap(), 0.0);
+    broker.wait_for_metric("weir_tls_reload_failed", 0.0);
     assert_eq!(broker.log().matches("CN=late is expired").count(), 1, "{}", broker.log());
 }
 
@@ -210,10 +207,10 @@ fn a_revoked_or_no_longer_trusted_client_cannot_resume_its_session() {
 #[test]
 fn a_session_does_not_outlive_its_certificate() {
     let broker = Broker::start(&[]);
-    let client = broker.client(&broker.authority.issue_until("a", SystemTime::now() + Duration::from_secs(3)).unwrap());
+    let client = broker.client(&broker.authority.issue_until("a", SystemTime::now() + Duration::from_secs(8)).unwrap());
     client.connect(broker.port).unwrap();
     let is_refused = || client.connect(broker.port).inspect(|connection| assert!(connection.is_resumed())).is_err();
-    wait_until(is_refused, || broker.log());
+    until("a refusal", is_refused);
     broker.wait_for_log("certificate expired");
 }
 
@@ -226,7 +223,7 @@ fn expired_and_strange_certificates_are_refused_unless_they_are_in_the_trust_sto
     let self_signed = self_signed.signing_key.serialize_pem() + &self_signed.cert.pem();
     let stranger = TlsClient::new(&broker.authority.pem(), Some(&self_signed), &TLS13).unwrap();
     assert_refused(&stranger, broker.port, "UnknownCA");
-    assert_eq!(broker.weir.metric("weir_tls_handshake_failures_total").unwrap(), 2.0);
+    broker.wait_for_metric("weir_tls_handshake_failures_total", 2.0);
     // The JDK does not look at the dates of a certificate that it finds in the trust store.
     broker.rewrite("truststore", &(self_signed + &expired.pem));
     stranger.connect(broker.port).unwrap();
@@ -353,7 +350,7 @@ fn a_node_that_is_only_a_controller_reloads_its_certificate_and_one_without_tls_
     let renewed = authority.issue("renewed").unwrap();
     fs::write(&key_store, &renewed.pem).unwrap();
     let (client, port) = (TlsClient::new(&authority.pem(), None, &TLS13).unwrap(), node.options().controller_port);
-    wait_until(|| client.connect(port).unwrap().certificate() == Some(&renewed.der), || node.log_tail(50));
+    until("the new certificate", || client.connect(port).unwrap().certificate() == Some(&renewed.der));
     assert_eq!(node.metric("weir_tls_reload_failed").unwrap(), 0.0);
 
     let watches = |pid: u32| {

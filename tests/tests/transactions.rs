@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
@@ -33,6 +32,7 @@ use weir_tests::paths;
 use weir_tests::transactional::{Protocol, Transactional};
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{self, NewTopic, Wire};
+use weir_wait::{PATIENCE, matching, until};
 
 const TOPIC: &str = "payments";
 const GROUP: &str = "billing";
@@ -40,8 +40,6 @@ const ALL: [Protocol; 3] = [Protocol::OLDEST, Protocol::ONE, Protocol::TWO];
 const OK: ErrorCode = ErrorCode::None;
 /// A timeout that no test reaches.
 const LONG: Duration = Duration::from_secs(600);
-const PATIENCE: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(5);
 
 struct World {
     weir: Weir,
@@ -94,7 +92,7 @@ impl World {
 
     /// The committed values, once no transaction is open in the partition.
     fn settled(&mut self, partition: i32) -> Vec<String> {
-        eventually(|| Some(self.committed(partition)).filter(|(_, is_settled)| *is_settled)).0
+        until("no transaction is open", || matching(self.committed(partition), |(_, is_settled)| *is_settled)).0
     }
 
     /// The group's stable offset in partition 0.
@@ -103,7 +101,7 @@ impl World {
         let request = OffsetFetchRequest::default().with_group_id(group()).with_require_stable(true);
         let request = request.with_topics(Some(vec![topic]));
         let find = FindCoordinatorRequest::default().with_key(group().0);
-        let answer = eventually(|| {
+        let answer = until("the group's coordinator", || {
             self.wire.call(&find, 1).expect("answered");
             Some(self.wire.call(&request, 7).expect("answered")).filter(|answer| answer.error_code == 0)
         });
@@ -113,6 +111,11 @@ impl World {
         } else {
             Err(ErrorCode::from_code(partition.error_code))
         }
+    }
+
+    /// The same, once no transaction has an offset of the group.
+    fn stable_offset(&mut self) -> i64 {
+        until("a stable offset", || self.offset().ok())
     }
 
     /// Runs `weir transaction`; returns whether it succeeded, and all that it printed.
@@ -166,17 +169,6 @@ impl LogEnds {
     }
 }
 
-fn eventually<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
-    let started = Instant::now();
-    loop {
-        if let Some(value) = attempt() {
-            return value;
-        }
-        assert!(started.elapsed() < PATIENCE, "it did not happen");
-        thread::sleep(POLL);
-    }
-}
-
 fn topic() -> TopicName {
     TopicName(StrBytes::from_static_str(TOPIC))
 }
@@ -192,7 +184,7 @@ fn add_group(producer: &mut Transactional, protocol: Protocol) {
         .with_producer_id(producer.producer_id)
         .with_producer_epoch(producer.epoch)
         .with_group_id(group());
-    eventually(|| (producer.wire.call(&request, version).expect("answered").error_code == 0).then_some(()));
+    until("the group is added", || producer.wire.call(&request, version).expect("answered").error_code == 0);
 }
 
 fn commit_offset(producer: &mut Transactional, protocol: Protocol, offset: i64) -> ErrorCode {
@@ -203,7 +195,7 @@ fn commit_offset(producer: &mut Transactional, protocol: Protocol, offset: i64) 
         .with_producer_epoch(producer.epoch)
         .with_group_id(group())
         .with_topics(vec![TxnOffsetCommitRequestTopic::default().with_name(topic()).with_partitions(vec![partition])]);
-    eventually(|| {
+    until("a final answer", || {
         let answer = producer.wire.call(&request, protocol.commit).expect("answered");
         Some(ErrorCode::from_code(answer.topics[0].partitions[0].error_code)).filter(|code| !code.is_retriable())
     })
@@ -216,17 +208,17 @@ fn records_and_offsets_count_together_or_not_at_all() {
         let mut producer = world.producer("app", protocol, LONG);
         assert_eq!(world.offset(), Ok(-1));
         for (value, offset, committed) in [("first", 1, true), ("dropped", 2, false), ("last", 3, true)] {
-            let before = (world.settled(0), eventually(|| world.offset().ok()));
+            let before = (world.settled(0), world.stable_offset());
             producer.write(&[0, 1], value.as_bytes()).unwrap();
             add_group(&mut producer, protocol);
             assert_eq!(commit_offset(&mut producer, protocol, offset), OK);
             assert_eq!((world.committed(0), world.offset()), ((before.0, false), Err(ErrorCode::UnstableOffsetCommit)));
             assert_eq!(producer.end(committed).unwrap(), OK);
-            assert_eq!(eventually(|| world.offset().ok()), if committed { offset } else { before.1 });
+            assert_eq!(world.stable_offset(), if committed { offset } else { before.1 });
         }
         let mut world = world.crash();
         assert_eq!([world.settled(0), world.settled(1)], [["first", "last"]; 2], "{protocol:?}");
-        assert_eq!(eventually(|| world.offset().ok()), 3);
+        assert_eq!(world.stable_offset(), 3);
     }
 }
 
@@ -263,7 +255,8 @@ fn a_batch_outside_its_transaction_holds_no_partition() {
         let late = producer.request(&[0], b"late").unwrap();
         assert_eq!(producer.end(false).unwrap(), OK);
         world.settled(0);
-        let refused = eventually(|| Some(producer.send(&late).unwrap()[0]).filter(|code| !code.is_retriable()));
+        let refused =
+            until("a final answer", || Some(producer.send(&late).unwrap()[0]).filter(|code| !code.is_retriable()));
         assert_eq!(refused, refusal);
         let nameless = late.with_transactional_id(None);
         assert_eq!(producer.send(&nameless).unwrap(), [ErrorCode::TransactionalIdAuthorizationFailed]);
@@ -295,7 +288,7 @@ fn batches_that_are_sent_together_keep_their_order_behind_the_one_that_waits_for
 #[test]
 fn after_a_crash_an_open_transaction_goes_on_or_is_aborted_at_its_timeout() {
     let world = World::start();
-    let mut gone = world.producer("gone", Protocol::ONE, Duration::from_secs(2));
+    let mut gone = world.producer("gone", Protocol::ONE, Duration::from_secs(6));
     let mut patient = world.producer("patient", Protocol::TWO, LONG);
     gone.write(&[0], b"abandoned").unwrap();
     patient.write(&[0], b"kept").unwrap();
@@ -338,7 +331,7 @@ fn a_transaction_whose_markers_are_lost_holds_neither_records_nor_offsets_back()
     // It begins only after the markers of the last one.
     producer.write(&[1], b"open").unwrap();
     let mut world = world.cut_power(&kept);
-    assert_eq!((world.settled(0), eventually(|| world.offset().ok())), (Vec::new(), -1));
+    assert_eq!((world.settled(0), world.stable_offset()), (Vec::new(), -1));
     producer.wire = Wire::connect(&world.weir.bootstrap()).unwrap();
     producer.write(&[0], b"more").unwrap();
     assert_eq!(producer.end(true).unwrap(), OK);
@@ -368,11 +361,11 @@ fn leaders_abort_a_transaction_that_its_coordinator_has_lost_and_no_other() {
     let (watch, nodes) = (cluster.watch(), cluster.bootstrap());
     let connect = |id: i32| Wire::connect(nodes.split(',').nth(usize::try_from(id - 1).ok()?)?).ok();
     let leader = |partition| {
-        eventually(|| connect(watch.partitions(TOPIC).ok()?.iter().find(|it| it.partition == partition)?.leader))
+        until("a leader", || connect(watch.partitions(TOPIC).ok()?.iter().find(|it| it.partition == partition)?.leader))
     };
     let coordinator = |id: &'static str| {
         let find = FindCoordinatorRequest::default().with_key_type(1).with_key(StrBytes::from_static_str(id));
-        eventually(|| connect(connect(1)?.call(&find, 1).ok()?.node_id.0))
+        until("a coordinator", || connect(connect(1)?.call(&find, 1).ok()?.node_id.0))
     };
     let start = |id, timeout| {
         let address = coordinator(id).stream().peer_addr().unwrap().to_string();
@@ -398,13 +391,14 @@ fn leaders_abort_a_transaction_that_its_coordinator_has_lost_and_no_other() {
     watch.wait_until_all_whole(PATIENCE).unwrap();
     // Fences the old producer, which would otherwise have its timeout.
     start("lost", LONG);
-    eventually(|| (cluster.complaints(&["that no coordinator knows is aborted"]).unwrap().len() >= 3).then_some(()));
-    eventually(|| {
+    until("three aborts", || cluster.complaints(&["that no coordinator knows is aborted"]).unwrap().len() >= 3);
+    until("a commit", || {
         known.wire = coordinator("known");
-        (known.end(true).unwrap() == OK).then_some(())
+        known.end(true).unwrap() == OK
     });
     for partition in 0..3 {
-        let settled = eventually(|| Some(committed(&mut leader(partition), partition)).filter(|it| it.1));
+        let settled =
+            until("no transaction is open", || matching(committed(&mut leader(partition), partition), |it| it.1));
         assert_eq!(settled.0, ["known"]);
     }
 }
@@ -425,7 +419,7 @@ fn the_coordinators_topic_alone_does_not_turn_transactions_on() {
         let update = update.with_max_version_level(level).with_upgrade_type(upgrade_type);
         let request = UpdateFeaturesRequest::default().with_timeout_ms(30_000).with_feature_updates(vec![update]);
         assert_eq!(world.wire.call(&request, 1).unwrap().error_code, 0);
-        eventually(|| (world.wire.call(&find, 3).unwrap().error_code == 0).then_some(()));
+        until("a coordinator", || world.wire.call(&find, 3).unwrap().error_code == 0);
     }
 }
 

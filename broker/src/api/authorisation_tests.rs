@@ -12,7 +12,6 @@ use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
@@ -20,6 +19,7 @@ use uuid::Uuid;
 use weir_controller::image::Acls;
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{Request, RequestKind, ResponseKind, SaslAuthenticateRequest, SaslHandshakeRequest};
+use weir_wait::{PATIENCE, matching, until};
 
 use super::table::{ListenerKind, TABLE};
 use crate::config::{BrokerConfig, Settings};
@@ -31,8 +31,6 @@ use crate::server::Node;
 const TOPIC: &str = "invoices";
 /// Id of the group that exists, likewise.
 const GROUP: &str = "accountants";
-/// Longest wait for the group coordinator.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Denied operations, each on every resource of a type.
 type Denied = &'static [(Operation, ResourceType)];
@@ -158,14 +156,7 @@ impl Bench {
 
     /// Sends a request that is allowed, until the response has no error.
     fn ask_until_done(&self, case: &Case) -> ResponseKind {
-        let start = Instant::now();
-        loop {
-            let response = self.ask(case, *case.versions.end());
-            if errors(&response).is_empty() {
-                return response;
-            }
-            assert!(start.elapsed() < PATIENCE, "{response:?}");
-        }
+        until("no error", || matching(self.ask(case, *case.versions.end()), |response| errors(response).is_empty()))
     }
 
     fn check(&self, case: &Case) {

@@ -3,7 +3,6 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::sync::mpsc;
-use std::time::Instant;
 
 use weir_storage::manager::{LogManager, LogManagerConfig};
 
@@ -46,12 +45,7 @@ fn a_scrape_is_answered_while_the_side_thread_is_blocked() {
 fn a_stopped_broker_lets_go_of_its_directories() {
     let directory = tempfile::tempdir().unwrap();
     start(&directory).shutdown();
-    let deadline = Instant::now() + std::time::Duration::from_secs(30);
+    let config = || LogManagerConfig::new(vec![directory.path().to_owned()], weir_protocol::ids::BrokerId(1));
     // The last threads end on their own.
-    while LogManager::open(LogManagerConfig::new(vec![directory.path().to_owned()], weir_protocol::ids::BrokerId(1)))
-        .is_err()
-    {
-        assert!(Instant::now() < deadline, "the directory is still locked");
-        std::thread::yield_now();
-    }
+    weir_wait::until("the directory is unlocked", || LogManager::open(config()).is_ok());
 }

@@ -7,7 +7,7 @@ use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::rc::Rc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Condvar, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
@@ -18,16 +18,15 @@ use weir_broker::net::{
 };
 use weir_storage::data_file::DataFile;
 use weir_storage::encryption::Keyring;
+use weir_wait::{PATIENCE, matching, until};
 
-/// Longest wait for an expected event.
-const PATIENCE: Duration = Duration::from_secs(20);
 pub const FILE_BYTES: usize = 8_000_000;
 
 /// Answers `echo X`, `wait X` (until released), `patch X`, `file AT LENGTH`, `encrypted AT LENGTH`,
 /// `mixed COUNT LENGTH`, `certificates`, `mute MS` (with a throttle time), `none`, `close` and `stubborn` (never).
 pub struct ToyHandler {
     state: Mutex<State>,
-    changed: Condvar,
+
     file: Arc<DataFile>,
     /// The same content in an encrypted file, which is not in the page cache at first.
     encrypted: OnceLock<Arc<DataFile>>,
@@ -58,40 +57,26 @@ impl ToyHandler {
         let content: Vec<u8> = (0..FILE_BYTES as u64).map(|n| (n * n / 7 + n) as u8).collect();
         let mut file = tempfile::tempfile().unwrap();
         file.write_all(&content).unwrap();
-        ToyHandler {
-            state: Mutex::default(),
-            changed: Condvar::new(),
-            file: Arc::new(file.into()),
-            encrypted: OnceLock::new(),
-            content,
-        }
+        ToyHandler { state: Mutex::default(), file: Arc::new(file.into()), encrypted: OnceLock::new(), content }
     }
 
     fn change<R>(&self, change: impl FnOnce(&mut State) -> R) -> R {
-        let result = change(&mut self.state.lock().unwrap());
-        self.changed.notify_all();
-        result
-    }
-
-    fn until(&self, mut holds: impl FnMut(&State) -> bool) {
-        let state = self.state.lock().unwrap();
-        let (_state, timeout) = self.changed.wait_timeout_while(state, PATIENCE, |state| !holds(state)).unwrap();
-        assert!(!timeout.timed_out(), "it did not happen");
+        change(&mut self.state.lock().unwrap())
     }
 
     /// Waits until this many requests have been dispatched.
     pub fn arrived(&self, requests: usize) {
-        self.until(|state| state.seen.len() >= requests);
+        until("the requests", || matching(self.state.lock().unwrap().seen.len(), |seen| *seen >= requests));
     }
 
     /// Waits until this many answers are parked.
     pub fn parked(&self, answers: usize) {
-        self.until(|state| state.parked == answers);
+        until("the parked answers", || matching(self.state.lock().unwrap().parked, |parked| *parked == answers));
     }
 
     /// Waits until this many connections have ended.
     pub fn disconnected(&self, connections: usize) {
-        self.until(|state| state.disconnected >= connections);
+        until("the ends", || matching(self.state.lock().unwrap().disconnected, |ended| *ended >= connections));
     }
 
     pub fn seen(&self) -> Vec<String> {
@@ -329,22 +314,16 @@ impl Server {
     /// Waits until this many connections are open.
     pub fn connections(&self, count: u64) {
         let metrics = self.metrics();
-        let start = Instant::now();
         let open = || metrics.listeners.iter().map(|it| it.connections.load(Ordering::Relaxed)).sum::<u64>();
-        while open() != count {
-            assert!(start.elapsed() < PATIENCE, "there are not {count} connections");
-            std::thread::yield_now();
-        }
+        until(&format!("{count} connections"), || matching(open(), |open| *open == count));
     }
 
     /// Waits until this many bytes have been received.
     pub fn received(&self, bytes: u64) {
         let metrics = self.metrics();
-        let start = Instant::now();
-        while metrics.total(|thread| &thread.bytes_in) < bytes {
-            assert!(start.elapsed() < PATIENCE, "{bytes} bytes have not been received");
-            std::thread::yield_now();
-        }
+        until(&format!("{bytes} bytes"), || {
+            matching(metrics.total(|thread| &thread.bytes_in), |total| *total >= bytes)
+        });
     }
 
     /// Stops the network. Returns the time it took.

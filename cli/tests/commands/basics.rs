@@ -2,9 +2,9 @@
 
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use weir_wait::{matching, until};
 
 use crate::broker::Broker;
 use crate::commands::{CommandOutput, weir};
@@ -151,9 +151,10 @@ fn a_replica_moves_to_another_directory_and_is_seen_on_its_way() {
     let moving = broker.weir(&format!("partition move-dir orders-0 --broker {id} --to {to}"));
     moving.printed(&format!("orders-0 is moving to {to} on broker {id}\n"));
     let mut seen = Vec::new();
-    while holding()["path"] != *to {
+    until("the replica has moved", || {
         seen.extend(broker.weir("partition moves -o json").json().as_array().expect("moves").clone());
-    }
+        holding()["path"] == *to
+    });
     let seen = &seen.first().expect("it was under way for seconds")["directory"];
     assert_eq!((&seen["from"], seen["to"].as_str()), (&before["path"], Some(&*to)), "{seen}");
     let replicas = broker.weir("cluster dirs --replicas");
@@ -178,10 +179,8 @@ fn a_move_between_directories_is_taken_back_by_cancel_and_by_move_dir() {
     let holds = |path: &str| Path::new(path).join("orders-0").exists();
     let (from, to) = if holds(&paths[0]) { (&paths[0], &paths[1]) } else { (&paths[1], &paths[0]) };
     let wait_for_moves = |count: usize| {
-        let deadline = Instant::now() + Duration::from_secs(20);
-        while broker.weir("partition moves -o json").json().as_array().map(Vec::len) != Some(count) {
-            assert!(Instant::now() < deadline, "there are not {count} moves");
-        }
+        let moves = || broker.weir("partition moves -o json").json();
+        until(&format!("{count} moves"), || matching(moves(), |moves| moves.as_array().map(Vec::len) == Some(count)));
     };
     let move_dir = |to: &str| format!("partition move-dir orders-0 --broker {id} --to {to}/");
     let ways_back = [

@@ -1,9 +1,9 @@
 //! `weir bench` with small loads, and what it leaves behind: nothing.
 
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use weir_wait::until;
 
 use crate::broker::Broker;
 use crate::commands::CommandOutput;
@@ -77,10 +77,7 @@ fn an_interrupted_run_tells_what_it_measured_and_deletes_its_topic() {
         let described = broker.weir(&format!("topic describe {name} -o json")).json();
         described[0]["partitions"][0]["end_offset"].as_i64()
     };
-    let begun = Instant::now();
-    while end().is_none_or(|end| end == 0) {
-        assert!(begun.elapsed() < Duration::from_secs(30), "no record was written");
-    }
+    until("a record is written", || end().is_some_and(|end| end > 0));
     let interrupted = Command::new("kill").args(["-INT", &bench.id().to_string()]).status().expect("kill runs");
     assert!(interrupted.success());
     let said: CommandOutput = bench.wait_with_output().expect("weir ends").into();

@@ -1,9 +1,9 @@
 //! `weir config`: the settings of topics, brokers and groups.
 
 use std::net::TcpListener;
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use weir_wait::{matching, until};
 
 use crate::broker::Broker;
 
@@ -116,9 +116,10 @@ fn cluster() -> [Broker; 3] {
     let first = start(1, "broker,controller", &format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://{voter}"));
     let all = [first, start(2, "broker", "PLAINTEXT://127.0.0.1:0"), start(3, "broker", "PLAINTEXT://127.0.0.1:0")];
     // A broker is up a moment before it is in service.
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !all.iter().all(|broker| broker.weir("health").out.contains("3 brokers in service")) {
-        assert!(Instant::now() < deadline, "{:?}", all[0].weir("health"));
+    for broker in &all {
+        until("3 brokers in service", || {
+            matching(broker.weir("health"), |said| said.out.contains("3 brokers in service"))
+        });
     }
     all
 }
@@ -141,7 +142,7 @@ fn each_broker_of_a_cluster_answers_for_its_own_settings() {
     assert_eq!(source(2, "log.retention.ms"), (Value::Null, "default".into()));
     first.weir("config set brokers log.retention.ms=3d -o json").json();
     // Brokers apply a change when its record reaches them.
-    while source(2, "log.retention.ms") != ("259200000".into(), "cluster".into()) {}
+    until("broker 2 has the change", || source(2, "log.retention.ms") == ("259200000".into(), "cluster".into()));
     assert_eq!(source(3, "log.retention.ms"), ("172800000".into(), "broker".into()));
     first.weir("config unset broker 3 log.retention.ms -o json").json();
     assert_eq!(source(3, "log.retention.ms"), ("259200000".into(), "cluster".into()));

@@ -6,6 +6,7 @@ use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
+use weir_wait::until;
 
 use crate::broker::Broker;
 use crate::commands::CommandOutput;
@@ -141,9 +142,10 @@ fn members_of_the_consumer_protocol_share_partitions_and_commit() {
     let groups = |line: &str| run(tool("consumer-groups", broker.address(), line), b"").out;
     let readers =
         || groups("--describe --group g --members").lines().filter(|it| it.trim_end().ends_with(" 1")).count();
-    while readers() < 2 {
+    until("each member has a partition", || {
         assert!(second.try_wait().unwrap().is_none(), "the second member has ended without a partition");
-    }
+        readers() >= 2
+    });
     assert!(groups("--list --type").contains(" Consumer "));
     broker.produce("t -p 0", b"b\n").printed("");
     broker.produce("t -p 1", b"c\n").printed("");
@@ -167,7 +169,7 @@ fn a_static_member_stays_in_its_group_and_commits_are_printed_as_json() {
     assert!(members.out.contains(" one ") && members.out.contains(" console-consumer "), "{members:?}");
     let formatter = "--formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter";
     let commits =
-        consume(&broker, &format!("--topic __consumer_offsets --from-beginning --timeout-ms 2000 {formatter}"));
+        consume(&broker, &format!("--topic __consumer_offsets --from-beginning --timeout-ms 5000 {formatter}"));
     let first = r#"{"key":{"type":1,"data":{"group":"g","topic":"orders","partition":0}},"value":{"version":4,"data":{"offset":3,"#;
     assert!(commits.out.contains(first), "{commits:?}");
 }

@@ -4,6 +4,8 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use weir_wait::until;
+
 use crate::broker::Broker;
 use crate::commands::CommandOutput;
 
@@ -179,7 +181,7 @@ fn a_group_that_was_left_at_once_cannot_be_deleted_for_a_moment() {
     let broker = Broker::start_with(&["group.initial.rebalance.delay.ms=60000".to_owned()]);
     broker.weir("topic create t -p 1 -o json").json();
     let consumer = Consumer::start(&broker, "t --group g");
-    while !broker.weir("group describe g -o json").out.contains("client_id") {}
+    until("it has joined", || broker.weir("group describe g -o json").out.contains("client_id"));
     consumer.interrupt().printed("");
     broker.weir("group delete g --yes").failed(1, &["group g have just left", "try again"]);
 }
@@ -204,7 +206,7 @@ fn a_member_says_that_its_broker_has_gone_and_how_long_it_waits() {
         let broker = Broker::start_with(&["group.initial.rebalance.delay.ms=60000".to_owned()]);
         broker.weir("topic create t -p 1 -o json").json();
         let Consumer { mut process, .. } = Consumer::start(&broker, "t --group g");
-        while !broker.weir("group describe g -o json").out.contains("client_id") {}
+        until("it has joined", || broker.weir("group describe g -o json").out.contains("client_id"));
         // A shorter wait is not told.
         std::thread::sleep(Duration::from_secs(1));
         stop(broker);

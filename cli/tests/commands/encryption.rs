@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use weir_wait::{matching, until};
 
 use super::CommandOutput;
 use crate::broker::Broker;
@@ -137,11 +137,10 @@ fn a_node_that_gets_a_key_encrypts_what_it_has_and_names_what_is_left() {
     fs::create_dir(&stray).unwrap();
     fs::write(stray.join(format!("{:020}.log", 0)), "12345").unwrap();
 
-    let (broker, deadline) = (home.start(&[OLD_KEY]), Instant::now() + Duration::from_secs(60));
+    let broker = home.start(&[OLD_KEY]);
     assert_eq!(check(&broker, "master-keys")["verdict"], "well");
-    while check(&broker, "plain-data")["objects"] != json!(["5 bytes of stray folders (broker 1)"]) {
-        assert!(Instant::now() < deadline, "{}", check(&broker, "plain-data"));
-    }
+    let left = json!(["5 bytes of stray folders (broker 1)"]);
+    until("only the stray folder is plain", || matching(check(&broker, "plain-data"), |it| it["objects"] == left));
     fs::remove_dir_all(stray).unwrap();
     assert_eq!(check(&broker, "plain-data")["verdict"], "well");
     broker.produce("orders", records().as_bytes()).printed("");
@@ -167,9 +166,7 @@ fn a_segment_that_is_decrypted_and_put_back_is_encrypted_again() {
     assert!(decrypt.status().unwrap().success());
     fs::remove_file(segment).unwrap();
     assert_eq!(home.readable(), [TOLD[0]]);
-    let (broker, deadline) = (home.start(&[OLD_KEY]), Instant::now() + Duration::from_secs(60));
-    while check(&broker, "plain-data")["verdict"] != "well" {
-        assert!(Instant::now() < deadline, "the segment stays in the clear");
-    }
+    let broker = home.start(&[OLD_KEY]);
+    until("the segment is encrypted", || matching(check(&broker, "plain-data"), |it| it["verdict"] == "well"));
     broker.weir("consume orders --from earliest --exit-at-end").printed(&records());
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
+use weir_wait::{matching, until};
 
 use crate::broker::Broker;
 use crate::commands::{CommandOutput, weir_with};
@@ -330,19 +331,21 @@ fn a_shell_completes_commands_and_the_names_of_the_cluster() {
     complete("weir topic alter orders --unset retention.m").printed("retention.ms\n");
     complete("weir topic list --output=js").printed("json\n");
     complete("weir consume orders --from ").printed("earliest\nlatest\n");
+    // A Tab gives up early on a busy machine, so it is pressed again.
+    let names = |line: &str| until(line, || matching(complete(line), |said| !said.out.is_empty()));
     let at = broker.address();
-    complete(&format!("weir topic describe --bootstrap {at} o")).printed("orders\nother\n");
-    complete(&format!("weir produce --bootstrap {at} ")).printed("orders\nother\npayments\n");
+    names(&format!("weir topic describe --bootstrap {at} o")).printed("orders\nother\n");
+    names(&format!("weir produce --bootstrap {at} ")).printed("orders\nother\npayments\n");
     complete(&format!("weir --context none consume --bootstrap {at} pay")).printed("");
     complete("weir topic describe --bootstrap 127.0.0.1:1 o").printed("");
     for group in ["billing", "my group", "team:a"] {
         let reset = ["group", "reset", group, "--to", "earliest", "--topic", "orders", "--execute", "-o", "json"];
         weir_with(broker.address(), &reset, b"").json();
     }
-    complete(&format!("weir group describe --bootstrap {at} m")).printed("my\\ group\n");
-    complete(&format!("weir group describe --bootstrap {at} team:")).printed("a\n");
-    complete(&format!("weir consume orders --bootstrap {at} --group ")).printed("billing\nmy\\ group\nteam:a\n");
-    complete(&format!("weir config get group --bootstrap {at} b")).printed("billing\n");
+    names(&format!("weir group describe --bootstrap {at} m")).printed("my\\ group\n");
+    names(&format!("weir group describe --bootstrap {at} team:")).printed("a\n");
+    names(&format!("weir consume orders --bootstrap {at} --group ")).printed("billing\nmy\\ group\nteam:a\n");
+    names(&format!("weir config get group --bootstrap {at} b")).printed("billing\n");
 
     let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
     let started = Instant::now();

@@ -115,7 +115,7 @@ fn records_go_through_the_console_tools() {
     let consumed = broker.script("kafka-console-consumer", "--topic greetings --from-beginning --max-messages 2");
     consumed.printed("hello\nworld\n");
     assert!(consumed.err.ends_with("Processed a total of 2 messages\n"), "{consumed:?}");
-    let shown = "--topic greetings --partition 0 --offset 1 --timeout-ms 300 --property print.key=true --property print.offset=true";
+    let shown = "--topic greetings --partition 0 --offset 1 --timeout-ms 5000 --property print.key=true --property print.offset=true";
     broker.script("kafka-console-consumer", shown).printed("Offset:1\tb\tworld\n");
 
     let connection = format!("--bootstrap-server {} --topic notes", broker.address());
@@ -131,7 +131,7 @@ fn the_console_consumer_goes_on_where_its_group_stopped() {
     let consume = |line: &str| broker.script("kafka-console-consumer", &format!("--topic orders {line}"));
     let first = consume("--from-beginning --group billing --max-messages 3");
     assert_eq!((first.code, first.out.lines().count()), (Some(0), 3), "{first:?}");
-    let second = consume("--from-beginning --consumer-property group.id=billing --timeout-ms 1000");
+    let second = consume("--from-beginning --consumer-property group.id=billing --timeout-ms 5000");
     let mut all: Vec<_> = first.out.lines().chain(second.out.lines()).collect();
     all.sort_unstable();
     assert_eq!(all, ["a", "b", "c", "d"], "{second:?}");

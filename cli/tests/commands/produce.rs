@@ -2,6 +2,7 @@
 
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use crate::broker::Broker;
@@ -19,27 +20,30 @@ fn end(producer: Child) -> CommandOutput {
 
 #[test]
 fn no_line_is_lost_repeated_or_out_of_order_while_the_only_broker_restarts() {
-    const LINES: usize = 3000;
     let mut broker = Broker::start();
     broker.weir("topic create t -p 1 -o json").json();
     let mut producer = start(&broker, "t");
     let mut input = producer.stdin.take().expect("stdin is piped");
+    let (restarting, restarted) = mpsc::channel::<()>();
+    // It writes a line each millisecond until both restarts are over.
     let writing = std::thread::spawn(move || {
-        for number in 0..LINES {
-            writeln!(input, "{number}").expect("weir reads on");
-            // Slow enough that both restarts fall into the middle.
-            std::thread::sleep(Duration::from_millis(1));
+        let mut count = 0;
+        while restarted.recv_timeout(Duration::from_millis(1)) == Err(RecvTimeoutError::Timeout) {
+            writeln!(input, "{count}").expect("weir reads on");
+            count += 1;
         }
+        count
     });
-    std::thread::sleep(Duration::from_millis(500));
+    broker.weir("consume t --from earliest -n 1").printed("0\n");
     broker.restart_after(Duration::ZERO);
-    std::thread::sleep(Duration::from_millis(500));
+    assert_eq!(broker.weir("consume t -n 1").code, Some(0), "the producer goes on");
     broker.restart_after(Duration::from_secs(2));
-    writing.join().expect("all is written");
+    drop(restarting);
+    let count = writing.join().expect("all is written");
     let said = end(producer);
     assert_eq!((said.code, said.out.as_str()), (Some(0), ""), "{said:?}");
     assert!(said.err.starts_with("waiting up to 2m for the cluster: "), "{said:?}");
-    let lines: String = (0..LINES).map(|number| format!("{number}\n")).collect();
+    let lines: String = (0..count).map(|number| format!("{number}\n")).collect();
     broker.weir("consume t --from earliest -e").printed(&lines);
 }
 

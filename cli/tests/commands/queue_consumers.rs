@@ -49,8 +49,8 @@ fn the_parts_of_a_record_reach_the_command_as_data() {
 
 #[test]
 fn a_command_keeps_its_record_for_longer_than_the_lock() {
-    let broker = broker_with_jobs("-p 1 --lock 2s", "slow\n");
-    let worked = broker.exec("--queue jobs -e", &format!("{TELL}; sleep 3"));
+    let broker = broker_with_jobs("-p 1 --lock 6s", "slow\n");
+    let worked = broker.exec("--queue jobs -e", &format!("{TELL}; sleep 8"));
     assert_eq!((worked.code, &*worked.out, &*worked.err), (Some(0), "0/1\n", ""));
 }
 

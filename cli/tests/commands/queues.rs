@@ -1,16 +1,14 @@
 //! `weir queue`, and `weir group` on the share groups that it makes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
+use weir_wait::{matching, until};
 
 use super::consume::Consumer;
 use super::{CommandOutput, weir_with};
 use crate::broker::Broker;
 
-/// Longest time until the numbers of a queue are as expected, and the pause between two looks.
-const PATIENCE: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(50);
 /// A command that prints its record, and rejects it.
 const REJECT: &str = "cat; echo; exit 65";
 
@@ -32,16 +30,13 @@ impl Broker {
     /// Waits until a queue has these numbers of waiting, held, delayed and dead records, and returns its description.
     #[track_caller]
     pub(super) fn until_queue_has(&self, name: &str, expected: [i64; 4]) -> Value {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            let queue = self.weir(&format!("queue describe {name} -o json")).json();
+        let has_them = |queue: &Value| {
             let counts = ["waiting", "held", "delayed", "dead"].map(|key| queue[key].as_i64());
-            if counts == expected.map(Some) && queue["dying"] == 0 {
-                return queue;
-            }
-            assert!(Instant::now() < deadline, "{expected:?} is not {queue:#}");
-            std::thread::sleep(POLL);
-        }
+            counts == expected.map(Some) && queue["dying"] == 0
+        };
+        until(&format!("{expected:?}"), || {
+            matching(self.weir(&format!("queue describe {name} -o json")).json(), has_them)
+        })
     }
 }
 

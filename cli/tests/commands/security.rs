@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::json;
 use tempfile::TempDir;
+use weir_wait::until;
 
 use crate::broker::Broker;
 use crate::commands::CommandOutput;
@@ -125,11 +125,9 @@ fn a_refusal_names_the_line_that_allows_the_command() {
 fn a_refused_write_to_the_audit_topic_names_the_right_of_nodes() {
     let secured = Secured::start_with(&["audit.log.topic=audit"]).with_alice();
     secured.admin("acl allow alice --producer --topic * -o json").json();
-    let deadline = Instant::now() + Duration::from_secs(60);
+
     // The broker creates the topic for its first event.
-    while secured.admin("topic describe audit").code != Some(0) {
-        assert!(Instant::now() < deadline);
-    }
+    until("the audit topic", || secured.admin("topic describe audit").code == Some(0));
     secured.alice("produce audit -v hello").failed(1, &["topic audit belongs to the brokers"]);
     assert_eq!(secured.allow_as_told("produce audit -v hello"), ["--cluster --operation cluster-action"]);
 }
@@ -240,10 +238,9 @@ fn a_running_node_takes_a_renewed_certificate_which_the_old_and_the_new_authorit
     assert!(read("node-1/node.pem") != old && read("clients/ca.pem") != old_authority);
     assert_eq!(fs::metadata(path("node-1/node.pem")).unwrap().permissions().mode() & 0o777, 0o600);
     // A trust store with the node's own certificate alone accepts no other.
-    let deadline = Instant::now() + Duration::from_secs(20);
-    while !secured.admin("topic list -o json --tls-ca secured/node-1/node.pem").out.starts_with('[') {
-        assert!(Instant::now() < deadline, "the node shows its old certificate");
-    }
+    until("the new certificate", || {
+        secured.admin("topic list -o json --tls-ca secured/node-1/node.pem").out.starts_with('[')
+    });
     secured.admin("topic list -o json").json();
     secured.admin("topic list -o json --tls-ca secured/old.pem").json();
 }

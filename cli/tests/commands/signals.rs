@@ -4,18 +4,15 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
 
 use rustix::io::ioctl_fionread;
 use rustix::process::{Pid, Signal, kill_process};
+use weir_wait::{PATIENCE, try_until, until};
 
 use crate::broker::Broker;
 
 /// Runs a program as the first process of a namespace, as in a container.
 const AS_FIRST_PROCESS: [&str; 5] = ["--user", "--map-root-user", "--pid", "--fork", "--kill-child"];
-/// Longest time until a command has ended, or its output is full.
-const PATIENCE: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(20);
 /// A pipe without a reader is full with a few more.
 const NEARLY_FULL_BYTES: u64 = 60_000;
 
@@ -25,18 +22,14 @@ fn send(signal: Signal, process: i32) {
 
 /// Calls `meanwhile` until the process has ended, and returns its exit status.
 fn end(process: &mut Child, meanwhile: impl Fn()) -> Option<i32> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(status) = process.try_wait().expect("it was started here") {
-            return status.code();
+    let ended = try_until(PATIENCE, || {
+        let status = process.try_wait().expect("it was started here");
+        if status.is_none() {
+            meanwhile();
         }
-        if Instant::now() > deadline {
-            process.kill().expect("it runs");
-            panic!("it does not end");
-        }
-        meanwhile();
-        std::thread::sleep(POLL);
-    }
+        status.ok_or_else(|| std::io::Error::other("it does not end"))
+    });
+    ended.inspect_err(|_| process.kill().expect("it runs")).unwrap().code()
 }
 
 #[test]
@@ -92,11 +85,7 @@ fn a_command_whose_output_has_paused_ends_when_ctrl_c_is_pressed_again() {
     let mut process =
         command.args(["--topic", "t", "--from-beginning"]).stdout(Stdio::piped()).spawn().expect("it starts");
     let output = process.stdout.take().expect("stdout is piped");
-    let deadline = Instant::now() + PATIENCE;
-    while ioctl_fionread(&output).expect("a pipe") < NEARLY_FULL_BYTES {
-        assert!(Instant::now() < deadline, "it prints records");
-        std::thread::sleep(POLL);
-    }
+    until("its output is full", || ioctl_fionread(&output).expect("a pipe") >= NEARLY_FULL_BYTES);
     let id = i32::try_from(process.id()).expect("a process id");
     assert_eq!(end(&mut process, || send(Signal::INT, id)), Some(130));
 }

@@ -13,7 +13,7 @@ const MOVED: u16 = 1_000;
 /// Waits until every node knows the new addresses of the controllers in `moved`, the leader's own included.
 fn until_known(quorum: &Quorum, moved: &[i32]) {
     let expected = |number: i32| quorum.node(number).port();
-    quorum.wait("the new addresses", || {
+    weir_wait::until("the new addresses", || {
         quorum
             .running_nodes()
             .all(|node| {
@@ -87,7 +87,7 @@ fn another_cluster_at_a_former_address_of_a_peer_stops_no_start() {
     let asked = quorum.wires.calls(port, PeerRpcKind::Probe);
     let first = Controller::launch(config).unwrap();
     quorum.wires.listen(port, first.peer_service().unwrap());
-    quorum.wait("the stranger to be asked again and again", || {
+    weir_wait::until("the stranger to be asked again and again", || {
         (quorum.wires.calls(port, PeerRpcKind::Probe) >= asked + 50).then_some(())
     });
     quorum.start_in_order(&[2, 3]);

@@ -25,6 +25,8 @@ use crate::quorum::peers::Quorum;
 
 /// Session timeout that is longer than any test: a broker that is fenced nevertheless was found dead.
 const NEVER: Duration = Duration::from_secs(600);
+/// Session timeout that a test waits for. A pause of a busy machine is shorter.
+const SHORT: Duration = Duration::from_secs(3);
 
 /// The ports on which brokers listen. A dial to any other port is refused.
 #[derive(Clone, Default)]
@@ -78,7 +80,7 @@ impl Watched {
 
     /// Sends a request to the active controller, again and again until one has answered.
     fn ask(&self, request: &ControllerRequest) -> ControllerResponse {
-        self.quorum.wait("an active controller", || {
+        weir_wait::until("an active controller", || {
             let leader = self.quorum.leader();
             self.quorum.submit(self.quorum.node(leader), request.clone()).ok()
         })
@@ -137,16 +139,16 @@ fn a_dead_broker_is_fenced_long_before_its_session_times_out_and_a_disconnected_
     watched.active().broker_session_closed(BrokerId(1), incarnation(1));
     watched.doors.0.lock().remove(&port(2));
     watched.active().broker_session_closed(BrokerId(2), incarnation(2));
-    watched.quorum.wait("the dead broker to be fenced", || (!watched.serves(2)).then_some(()));
+    weir_wait::until("the dead broker to be fenced", || (!watched.serves(2)).then_some(()));
     assert!(watched.serves(1));
 }
 
 #[test]
 fn a_silent_broker_is_fenced_although_it_is_connected_and_one_that_is_heard_is_not() {
-    let watched = Watched::with_session_timeout(Duration::from_millis(900));
+    let watched = Watched::with_session_timeout(SHORT);
     let epoch = watched.start_broker(1);
     watched.start_broker(2);
-    watched.quorum.wait("the silent broker to be fenced", || {
+    weir_wait::until("the silent broker to be fenced", || {
         watched.heartbeat(1, epoch);
         (!watched.serves(2)).then_some(())
     });
@@ -155,9 +157,9 @@ fn a_silent_broker_is_fenced_although_it_is_connected_and_one_that_is_heard_is_n
 
 #[test]
 fn a_fenced_broker_that_is_heard_again_serves_again() {
-    let watched = Watched::with_session_timeout(Duration::from_millis(600));
+    let watched = Watched::with_session_timeout(SHORT);
     let epoch = watched.start_broker(1);
-    watched.quorum.wait("the silent broker to be fenced", || (!watched.serves(1)).then_some(()));
+    weir_wait::until("the silent broker to be fenced", || (!watched.serves(1)).then_some(()));
     watched.heartbeat(1, epoch);
     assert!(watched.serves(1));
 }
@@ -201,7 +203,7 @@ fn a_new_active_controller_finds_the_broker_that_died_with_the_old_one() {
     let leader = watched.quorum.leader();
     watched.doors.0.lock().remove(&port(2));
     watched.quorum.kill(leader);
-    watched.quorum.wait("the dead broker to be fenced", || (!watched.serves(2)).then_some(()));
+    weir_wait::until("the dead broker to be fenced", || (!watched.serves(2)).then_some(()));
     assert!(watched.serves(1));
 }
 
@@ -242,7 +244,7 @@ fn a_controller_whose_first_entry_is_committed_late_looks_after_brokers_from_the
     let answer = watched.quorum.submit(watched.quorum.node(watched.quorum.leader()), create("early", 1).into());
     assert!(matches!(answer, Err(SubmitError::NotController { .. })), "{answer:?}");
     watched.quorum.wires.answer_again();
-    watched.quorum.wait("the dead broker to be fenced", || (!watched.serves(2)).then_some(()));
+    weir_wait::until("the dead broker to be fenced", || (!watched.serves(2)).then_some(()));
     assert!(watched.serves(1));
 }
 
@@ -278,5 +280,5 @@ fn a_leadership_returns_to_its_preferred_replica_once_that_is_in_sync_again() {
     };
     let topics = vec![TopicIsrChanges { topic_id: topic, partitions: vec![change] }];
     watched.ask(&AlterPartitionRequest { broker: BrokerId(2), broker_epoch: epochs[1], topics }.into());
-    watched.quorum.wait("the leadership to return", || (leader(&watched) == 1).then_some(()));
+    weir_wait::until("the leadership to return", || (leader(&watched) == 1).then_some(()));
 }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::sync::{Arc, mpsc};
-use std::time::Duration;
 
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quorum::{ControllerFailure, MetadataPublisher, StartError, SubmitError};
@@ -30,7 +29,7 @@ fn a_snapshot_that_cannot_be_written_stops_the_controller_and_publishers_hear_wh
     // A folder with the name of the unfinished snapshot makes the write fail.
     fs::create_dir(cluster.metadata_log().join(part)).unwrap();
     assert!(matches!(cluster.runtime.block_on(cluster.controller.snapshot()), Err(SubmitError::Failed(_))));
-    let failure = heard.recv_timeout(Duration::from_secs(20)).unwrap();
+    let failure = heard.recv_timeout(weir_wait::PATIENCE).unwrap();
     assert!(matches!(&*failure, ControllerFailure::Storage { .. }), "{failure}");
     assert_eq!(cluster.controller.failure(), Some(Arc::clone(&failure)));
     assert_eq!(cluster.submit(create("after", 1).into()), Err(SubmitError::Failed(failure)));

@@ -10,7 +10,7 @@ use weir_controller::quorum::{
 };
 
 use crate::quorum::cluster::{copy_as_a_kill_leaves_it, create};
-use crate::quorum::peers::{Faults, Node, PATIENCE, Quorum};
+use crate::quorum::peers::{Faults, Node, Quorum};
 
 /// The voters, as the leader reports them.
 fn voters(quorum: &Quorum) -> BTreeSet<RaftNodeId> {
@@ -37,8 +37,8 @@ fn a_leader_cut_off_commits_nothing_and_follows_when_it_is_back() {
 fn a_leader_whose_listener_refuses_is_replaced_long_before_an_election_timeout() {
     let mut quorum = Quorum::of(3);
     // No voter stands for election by itself within the time of this test.
-    quorum.timing.election_timeout_min = PATIENCE;
-    quorum.timing.election_timeout_max = PATIENCE * 2;
+    quorum.timing.election_timeout_min = weir_wait::PATIENCE;
+    quorum.timing.election_timeout_max = weir_wait::PATIENCE * 2;
     quorum.start_all();
     quorum.register_broker();
     let dead = quorum.leader();
@@ -57,7 +57,7 @@ fn a_follower_cut_off_and_back_deposes_nobody() {
     let follower = quorum.nodes.iter().find(|node| node.number != leader).unwrap();
     quorum.wires.cut_off(follower.port(), &quorum.ports());
     let asked = quorum.wires.calls(follower.port(), PeerRpcKind::PreVote);
-    quorum.wait("the follower to ask for votes in vain, twice", || {
+    weir_wait::until("the follower to ask for votes in vain, twice", || {
         (quorum.wires.calls(follower.port(), PeerRpcKind::PreVote) >= asked + 4).then_some(())
     });
     quorum.create("meanwhile");
@@ -98,7 +98,7 @@ fn a_voter_with_an_emptied_directory_comes_back_under_a_new_id_and_the_old_one_l
     *quorum.node_mut(replaced) = Node::new(replaced);
     quorum.start(replaced);
     let expected = quorum.nodes.iter().map(Node::id).collect::<BTreeSet<_>>();
-    quorum.wait("the new voter, and not the old", || (voters(&quorum) == expected).then_some(()));
+    weir_wait::until("the new voter, and not the old", || (voters(&quorum) == expected).then_some(()));
     quorum.create("after");
     assert_eq!(quorum.agreed_topics(), ["after", "before"]);
 }
@@ -119,7 +119,7 @@ fn a_voter_whose_metadata_folder_is_gone_never_votes_as_itself_again_and_another
     assert_ne!(new, former);
     let others = quorum.nodes.iter().filter(|node| node.number != without_log).map(Node::id);
     let expected = others.chain([new]).collect::<BTreeSet<_>>();
-    quorum.wait("the new voter, and not the old", || (voters(&quorum) == expected).then_some(()));
+    weir_wait::until("the new voter, and not the old", || (voters(&quorum) == expected).then_some(()));
     // The node keeps its new id.
     quorum.kill(without_log);
     quorum.start(without_log);
@@ -135,7 +135,7 @@ fn a_node_that_was_a_member_once_forms_no_cluster() {
     let without_log = quorum.node(1);
     without_log.record.set_member(without_log.directory_id).unwrap();
     let starting = [1, 2, 3].map(|number| quorum.launch(number).unwrap());
-    quorum.wait("several rounds of asking", || {
+    weir_wait::until("several rounds of asking", || {
         (quorum.wires.calls(without_log.port(), PeerRpcKind::Probe) >= 12).then_some(())
     });
     for node in &quorum.nodes {
@@ -170,11 +170,11 @@ fn a_copied_directory_that_is_tried_for_long_takes_no_part_when_the_leader_dies(
     quorum.create("a");
     let leader = quorum.leader();
     // With this patience the copy asks as often as if it were started again and again.
-    quorum.timing.refusal_patience = PATIENCE;
+    quorum.timing.refusal_patience = weir_wait::PATIENCE;
     let original = quorum.nodes.iter().find(|node| node.number != leader).unwrap();
     let directory = copy_as_a_kill_leaves_it(original.directory.path());
     let copy = Controller::launch(quorum.config_at(original, directory.path(), ELSEWHERE)).unwrap();
-    quorum.wait("the copy to have asked for a second", || {
+    weir_wait::until("the copy to have asked for a second", || {
         (quorum.wires.calls(ELSEWHERE, PeerRpcKind::Probe) >= 25).then_some(())
     });
     quorum.kill(leader);
@@ -241,14 +241,14 @@ fn voters_are_added_and_removed_while_the_cluster_serves() {
     let added = quorum.node(4).id();
     let add = quorum.node(leader).controller().add_voter(added, Vec::new());
     assert_eq!(
-        quorum.runtime.block_on(async { tokio::time::timeout(crate::quorum::peers::PATIENCE, add).await.unwrap() }),
+        quorum.runtime.block_on(async { tokio::time::timeout(weir_wait::PATIENCE, add).await.unwrap() }),
         Ok(())
     );
     assert!(voters(&quorum).contains(&added));
     let removed = quorum.nodes.iter().map(Node::id).find(|id| *id != added && *id != quorum.node(leader).id()).unwrap();
     let remove = quorum.node(leader).controller().remove_voter(removed);
     assert_eq!(
-        quorum.runtime.block_on(async { tokio::time::timeout(crate::quorum::peers::PATIENCE, remove).await.unwrap() }),
+        quorum.runtime.block_on(async { tokio::time::timeout(weir_wait::PATIENCE, remove).await.unwrap() }),
         Ok(())
     );
     assert_eq!(voters(&quorum).len(), 3);

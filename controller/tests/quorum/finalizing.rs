@@ -33,13 +33,13 @@ impl Quorum {
 
     pub(crate) fn wait_for_group_version(&self, level: i16) {
         let is_everywhere = || self.running_nodes().all(|node| self.group_version(node.number) == level);
-        self.wait("the level on every node", || is_everywhere().then_some(()));
+        weir_wait::until("the level on every node", || is_everywhere().then_some(()));
     }
 
     fn set_group_version(&self, level: i16, update_type: FeatureUpdateType) {
         let updates = vec![FeatureUpdate { name: GROUP_VERSION_FEATURE.into(), level, update_type }];
         let request = UpdateFeaturesRequest { updates, ..UpdateFeaturesRequest::default() };
-        self.wait("the operator's update", || {
+        weir_wait::until("the operator's update", || {
             let answer = self.submit(self.node(self.leader()), request.clone().into());
             matches!(answer, Ok(ControllerResponse::UpdateFeatures(Ok(())))).then_some(())
         });
@@ -52,7 +52,7 @@ impl Quorum {
     /// Waits until the active controller has asked the two others, decided, and asked again.
     fn wait_for_a_whole_round(&self) {
         let before = self.surveys();
-        self.wait("two surveys", || (self.surveys() >= before + 4).then_some(()));
+        weir_wait::until("two surveys", || (self.surveys() >= before + 4).then_some(()));
     }
 }
 

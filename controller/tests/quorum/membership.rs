@@ -9,7 +9,7 @@ use weir_controller::quorum::{QuorumTiming, RaftNodeId, ReplicaState, VoterChang
 use weir_protocol::ids::BrokerId;
 
 use crate::quorum::cluster::{create, register_as};
-use crate::quorum::peers::{Faults, Node, PATIENCE, Quorum};
+use crate::quorum::peers::{Faults, Node, Quorum};
 
 /// Silence after which a member counts as dead.
 const DEAD_AFTER: Duration = Duration::from_millis(1_500);
@@ -24,15 +24,16 @@ fn voters(quorum: &Quorum) -> BTreeSet<RaftNodeId> {
 
 fn add(quorum: &Quorum, voter: RaftNodeId) -> Result<(), VoterChangeError> {
     let change = quorum.node(quorum.leader()).controller().add_voter(voter, Vec::new());
-    quorum.runtime.block_on(async { tokio::time::timeout(PATIENCE, change).await.expect("no answer") })
+    quorum.runtime.block_on(async { tokio::time::timeout(weir_wait::PATIENCE, change).await.expect("no answer") })
 }
 
 /// Asks the leader, and its successor if it hands over, as a client does.
 fn remove(quorum: &Quorum, voter: RaftNodeId) -> Result<(), VoterChangeError> {
-    quorum.wait("the change of voters", || {
+    weir_wait::until("the change of voters", || {
         let change = quorum.node(quorum.leader()).controller().remove_voter(voter);
-        let removed =
-            quorum.runtime.block_on(async { tokio::time::timeout(PATIENCE, change).await.expect("no answer") });
+        let removed = quorum
+            .runtime
+            .block_on(async { tokio::time::timeout(weir_wait::PATIENCE, change).await.expect("no answer") });
         Some(removed).filter(|removed| !matches!(removed, Err(VoterChangeError::NotController { .. })))
     })
 }
@@ -43,7 +44,7 @@ fn followers(quorum: &Quorum) -> Vec<i32> {
 }
 
 fn until_dead(quorum: &Quorum, member: RaftNodeId) {
-    quorum.wait("a silent member", || {
+    weir_wait::until("a silent member", || {
         let members = members(quorum);
         let silent = members.iter().find(|known| known.id == member)?;
         silent.acknowledged_ago.is_none_or(|ago| ago > DEAD_AFTER).then_some(())
@@ -132,7 +133,7 @@ fn a_learner_that_is_long_silent_is_forgotten_and_joins_again_when_it_can() {
     let learner = quorum.node(4);
     let is_member = || members(&quorum).iter().any(|member| member.id == learner.id());
     quorum.wires.cut_off(learner.port(), &quorum.ports());
-    quorum.wait("it to be forgotten", || (!is_member()).then_some(()));
+    weir_wait::until("it to be forgotten", || (!is_member()).then_some(()));
     let created = quorum.submit(quorum.node(quorum.leader()), create("meanwhile", 1).into());
     assert!(created.is_ok(), "{created:?}");
     quorum.wires.mend();
@@ -158,13 +159,13 @@ fn a_change_of_voters_whose_leader_died_half_way_is_finished_by_the_next() {
     let late_by = Duration::from_millis(200);
     quorum.wires.trouble(Faults { late: 1_000, late_by, ..Faults::default() });
     quorum.start(replaced);
-    quorum.wait("the first step at the other voter", || {
+    weir_wait::until("the first step at the other voter", || {
         let described = quorum.node(watching).controller().describe_quorum();
         described.replicas.iter().any(|member| member.id == fresh && member.voter).then_some(())
     });
     quorum.kill(leader);
     quorum.start(leader);
-    quorum.wait("the second step", || (!voters(&quorum).contains(&lost)).then_some(()));
+    weir_wait::until("the second step", || (!voters(&quorum).contains(&lost)).then_some(()));
     // The leader shows that step before it is committed. A later change is committed only together with it.
     quorum.create("before");
     // If the lost directory still had a vote, the two voters that are left would be no majority of four.
@@ -190,7 +191,9 @@ fn a_vote_that_was_taken_by_hand_comes_back_by_hand_alone() {
     *quorum.node_mut(number) = Node::new(number);
     quorum.start(number);
     let fresh = quorum.node(number).id();
-    quorum.wait("the new directory as a member", || members(&quorum).iter().any(|it| it.id == fresh).then_some(()));
+    weir_wait::until("the new directory as a member", || {
+        members(&quorum).iter().any(|it| it.id == fresh).then_some(())
+    });
     assert_eq!(voters(&quorum).len(), 2);
     assert_eq!(add(&quorum, fresh), Ok(()));
     assert!(voters(&quorum).contains(&fresh));
@@ -201,7 +204,7 @@ fn a_vote_that_was_taken_by_hand_comes_back_by_hand_alone() {
     *quorum.node_mut(number) = Node::new(number);
     quorum.start(number);
     let replaced = quorum.node(number).id();
-    quorum.wait("its vote", || voters(&quorum).contains(&replaced).then_some(()));
+    weir_wait::until("its vote", || voters(&quorum).contains(&replaced).then_some(()));
 }
 
 #[test]
@@ -234,7 +237,7 @@ fn a_broker_that_was_unregistered_and_is_gone_is_no_observer_either() {
     let gone = UnregisterBrokerRequest { broker: BrokerId(4) };
     let unregistered = quorum.submit(quorum.node(quorum.leader()), gone.into());
     assert_eq!(unregistered, Ok(ControllerResponse::UnregisterBroker(Ok(()))));
-    quorum.wait("it to be forgotten", || (!members(&quorum).iter().any(|it| it.id == learner)).then_some(()));
+    weir_wait::until("it to be forgotten", || (!members(&quorum).iter().any(|it| it.id == learner)).then_some(()));
 }
 
 #[test]
@@ -246,11 +249,11 @@ fn a_controller_that_nobody_names_votes_once_it_is_asked_to_or_where_all_join_by
         quorum.nodes.push(Node::new(2));
         quorum.start(2);
         let joined = quorum.node(2).id();
-        quorum.wait("it as a member", || members(&quorum).iter().any(|it| it.id == joined).then_some(()));
+        weir_wait::until("it as a member", || members(&quorum).iter().any(|it| it.id == joined).then_some(()));
         if !auto_join {
             assert!(!voters(&quorum).contains(&joined));
             assert_eq!(add(&quorum, joined), Ok(()));
         }
-        quorum.wait("its vote", || voters(&quorum).contains(&joined).then_some(()));
+        weir_wait::until("its vote", || voters(&quorum).contains(&joined).then_some(()));
     }
 }

@@ -26,9 +26,6 @@ use weir_protocol::ids::BrokerId;
 
 use crate::quorum::cluster::{HIGHEST_METADATA_VERSION, LOWEST_METADATA_VERSION, Record, config, create, register_as};
 
-/// Time limit for anything that must happen, even on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-
 /// Faults of all links. The rates are in thousandths of the calls.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Faults {
@@ -384,7 +381,7 @@ impl Quorum {
 
     /// Waits for a node that says that it leads and that a majority follows. Returns its number.
     pub(crate) fn leader(&self) -> i32 {
-        self.wait("a leader", || {
+        weir_wait::until("a leader", || {
             let leads = |node: &&Node| node.controller().active_controller() == Some(node.id());
             let leaders = self.running_nodes().filter(leads).collect::<Vec<_>>();
             let followed = |leader: &Node| {
@@ -394,18 +391,6 @@ impl Quorum {
             };
             leaders.into_iter().find(|leader| followed(leader)).map(|leader| leader.number)
         })
-    }
-
-    /// Waits until `look` returns a value.
-    pub(crate) fn wait<T>(&self, what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-        let begun = Instant::now();
-        loop {
-            if let Some(seen) = look() {
-                return seen;
-            }
-            assert!(begun.elapsed() < PATIENCE, "waited in vain for {what}");
-            std::thread::sleep(Duration::from_millis(2));
-        }
     }
 
     /// Registers a broker with the active controller.
@@ -439,7 +424,7 @@ impl Quorum {
         what: &str,
         request: impl Fn(&Controller) -> weir_controller::decide::ControllerRequest,
     ) {
-        self.wait(what, || {
+        weir_wait::until(what, || {
             self.running_nodes().find_map(|node| {
                 let answered = self.submit(node, request(node.controller()));
                 matches!(answered, Ok(response) if done(&response)).then_some(())
@@ -454,12 +439,12 @@ impl Quorum {
         request: weir_controller::decide::ControllerRequest,
     ) -> Result<ControllerResponse, SubmitError> {
         let answer = node.controller().submit(request);
-        self.runtime.block_on(async { tokio::time::timeout(PATIENCE, answer).await.expect("no answer") })
+        self.runtime.block_on(async { tokio::time::timeout(weir_wait::PATIENCE, answer).await.expect("no answer") })
     }
 
     /// Waits until every running node shows the same metadata, and returns the names of the topics.
     pub(crate) fn agreed_topics(&self) -> Vec<String> {
-        self.wait("the same metadata everywhere", || {
+        weir_wait::until("the same metadata everywhere", || {
             let all = self.running_nodes().map(Node::records).collect::<Vec<_>>();
             all.windows(2).all(|pair| pair[0] == pair[1]).then_some(())
         });
@@ -475,7 +460,7 @@ fn ready_in_time(starting: StartingController) -> Result<Controller, StartError>
     let abort = starting.abort_handle();
     let (is_ready, ready) = mpsc::channel::<()>();
     let watch = std::thread::spawn(move || {
-        if ready.recv_timeout(PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
+        if ready.recv_timeout(weir_wait::PATIENCE) == Err(mpsc::RecvTimeoutError::Timeout) {
             abort.abort();
         }
     });

@@ -66,7 +66,7 @@ fn a_level_waits_for_the_last_voter_of_an_older_build_and_names_it_here_or_away(
     quorum.start(last);
     assert_eq!(quorum.finalize(NEWER), Ok(()));
     let level = |number| quorum.node(number).controller().image().feature_level(METADATA_VERSION_FEATURE);
-    quorum.wait("the level on every node", || (1..=3).all(|number| level(number) == NEWER).then_some(()));
+    weir_wait::until("the level on every node", || (1..=3).all(|number| level(number) == NEWER).then_some(()));
 }
 
 /// Reads every metadata file of a stopped node, by path.
@@ -83,7 +83,7 @@ fn a_node_of_an_older_build_does_not_start_behind_a_finalized_level_and_the_othe
     }
     assert_eq!(quorum.finalize(NEWER), Ok(()));
     let level = |number| quorum.node(number).controller().image().feature_level(METADATA_VERSION_FEATURE);
-    quorum.wait("the level on every node", || (1..=3).all(|number| level(number) == NEWER).then_some(()));
+    weir_wait::until("the level on every node", || (1..=3).all(|number| level(number) == NEWER).then_some(()));
     let old = quorum.leader();
     quorum.stop(old);
     quorum.node_mut(old).highest_version = HIGHEST_METADATA_VERSION;

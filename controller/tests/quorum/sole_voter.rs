@@ -37,7 +37,7 @@ fn the_voter_that_is_left_leads_with_its_metadata_and_takes_the_others_in_anew()
         *quorum.node_mut(number) = Node::new(number);
         quorum.start(number);
     }
-    quorum.wait("three voters", || (voters(&quorum) == 3).then_some(()));
+    weir_wait::until("three voters", || (voters(&quorum) == 3).then_some(()));
     // The entry of this topic follows the change that gave the last of them its vote.
     quorum.create("together");
     assert_eq!(quorum.agreed_topics(), ["alone", "before", "together"]);

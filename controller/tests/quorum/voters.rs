@@ -69,7 +69,7 @@ fn a_node_that_does_not_lead_says_who_does() {
     let quorum = Quorum::running(3);
     let leader = quorum.leader();
     let other = quorum.nodes.iter().find(|node| node.number != leader).unwrap();
-    quorum.wait("the follower to know", || {
+    weir_wait::until("the follower to know", || {
         let answer = quorum.submit(other, create("a", 1).into());
         (answer == Err(SubmitError::NotController { leader: Some(quorum.node(leader).id()) })).then_some(())
     });
@@ -97,7 +97,7 @@ fn the_other_of_two_voters_leads_when_the_leader_dies_as_soon_as_it_is_removed()
     let leader = quorum.leader();
     let removal = QuorumRequest::RemoveVoter { voter: quorum.node(leader).id() };
     // The leader hands over first, and its successor removes the vote.
-    let removed = quorum.wait("a removed voter", || {
+    let removed = weir_wait::until("a removed voter", || {
         let asked = quorum.node(quorum.leader()).controller().ask(removal.clone());
         match quorum.runtime.block_on(asked) {
             Err(SubmitError::NotController { .. }) => None,

@@ -559,7 +559,7 @@ fn a_request_does_not_wait_for_a_log_whose_disk_does_not_answer() {
         ];
         tell.send(answers)
     });
-    assert_eq!(told.recv_timeout(Duration::from_secs(10)), Ok([true; 8]));
+    assert_eq!(told.recv_timeout(weir_wait::PATIENCE), Ok([true; 8]));
 }
 
 #[test]

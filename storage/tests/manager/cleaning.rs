@@ -569,9 +569,7 @@ fn threads_come_and_go_with_the_settings() {
             assert_eq!(status(&manager).next, NextPass::Never);
             continue;
         }
-        while matches!(status(&manager).next, NextPass::Now | NextPass::Running) {
-            std::thread::yield_now();
-        }
+        weir_wait::until("the pass has ended", || !matches!(status(&manager).next, NextPass::Now | NextPass::Running));
         assert_eq!(records(&log).len(), 1);
     }
     manager.close(true, BrokerEpoch(1));

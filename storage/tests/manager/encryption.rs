@@ -1,7 +1,6 @@
 //! Encrypted directories: switching on, keys that are wrong, missing or changed, and folders of other directories.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
 
 use weir_storage::encryption::MasterKeys;
 use weir_storage::inspect::PlainBytes;
@@ -95,11 +94,8 @@ fn what_was_written_before_the_key_is_encrypted_if_the_disk_has_room() {
     assert!(!node.start().encrypt_plain_segments());
     assert_eq!(node.plain_bytes(), PlainBytes { in_use: 3 * batch(100).len() as u64, set_aside: 0 });
     (node.config.disk_reserve_per_mille, node.config.background) = (0, true);
-    let (manager, deadline) = (node.start(), Instant::now() + Duration::from_secs(60));
-    while node.plain_bytes() != PlainBytes::default() {
-        assert!(Instant::now() < deadline, "the thread has not rewritten the segment");
-        std::thread::yield_now();
-    }
+    let manager = node.start();
+    weir_wait::until("the segment is rewritten", || node.plain_bytes() == PlainBytes::default());
     manager.close(true, BrokerEpoch(2));
     drop(manager);
     assert!(!node.shows_values());

@@ -20,8 +20,7 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::cluster::Cluster;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{FETCH, NewTopic, PRODUCE, Wire, decode, encode, fetch_request, produce_request};
-
-use super::{PATIENCE, wait_until};
+use weir_wait::{PATIENCE, until};
 
 const TOPIC: &str = "limited";
 /// A burst of one second.
@@ -59,7 +58,7 @@ fn set(wire: &mut Wire, entity: Entity, key: &'static str, value: Option<f64>) {
     let op = OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none());
     let entry = EntryData::default().with_entity(parts.collect()).with_ops(vec![op]);
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
-    wait_until("the quota is changed", || wire.call(&request, 1).unwrap().entries[0].error_code == 0);
+    until("the quota is changed", || wire.call(&request, 1).unwrap().entries[0].error_code == 0);
 }
 
 /// The number of entities that a filter finds, or its error code.
@@ -174,7 +173,7 @@ fn the_time_of_requests_throttles_every_api_for_one_sample_at_most_but_no_follow
     let (weir, mut wire, _dir) = broker();
     set(&mut wire, ANY_USER, "request_percentage", Some(1e-6));
     let connect = || Wire::connect(&weir.bootstrap()).unwrap();
-    wait_until("requests are throttled", || {
+    until("requests are throttled", || {
         connect().call(&ApiVersionsRequest::default(), 2).unwrap().throttle_time_ms == 1000
     });
     assert_eq!(connect().call(&MetadataRequest::default(), 12).unwrap().throttle_time_ms, 1000);
@@ -195,7 +194,7 @@ fn an_address_that_connects_too_often_is_turned_away_and_its_open_connections_st
     set(&mut wire, &[("ip", None)], "connection_creation_rate", Some(1e6));
     set(&mut wire, &[("ip", Some("127.0.0.1"))], "connection_creation_rate", Some(1.0));
     assert!(is_served());
-    wait_until("a connection is turned away", || {
+    until("a connection is turned away", || {
         let _others = [(); 3].map(|()| TcpStream::connect(weir.bootstrap()).unwrap());
         !is_served()
     });
@@ -215,14 +214,12 @@ fn mutations_are_counted_for_the_whole_cluster_and_no_quota_holds_up_replication
         let response = connect(node).call(&CreateTopicsRequest::default().with_topics(topics), version).unwrap();
         (response.topics[0].error_code, (response.throttle_time_ms + 50_000) / 100_000)
     };
-    wait_until("the topic is created", || create(0, TOPIC, 3, 7).0 == 0);
+    until("the topic is created", || create(0, TOPIC, 3, 7).0 == 0);
     cluster.watch().wait_until_whole(TOPIC, PATIENCE).unwrap();
     // One partition at once, and another every 100 s.
     set(&mut connect(0), THIS_CLIENT, "controller_mutation_rate", Some(0.01));
     set(&mut connect(0), ANY_USER, "consumer_byte_rate", Some(1.0));
-    (0..3).for_each(|node| {
-        wait_until("the node knows both quotas", || described(&mut connect(node), &[], false) == Ok(2))
-    });
+    (0..3).for_each(|node| until("the node knows both quotas", || described(&mut connect(node), &[], false) == Ok(2)));
     assert_eq!(create(0, "first", 1, 7), (0, 0));
     assert_eq!([create(1, "second", 1, 7), create(2, "second", 1, 6)], [(89, 1); 2]);
     assert_eq!(create(2, "second", 1, 5), (0, 3), "an old client is only told to wait");
@@ -232,7 +229,7 @@ fn mutations_are_counted_for_the_whole_cluster_and_no_quota_holds_up_replication
 
     for _ in 0..3 {
         let is_written = |node| connect(node).produce(TOPIC, 0, batch(BATCH_BYTES)).unwrap().error_code == 0;
-        wait_until("a batch is written", || (0..3).any(is_written));
+        until("a batch is written", || (0..3).any(is_written));
     }
     cluster.watch().wait_until_whole(TOPIC, PATIENCE).unwrap();
 }

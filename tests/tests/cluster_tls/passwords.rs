@@ -16,8 +16,7 @@ use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::tls_client::TlsClient;
 use weir_tests::wire::Wire;
 use weir_tests::{paths, ports};
-
-use super::PATIENCE;
+use weir_wait::until;
 
 const BROKER: i8 = 4;
 
@@ -78,14 +77,12 @@ fn keys_are_stored_encrypted_once_there_is_a_key_file_and_earlier_ones_go_on_wor
         ]);
     }
     let mut cluster = Cluster::of(nodes.clone()).unwrap();
-    let (watch, client) =
-        (cluster.watch(), TlsClient::new(&authority.pem(), None, &TLS13).unwrap().without_resumption());
+    let client = TlsClient::new(&authority.pem(), None, &TLS13).unwrap().without_resumption();
     let serves = |place: usize, own: &Issued| {
-        let served = watch.wait_for(PATIENCE, || match client.connect(tls_ports[place])?.certificate() {
+        until("the key is served", || match client.connect(tls_ports[place])?.certificate() {
             Some(shown) if *shown == own.der => Ok(()),
             _ => Err(io::Error::other(format!("the node at place {place} shows another certificate"))),
         });
-        served.unwrap();
     };
     let restart = |cluster: &mut Cluster| {
         (0..3).for_each(|place| cluster.node(place).kill().unwrap());

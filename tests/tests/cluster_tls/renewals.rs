@@ -15,8 +15,9 @@ use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::tls_client::{TlsClient, TlsConnection};
 use weir_tests::wire::Wire;
 use weir_tests::{paths, ports};
+use weir_wait::{PATIENCE, try_until, until};
 
-use super::{PATIENCE, create_topic};
+use super::create_topic;
 
 const BROKER: i8 = 4;
 const SET: i8 = 0;
@@ -120,7 +121,7 @@ impl Nodes {
     #[track_caller]
     fn wait_until(&self, what: &str, is_reached: impl Fn() -> bool) {
         let reached = || if is_reached() { Ok(()) } else { Err(io::Error::other(what)) };
-        let reached = self.cluster.watch().wait_for(PATIENCE, reached);
+        let reached = try_until(PATIENCE, reached);
         assert!(reached.is_ok(), "{what}? Health says: {}", self.ask(&["health"]));
     }
 
@@ -170,13 +171,12 @@ fn files_that_nodes_would_refuse_are_taken_by_no_listener_and_reported_until_the
     nodes.write(0, name, &content);
     nodes.cluster.node(0).stop().unwrap();
     nodes.cluster.node(0).spawn().unwrap();
-    let watch = nodes.cluster.watch();
-    let said = watch.wait_for(PATIENCE, || {
+    until("the node says what is wrong", || {
         let log = nodes.cluster.node(0).log_tail(200);
         let is_said = log.lines().any(|line| line.contains("do not let nodes connect") && line.contains(reason));
         if is_said { Ok(()) } else { Err(io::Error::other(log)) }
     });
-    said.unwrap();
+
     nodes.restore(0);
     nodes.cluster.node(0).wait_until_ready(PATIENCE).unwrap();
     create_topic(&nodes.cluster);

@@ -20,8 +20,9 @@ use weir_tests::scaling::Scaling;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_tests::{paths, ports};
+use weir_wait::{PATIENCE, until};
 
-use super::{PATIENCE, TOPIC};
+use super::TOPIC;
 
 /// Time between two records.
 const PACE: Duration = Duration::from_millis(10);
@@ -62,7 +63,7 @@ fn take_step(cluster: &mut Cluster, home: &Path, step: u32, connection: &str) {
             output if output.status.success() || problems(&output.stdout) == ["disk-space"] => Ok(()),
             output => Err(std::io::Error::other(format!("step {step}, place {place}: {output:?}"))),
         };
-        cluster.watch().wait_for(PATIENCE, health).unwrap();
+        until("the cluster is healthy", health);
         println!(
             "step {step}, place {place}: stop {stopped:.1?}, start {started:.1?}, healthy {:.1?}",
             ready.elapsed()

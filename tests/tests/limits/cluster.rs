@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use weir_tests::cluster::Cluster;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, until};
 
-use crate::limits::{PATIENCE, USAGE_TOPIC, produce, usage, wait_until, weir};
+use crate::limits::{USAGE_TOPIC, produce, usage, weir};
 
 const TOPIC: &str = "orders";
 const BATCH_BYTES: usize = 10_000;
@@ -55,7 +56,7 @@ fn three_brokers_keep_one_limit_and_bill_every_byte_once_over_stops() {
     ];
     let mut cluster = Cluster::start(dir.path(), 3, &settings).unwrap();
     let bootstrap = cluster.bootstrap();
-    wait_until("the topic is created", || {
+    until("the topic is created", || {
         weir(&bootstrap, "topic create orders --partitions 3 --replication-factor 3").is_ok()
     });
     cluster.watch().wait_until_whole(TOPIC, PATIENCE).unwrap();
@@ -63,9 +64,7 @@ fn three_brokers_keep_one_limit_and_bill_every_byte_once_over_stops() {
     let partitions = cluster.watch().partitions(TOPIC).unwrap();
     let leaders: Vec<_> = (0..).zip(&partitions).map(|(index, it)| (index, address(it.leader))).collect();
     for (partition, address) in &leaders {
-        wait_until("it leads", || {
-            Wire::connect(address).unwrap().fetch(TOPIC, *partition, 0, 1).unwrap().error_code == 0
-        });
+        until("it leads", || Wire::connect(address).unwrap().fetch(TOPIC, *partition, 0, 1).unwrap().error_code == 0);
     }
 
     let mut written = flood_until_near(LIMIT, &leaders);
@@ -83,8 +82,8 @@ fn three_brokers_keep_one_limit_and_bill_every_byte_once_over_stops() {
         node.stop().unwrap();
         let is_unsent = file.exists();
         node.start(PATIENCE).unwrap();
-        wait_until("its usage is written", || !file.exists());
-        wait_until("the topic has three replicas", || {
+        until("its usage is written", || !file.exists());
+        until("the topic has three replicas", || {
             cluster.watch().partitions(USAGE_TOPIC).is_ok_and(|partitions| partitions[0].replicas.len() == 3)
         });
         cluster.watch().wait_until_whole(USAGE_TOPIC, PATIENCE).unwrap();

@@ -4,8 +4,6 @@ mod cluster;
 mod one_node;
 
 use std::process::Command;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use serde_json::Value;
@@ -14,8 +12,6 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::paths;
 use weir_tests::wire::{PRODUCE, Wire, produce_request};
 
-/// Longest wait, on a machine that others use too.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 const USAGE_TOPIC: &str = "__weir_usage";
 
 /// A batch of exactly this size.
@@ -26,15 +22,6 @@ fn batch(bytes: usize) -> Bytes {
         builder.build().expect("a batch").freeze()
     };
     with_value(2 * bytes - with_value(bytes).len())
-}
-
-#[track_caller]
-pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !is_so() {
-        assert!(began.elapsed() < PATIENCE, "waited in vain until {what}");
-        sleep(Duration::from_millis(50));
-    }
 }
 
 /// The output of a command of `weir`, or its error.

@@ -18,8 +18,9 @@ use weir_private::numbers::LEADER_INCARNATION_TAG;
 use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{FETCH, NewTopic, PRODUCE, Wire, fetch_request, produce_request};
+use weir_wait::until;
 
-use crate::limits::{USAGE_TOPIC, batch, produce, usage, wait_until, weir};
+use crate::limits::{USAGE_TOPIC, batch, produce, usage, weir};
 
 const TOPIC: &str = "orders";
 const INVALID_TOPIC: i16 = 17;
@@ -110,7 +111,7 @@ fn a_hot_partition_makes_its_clients_wait_until_its_limit_is_lifted() {
     );
     assert!(node.weir.metric("weir_limit_principal_throttle_seconds_total").unwrap() >= 1.9);
     let note = "the limit serverless.limit.partition.bytes.in=100000 throttles clients";
-    wait_until("health names the limit", || node.run("health").contains(note));
+    until("health names the limit", || node.run("health").contains(note));
 
     node.run("config set brokers serverless.limit.partition.bytes.in=-1 serverless.limit.partition.bytes.out=-1");
     assert_eq!(produce(&mut node.connect(), (TOPIC, 0), 900_000), 0);
@@ -162,14 +163,14 @@ fn a_flooding_tenant_waits_and_its_neighbour_does_not() {
 fn a_tenant_in_debt_gets_no_records_but_those_of_internal_topics() {
     let node = Node::start(&["serverless.usage.interval.ms=100"]);
     produce(&mut node.connect(), (TOPIC, 0), 100_000);
-    wait_until("the quota is set", || {
+    until("the quota is set", || {
         weir(&node.weir.bootstrap(), "quota set --for-user alice cluster_consumer_byte_rate=1000").is_ok()
     });
     let fetch = |user, topic| {
         let response = node.log_in(user).call(&fetch_request(topic, 0, 0, 1 << 20), FETCH).unwrap();
         (fetched(&response).iter().sum::<usize>() > 0, response.throttle_time_ms)
     };
-    wait_until("there is usage", || fetch("bob", USAGE_TOPIC).0);
+    until("there is usage", || fetch("bob", USAGE_TOPIC).0);
     assert_eq!([fetch("alice", TOPIC), fetch("alice", TOPIC)], [(true, 0), (false, 1_000)]);
     assert_eq!([fetch("alice", USAGE_TOPIC), fetch("bob", TOPIC), fetch("bob", TOPIC)], [(true, 0); 3]);
 }
@@ -180,12 +181,12 @@ fn an_operator_raises_the_limits_of_requests_and_connections_that_shut_others_ou
     let is_served = |wire: &mut Wire| wire.fetch(TOPIC, 0, 0, 100).is_ok();
     node.run("config set brokers serverless.limit.requests=1");
     let throttle_time_ms = || node.connect().call(&MetadataRequest::default(), 12).unwrap().throttle_time_ms;
-    wait_until("requests wait", || (1..=1_000).contains(&throttle_time_ms()));
+    until("requests wait", || (1..=1_000).contains(&throttle_time_ms()));
     node.run("config set brokers serverless.limit.requests=-1 serverless.limit.connections=0");
     assert!(!is_served(&mut node.connect()));
     node.run("config set brokers serverless.limit.connections=4");
     let mut of_alice = Vec::new();
-    wait_until("alice has all connections", || {
+    until("alice has all connections", || {
         let mut wire = node.log_in("alice");
         of_alice.extend(is_served(&mut wire).then_some(wire));
         of_alice.len() == 4
@@ -209,7 +210,7 @@ fn a_tenant_s_own_requests_and_connections_are_limited_and_its_neighbour_s_are_n
     let node = Node::start(&[]);
     let is_served = |wire: &mut Wire| wire.fetch(TOPIC, 0, 0, 100).is_ok();
     let waits_ms = |wire: &mut Wire| wire.call(&MetadataRequest::default(), 12).unwrap().throttle_time_ms;
-    wait_until("the quota is set", || {
+    until("the quota is set", || {
         weir(&node.weir.bootstrap(), "quota set --for-user alice cluster_connections=2").is_ok()
     });
     let mut of_alice = ["alice"; 3].map(|user| node.log_in(user));
@@ -218,7 +219,7 @@ fn a_tenant_s_own_requests_and_connections_are_limited_and_its_neighbour_s_are_n
     assert_eq!(of_bob.each_mut().map(is_served), [true; 3]);
     let [mut alice, closed, _] = of_alice;
     drop(closed);
-    wait_until("a closed connection makes room", || is_served(&mut node.log_in("alice")));
+    until("a closed connection makes room", || is_served(&mut node.log_in("alice")));
 
     node.run("quota set --for-user alice cluster_request_rate=20");
     let began = Instant::now();
@@ -240,7 +241,7 @@ fn with_acls_only_an_operator_passes_the_limits_and_a_refused_write_is_not_bille
     produce(&mut node.log_in("alice"), (TOPIC, 0), 3_000);
     let refused = node.log_in("bob").produce(TOPIC, 0, batch(2_000)).unwrap();
     assert_eq!(refused.error_code, TOPIC_AUTHORIZATION_FAILED);
-    wait_until("the usage is there", || {
+    until("the usage is there", || {
         weir(&node.weir.bootstrap(), "cluster usage --from 1h --by principal").is_ok_and(|it| it.contains("alice"))
     });
     assert!(!node.run("cluster usage --from 1h --by principal").contains("bob"));
@@ -291,15 +292,15 @@ fn no_request_creates_a_group_beyond_the_limit_and_existing_groups_go_on() {
     let node = Node::start(&["serverless.limit.groups=1"]);
     let mut wire = node.connect();
     let find = FindCoordinatorRequest::default().with_key(text("first"));
-    wait_until("there is a coordinator", || wire.call(&find, 3).unwrap().error_code == 0);
+    until("there is a coordinator", || wire.call(&find, 3).unwrap().error_code == 0);
     let mut commit = |group| {
         let partitions = vec![OffsetCommitRequestPartition::default()];
         let topic = OffsetCommitRequestTopic::default().with_name(TopicName(text(TOPIC))).with_partitions(partitions);
         let request = OffsetCommitRequest::default().with_group_id(GroupId(text(group))).with_topics(vec![topic]);
         wire.call(&request, 8).unwrap().topics[0].partitions[0].error_code
     };
-    wait_until("the first group commits", || commit("first") == 0);
-    wait_until("it is counted", || node.run("cluster usage").contains("100 %"));
+    until("the first group commits", || commit("first") == 0);
+    until("it is counted", || node.run("cluster usage").contains("100 %"));
     assert_eq!([commit("second"), commit("first")], [GROUP_MAX_SIZE_REACHED, 0]);
     let mut join = |group| {
         let protocols = vec![JoinGroupRequestProtocol::default().with_name(text("range"))];
@@ -309,7 +310,7 @@ fn no_request_creates_a_group_beyond_the_limit_and_existing_groups_go_on() {
     };
     assert_eq!([join("second"), join("first")], [GROUP_MAX_SIZE_REACHED, MEMBER_ID_REQUIRED]);
     let heartbeat = ConsumerGroupHeartbeatRequest::default().with_group_id(GroupId(text("second")));
-    wait_until("the consumer protocol is refused too", || {
+    until("the consumer protocol is refused too", || {
         wire.call(&heartbeat, 0).unwrap().error_message.is_some_and(|it| it.contains("serverless.limit.groups"))
     });
 }
@@ -326,7 +327,7 @@ fn a_stop_keeps_the_last_usage_and_no_client_can_add_to_it() {
         node
     };
     let node = Node { weir: Weir::start(first.stop().unwrap()).unwrap(), logins, _dir };
-    wait_until("the usage is there", || node.run("cluster usage --from 1h").contains(TOPIC));
+    until("the usage is there", || node.run("cluster usage --from 1h").contains(TOPIC));
     let csv = node.run("cluster usage --from 1h --by principal --csv");
     let lines = [r#""User:alice",,5000,0,0.000000000,0.000000"#, r#""User:bob",,0,3000,0.000000000,0.000000"#];
     assert_eq!(csv.lines().skip(1).collect::<Vec<_>>(), lines);
@@ -351,18 +352,18 @@ fn a_kill_loses_the_open_interval_of_the_bill_and_nothing_else() {
     };
     let write = |weir: &Weir, bytes| produce(&mut Wire::connect(&weir.bootstrap()).unwrap(), (TOPIC, 0), bytes);
     write(&first, 1_000);
-    wait_until("the first interval is written", || billed(&first) == Some(1_000));
+    until("the first interval is written", || billed(&first) == Some(1_000));
     let often = first.kill().unwrap();
 
     let second = Weir::start(often.clone().with_setting("serverless.usage.interval.ms=3600000")).unwrap();
-    wait_until("it serves", || billed(&second) == Some(1_000));
+    until("it serves", || billed(&second) == Some(1_000));
     write(&second, 2_000);
     second.kill().unwrap();
 
     let node = Node { weir: Weir::start(often).unwrap(), logins, _dir };
-    wait_until("it serves", || billed(&node.weir).is_some());
+    until("it serves", || billed(&node.weir).is_some());
     write(&node.weir, 4_000);
-    wait_until("the last interval is written", || billed(&node.weir) > Some(1_000));
+    until("the last interval is written", || billed(&node.weir) > Some(1_000));
     assert_eq!(billed(&node.weir), Some(5_000));
     assert_eq!(fetched(&node.connect().call(&fetch_request(TOPIC, 0, 0, 1 << 20), FETCH).unwrap()), [7_000]);
 }

@@ -1,16 +1,16 @@
 //! The events that one node writes to its audit file.
 
-use std::time::{Duration, Instant};
-use std::{fs, thread};
+use std::fs;
 
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterConfigsRequest, SaslAuthenticateRequest};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
+use weir_wait::{matching, until};
 
 use crate::logins::one_node::Node;
-use crate::logins::{PATIENCE, handshake, log_in};
+use crate::logins::{handshake, log_in};
 
 const BROKER_RESOURCE: i8 = 4;
 
@@ -19,19 +19,11 @@ pub(crate) fn start() -> (Node, NamedTempFile) {
     (Node::start(&[&format!("audit.log.file={}", file.path().display())]), file)
 }
 
-pub(crate) fn until(mut is_reached: impl FnMut() -> bool, explain: impl Fn() -> String) {
-    let deadline = Instant::now() + PATIENCE;
-    while !is_reached() {
-        assert!(Instant::now() < deadline, "{}", explain());
-        thread::sleep(Duration::from_millis(10));
-    }
-}
-
-/// The events of the file, once one of them has the words `last`.
+/// The whole events of the file, once one of them has the words `last`.
 pub(crate) fn events_until(file: &NamedTempFile, last: &str) -> Vec<Value> {
-    let text = || fs::read_to_string(file).unwrap();
-    until(|| text().split_once(last).is_some_and(|(_, rest)| rest.contains('\n')), text);
-    text().lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    let has_last = |text: &String| text.split_once(last).is_some_and(|(_, rest)| rest.contains('\n'));
+    let text = until(last, || matching(fs::read_to_string(file)?, has_last));
+    text.lines().take(text.matches('\n').count()).map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 #[test]
@@ -71,7 +63,7 @@ fn changes_that_were_made_are_told_with_their_keys_and_without_values() {
     };
     let mut is_taken = |request| wire.call::<AlterClientQuotasRequest>(&request, 1).unwrap().entries[0].error_code == 0;
     // Quotas can be stored once the node has finalized the feature.
-    until(|| is_taken(quotas(1e6).with_validate_only(true)), || "no quota is taken".to_owned());
+    until("a quota is accepted", || is_taken(quotas(1e6).with_validate_only(true)));
     assert!(!is_taken(quotas(-1.0)) && is_taken(quotas(1e6)));
 
     let config = AlterableConfig::default().with_name("max.connections".into()).with_value(Some("500".into()));

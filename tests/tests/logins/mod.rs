@@ -10,15 +10,12 @@ mod web;
 use std::io::{self, Read};
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use kafka_protocol::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest};
 use kafka_protocol::protocol::StrBytes;
 use weir_tests::paths;
 use weir_tests::wire::Wire;
 
-/// Longest wait, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const AUTHORISER: &str = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 fn handshake(mechanism: &'static str) -> SaslHandshakeRequest {

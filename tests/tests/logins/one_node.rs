@@ -11,6 +11,7 @@ use tempfile::TempDir;
 use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{Wire, read_frame};
+use weir_wait::{matching, until};
 
 use crate::logins::{handshake, is_closed, log_in};
 
@@ -49,7 +50,8 @@ fn no_request_is_answered_before_a_login_has_succeeded() {
     let mut wire = node.connect();
     wire.api_versions().unwrap();
     assert!(wire.metadata().is_err());
-    assert!(node.weir.process().log_tail(5).contains("a client without SASL on a listener that needs it"));
+    let words = "a client without SASL on a listener that needs it";
+    until(words, || matching(node.weir.process().log_tail(20), |log| log.contains(words)));
 
     // The request arrives while the wrong password is being checked.
     let (mut wire, began) = (node.connect(), Instant::now());
@@ -66,7 +68,9 @@ fn no_request_is_answered_before_a_login_has_succeeded() {
         (UNSUPPORTED_SASL_MECHANISM, vec!["PLAIN".into(), "SCRAM-SHA-256".into()])
     );
     assert!(is_closed(&mut wire));
-    assert_eq!(node.weir.metric("weir_login_failures_total").unwrap(), 2.0);
+    until("the failures are counted", || {
+        matching(node.weir.metric("weir_login_failures_total")?, |count| *count == 2.0)
+    });
 }
 
 #[test]
@@ -103,7 +107,9 @@ fn another_request_in_the_middle_of_a_login_fails_it_with_illegal_sasl_state() {
     assert_eq!(out_of_turn(&node, &find, 4).unwrap().coordinators[0].error_code, ILLEGAL_SASL_STATE);
     assert_eq!(out_of_turn(&node, &handshake("PLAIN"), 1).unwrap().error_code, ILLEGAL_SASL_STATE);
     assert!(out_of_turn(&node, &metadata(1000), 9).is_none());
-    assert_eq!(node.weir.metric("weir_login_failures_total").unwrap(), 6.0);
+    until("the failures are counted", || {
+        matching(node.weir.metric("weir_login_failures_total")?, |count| *count == 6.0)
+    });
 }
 
 #[test]

@@ -1,30 +1,25 @@
 //! The authoriser of one node: ranges of addresses, and a start without a super user.
 
-use std::thread::sleep;
-use std::time::{Duration, Instant};
-
 use kafka_protocol::messages::ApiVersionsRequest;
 use tempfile::TempDir;
 use weir_tests::ports;
 use weir_tests::weir::{Weir, WeirOptions};
+use weir_wait::{matching, until};
 
 use crate::logins::one_node::Node;
-use crate::logins::{AUTHORISER, PATIENCE, assert_fails, weir};
+use crate::logins::{AUTHORISER, assert_fails, weir};
 
 /// Waits until the cluster has finalized `weir.security.version` at `level`.
 fn wait_for_security_version(node: &Node, level: i16) {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
+    until(&format!("security version {level}"), || {
         let request = ApiVersionsRequest::default()
             .with_client_software_name("test".into())
             .with_client_software_version("1".into());
         let features = node.connect().call(&request, 3).unwrap().finalized_features;
-        if features.iter().any(|it| &*it.name == "weir.security.version" && it.max_version_level == level) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{features:?}");
-        sleep(Duration::from_millis(20));
-    }
+        matching(features, |all| {
+            all.iter().any(|it| &*it.name == "weir.security.version" && it.max_version_level == level)
+        })
+    });
 }
 
 #[test]

@@ -22,8 +22,9 @@ use weir_protocol::ids::{PartitionIndex, TopicPartition};
 use weir_protocol::sasl::ScramMechanism::Sha512;
 use weir_protocol::sasl::Secret;
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
+use weir_wait::{PATIENCE, until_async};
 
-use crate::logins::{AUTHORISER, PATIENCE};
+use crate::logins::AUTHORISER;
 
 const TOPIC: &str = "orders";
 const AUDIT: &str = "audit";
@@ -61,18 +62,6 @@ async fn connect(address: &str, user: &str) -> Result<Connection, ClientError> {
     Connection::connect_with(address_of_node, &config(address, user)).await
 }
 
-/// Repeats `attempt` until it gives something: a change reaches the nodes one after the other.
-async fn until<T>(mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(found) = attempt().await {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "it did not happen");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-}
-
 async fn send(client: &Client, topic: &str) -> Result<(), Option<ErrorCode>> {
     let record = NewRecord { value: Some("v".into()), ..NewRecord::default() };
     let outcome = Producer::new(client.clone(), ProducerConfig::default()).send(topic, &[record]).await.remove(0);
@@ -86,7 +75,10 @@ async fn prepare(admin: &Client) {
     let alice = alice.with_iterations(4096).with_salt("salt".into()).with_salted_password(salted.into());
     let gone = ScramCredentialDeletion::default().with_name("gone".into()).with_mechanism(Sha512.code());
     let request = AlterUserScramCredentialsRequest::default().with_upsertions(vec![alice]).with_deletions(vec![gone]);
-    until(async || admin.ask_any(&request).await.ok()?.results.iter().all(|it| it.error_code == 0).then_some(())).await;
+    until_async("the users are changed", async || {
+        admin.ask_any(&request).await.ok()?.results.iter().all(|it| it.error_code == 0).then_some(())
+    })
+    .await;
     let topic = NewTopic { name: TOPIC.into(), replication_factor: Some(3), ..NewTopic::default() };
     Admin::new(admin.clone()).create_topics(&[topic], false).await.unwrap();
 }
@@ -113,7 +105,7 @@ async fn read_audit_topic(admin: &Client) {
     let mut consumer = Consumer::new(admin, ConsumerConfig::default());
     consumer.assign_offsets([(TopicPartition::new(AUDIT, PartitionIndex(0)), 0)]);
     let mut events: Vec<Value> = Vec::new();
-    until(async || {
+    until_async("the events", async || {
         let polled = consumer.poll(Duration::from_millis(200)).await.ok()?;
         let values = polled.iter().flat_map(|it| &it.records).filter_map(|record| record.value.as_deref());
         events.extend(values.map(|value| serde_json::from_slice::<Value>(value).unwrap()));
@@ -143,11 +135,11 @@ async fn users_rights_and_tokens_hold_on_every_node_and_outlive_a_restart_of_all
     let admin = Client::connect(config(&brokers[0], "admin")).await.unwrap();
     prepare(&admin).await;
 
-    let alice = until(async || Client::connect(config(&brokers[1], "alice")).await.ok()).await;
+    let alice = until_async("alice logs in", async || Client::connect(config(&brokers[1], "alice")).await.ok()).await;
     // A producer that may write nowhere gets no producer id.
     assert_eq!(send(&alice, TOPIC).await, Err(Some(ErrorCode::ClusterAuthorizationFailed)));
     allow_alice(&admin).await;
-    until(async || send(&alice, TOPIC).await.ok()).await;
+    until_async("alice may write", async || send(&alice, TOPIC).await.ok()).await;
     read_audit_topic(&admin).await;
     assert_eq!(send(&alice, AUDIT).await, Err(Some(ErrorCode::TopicAuthorizationFailed)));
 
@@ -157,16 +149,16 @@ async fn users_rights_and_tokens_hold_on_every_node_and_outlive_a_restart_of_all
     // A user that is no node may not send the calls of nodes, which would change the metadata unchecked.
     let controller = cluster.node(0).options().controller().unwrap();
     for (user, is_answered) in [("alice", false), ("node", true)] {
-        let connection = until(async || connect(&controller, user).await.ok()).await;
+        let connection = until_async("a login at the controller", async || connect(&controller, user).await.ok()).await;
         assert_eq!(connection.call_private(PrivateApi::Submit, 0, b"{}", PATIENCE).await.is_ok(), is_answered);
     }
     let token = alice.ask_any(&CreateDelegationTokenRequest::default()).await.unwrap();
 
     // Writes with acks=all go on while every session between the nodes ends.
     let began = Instant::now();
-    until(async || {
+    until_async("the sessions have ended", async || {
         send(&alice, TOPIC).await.unwrap();
-        (began.elapsed() > Duration::from_secs(4)).then_some(())
+        began.elapsed() > Duration::from_secs(4)
     })
     .await;
 

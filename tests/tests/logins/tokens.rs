@@ -4,7 +4,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{SystemTime, UNIX_EPOCH};
 use std::{fs, thread};
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
@@ -17,9 +17,10 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_tests::authority::Authority;
 use weir_tests::ports;
+use weir_wait::{matching, until};
 
 use crate::logins::one_node::Node;
-use crate::logins::{AUTHORISER, PATIENCE, assert_fails, log_in, weir};
+use crate::logins::{AUTHORISER, assert_fails, log_in, weir};
 
 /// A token provider on 127.0.0.1. Its server ends with the test's process.
 struct Provider {
@@ -194,17 +195,12 @@ fn a_delegation_token_logs_in_as_its_owner() {
     let mechanisms = "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
     let node = Node::start(&[mechanisms, "delegation.token.secret.key=a", AUTHORISER, "super.users=User:alice"]);
     let [of_alice, of_bob] = ["alice", "bob"].map(|user| {
-        let (mut wire, deadline) = (node.connect(), Instant::now() + PATIENCE);
+        let mut wire = node.connect();
         log_in(&mut wire, user).unwrap();
         // Tokens can be stored once the node has finalized the feature.
-        let token = loop {
-            let token = wire.call(&CreateDelegationTokenRequest::default(), 2).unwrap();
-            if token.error_code == 0 {
-                break token;
-            }
-            assert!(Instant::now() < deadline, "{token:?}");
-            thread::sleep(Duration::from_millis(20));
-        };
+        let token = until("a token", || {
+            matching(wire.call(&CreateDelegationTokenRequest::default(), 2).unwrap(), |it| it.error_code == 0)
+        });
         fs::write(dir.path().join(user), BASE64_STANDARD.encode(&token.hmac) + "\n").unwrap();
         token.token_id.to_string()
     });

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use weir_wait::until;
 
-use crate::logins::audit::{events_until, start, until};
+use crate::logins::audit::{events_until, start};
 use crate::logins::one_node::Node;
 use crate::logins::{AUTHORISER, weir};
 
@@ -59,7 +60,7 @@ fn a_scram_user_logs_in_and_its_deletion_ends_the_login_of_an_open_connection() 
     let carol = node.weir.web().with_password("carol", "with:colon-and-é");
     let mut connection = carol.connect().unwrap();
     let mut status = || connection.exchange(&carol.request("GET", "/", "")).unwrap().status;
-    until(|| status() == 200, || "the password is refused".to_owned());
+    until("the password is accepted", || status() == 200);
     run("user delete carol --yes");
-    until(|| status() == 401, || "the login has outlived its user".to_owned());
+    until("the login ends with its user", || status() == 401);
 }

@@ -5,20 +5,19 @@ mod queries;
 mod scrape;
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rdkafka::Offset;
 use rdkafka::consumer::{CommitMode, Consumer};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use weir_client::{Admin, ConfigChange, ConfigResource};
+use weir_wait::{matching, until};
 
 use harness::Harness;
 use queries::Vocabulary;
 use scrape::Sample;
 
-/// Longest wait for figures that a scrape may still lack.
-const PATIENCE: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(20);
 const TOPIC: &str = "orders";
 const PARTITIONS: i32 = 6;
@@ -57,14 +56,7 @@ fn lags(samples: &[Sample], metric: &str) -> BTreeMap<String, f64> {
 /// Scrapes every node until the samples satisfy `is_complete`.
 #[track_caller]
 fn scrape_until(cluster: &Harness, is_complete: impl Fn(&[Sample]) -> bool) -> Vec<Sample> {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let samples = cluster.scrape();
-        if is_complete(&samples) {
-            return samples;
-        }
-        assert!(Instant::now() < deadline, "{samples:#?}");
-    }
+    until("the samples", || matching(cluster.scrape(), |samples| is_complete(samples)))
 }
 
 #[test]
@@ -89,11 +81,10 @@ fn the_lag_follows_the_commits_of_members_of_both_protocols() {
     let cluster = busy_cluster();
     let members = ["classic", "consumer"].map(|protocol| (protocol, cluster.member(protocol, TOPIC)));
     for (group, member) in &members {
-        let deadline = Instant::now() + PATIENCE;
-        while member.assignment().unwrap().count() < PARTITIONS as usize {
-            let polled = member.poll(POLL).and_then(Result::err);
-            assert!(Instant::now() < deadline, "{group} gets no partitions: {polled:?}");
-        }
+        until(&format!("{group} has all partitions"), || {
+            let error = member.poll(POLL).and_then(Result::err);
+            matching((member.assignment().unwrap().count(), error), |(count, _)| *count >= PARTITIONS as usize)
+        });
         for (read, ages) in [(3, AGE..2.0 * AGE), (RECORDS, 0.0..1.0)] {
             let mut offsets = member.assignment().unwrap();
             offsets.set_all_offsets(Offset::Offset(read)).unwrap();

@@ -1,13 +1,12 @@
 //! The rules that all three provisioners keep.
 
 use std::fs;
-use std::time::Duration;
 
 use serde_json::json;
-use tokio::time::{sleep, timeout};
 use weir_tests::certificates::Certificates;
 use weir_tests::services::http::{Reply, Server, Service};
 use weir_tests::services::webhook::Hook;
+use weir_wait::until_async;
 
 use super::setup::{Setup, TOKEN, docker, fails, kubernetes, order, started, webhook};
 
@@ -74,19 +73,14 @@ async fn a_bad_answer_fails_every_call_with_a_short_sentence() {
 #[tokio::test]
 async fn a_call_that_hangs_closes_its_connection_when_it_is_dropped() {
     async fn check<S: Service>(setup: Setup<S>) {
-        let until = async |holds: &dyn Fn() -> bool| {
-            while !holds() {
-                sleep(Duration::from_millis(2)).await;
-            }
-        };
         let provisioner = setup.provisioner();
         setup.server.interfere(|_, _| Some(Reply::Hang));
         let has_arrived = || !setup.server.state().requests.is_empty();
         tokio::select! {
             outcome = provisioner.list() => panic!("{outcome:?}"),
-            () = until(&has_arrived) => {}
+            () = until_async("the request arrives", async || has_arrived()) => {}
         }
-        timeout(Duration::from_secs(10), until(&|| setup.server.state().hang_ups == 1)).await.unwrap();
+        until_async("the connection is closed", async || setup.server.state().hang_ups == 1).await;
     }
     with_each!(check);
 }

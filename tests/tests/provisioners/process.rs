@@ -3,16 +3,13 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use weir_tests::scaling::Scaling;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::{paths, ports};
+use weir_wait::{PATIENCE, matching, until};
 
-/// Longest wait, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 const RECORDS: usize = 20;
 
 /// The output of a command of `weir`.
@@ -25,15 +22,9 @@ fn output(node: &Weir, arguments: &str) -> String {
 /// Repeats a command until its output has all of `words`, and returns that output.
 #[track_caller]
 fn until_it_says(node: &Weir, arguments: &str, words: &[&str]) -> String {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let said = output(node, arguments);
-        if words.iter().all(|words| said.contains(words)) {
-            return said;
-        }
-        assert!(Instant::now() < deadline, "{words:?}: {said}");
-        sleep(Duration::from_millis(50));
-    }
+    until(&format!("{words:?}"), || {
+        matching(output(node, arguments), |said| words.iter().all(|words| said.contains(words)))
+    })
 }
 
 /// Writes records to a node and its added broker, and stops them.

@@ -9,11 +9,12 @@ use weir_protocol::ids::LeaderEpoch;
 use weir_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use weir_protocol::messages::{DescribeShareGroupOffsetsRequest, GroupId};
 use weir_protocol::share::AcknowledgeType::{Accept, Reject, Release};
+use weir_wait::PATIENCE;
 
 use super::dead_letters::{CONSENT, TOPIC_KEY, offsets};
 use super::member::{Member, counts, fetch_error};
 use super::site::{Site, ask_for_state};
-use super::{JOBS, PATIENCE, text};
+use super::{JOBS, text};
 
 /// The next deliveries after [`work_on_six`], once the locks are gone.
 const UNFINISHED: [(i64, i16); 3] = [(1, 2), (3, 1), (5, 1)];

@@ -14,9 +14,10 @@ use weir_protocol::messages::{
 use weir_protocol::records::Record;
 use weir_protocol::share::{AcknowledgeType, RECORD_LIMIT_MODE};
 use weir_tests::wire::{self, Wire};
+use weir_wait::PATIENCE;
 
 use super::site::{Site, unpack};
-use super::{JOBS, PATIENCE, text};
+use super::{JOBS, text};
 
 pub(super) const VERSION: i16 = 2;
 

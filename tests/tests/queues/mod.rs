@@ -11,12 +11,7 @@ mod site;
 mod sources;
 mod waiting;
 
-use std::time::Duration;
-
 use weir_protocol::messages::StrBytes;
-
-/// Longest wait, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The name of the topic, and of the group that reads it.
 const JOBS: &str = "jobs";

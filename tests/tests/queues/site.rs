@@ -16,8 +16,9 @@ use weir_protocol::records::{BatchBuilder, NO_TIMESTAMP, Record, RecordIter, bat
 use weir_tests::cluster::{Cluster, Node, NodeOptions};
 use weir_tests::weir;
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, matching, until};
 
-use super::{JOBS, PATIENCE, text};
+use super::{JOBS, text};
 
 pub(super) struct Site {
     pub(super) cluster: Cluster,
@@ -60,11 +61,10 @@ impl Site {
         assert!(has_succeeded, "weir {line}: {said}");
     }
 
-    /// Asks until there is an answer.
+    /// Asks until there is an answer. A request may fail meanwhile, for example while a leader changes.
     #[track_caller]
     pub(super) fn wait_for<T>(&self, what: &str, mut ask: impl FnMut() -> io::Result<Option<T>>) -> T {
-        let ask = || ask()?.ok_or_else(|| io::Error::other("it never came true"));
-        self.cluster.watch().wait_for(PATIENCE, ask).expect(what)
+        until(what, || ask()?.ok_or_else(|| io::Error::other("no answer yet")))
     }
 
     #[track_caller]
@@ -76,12 +76,12 @@ impl Site {
     #[track_caller]
     pub(super) fn until_metric(&self, name: &str, sum: f64) {
         let values = || self.cluster.nodes().iter().filter_map(|node| node.metric(name).ok());
-        self.until(name, || Ok(values().reduce(|one, other| one + other) == Some(sum)));
+        until(name, || matching(values().reduce(|one, other| one + other), |found| *found == Some(sum)));
     }
 
     /// A connection to the leader of a topic's first partition.
     pub(super) fn leader(&self, topic: &str) -> io::Result<Wire> {
-        Wire::connect_within(&self.cluster.watch().leader_address(topic, 0)?, PATIENCE)
+        Wire::connect(&self.cluster.watch().leader_address(topic, 0)?)
     }
 
     /// A connection to the coordinator of all groups.

@@ -7,10 +7,11 @@ use std::thread;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::share::AcknowledgeType::Accept;
+use weir_wait::PATIENCE;
 
+use super::JOBS;
 use super::member::{Member, counts, deliveries, fetch_error};
 use super::site::Site;
-use super::{JOBS, PATIENCE};
 
 /// KAFKA-19227.
 #[test]

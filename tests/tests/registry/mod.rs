@@ -3,15 +3,12 @@
 mod one_node;
 mod three_nodes;
 
-use std::time::{Duration, Instant};
-
 use serde_json::{Value, json};
 use weir_tests::web::Web;
 use weir_tests::weir;
+use weir_wait::{matching, until};
 
 const TOPIC: &str = "_schemas";
-/// Longest wait, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(90);
 
 /// One of many schemas that are all compatible with each other, as the registry prints it.
 fn schema(number: usize) -> String {
@@ -20,14 +17,8 @@ fn schema(number: usize) -> String {
 
 /// Sends a request, and repeats it after a timeout or without a leader, as clients do.
 fn send(web: &Web, method: &str, path: &str, body: &str) -> Value {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        let answer = web.send(method, path, body).unwrap().json();
-        if !matches!(answer["error_code"].as_i64(), Some(50002 | 50004)) {
-            return answer;
-        }
-        assert!(Instant::now() < deadline, "{method} {path}: {answer}");
-    }
+    let is_final = |answer: &Value| !matches!(answer["error_code"].as_i64(), Some(50002 | 50004));
+    until(&format!("{method} {path}"), || matching(web.send(method, path, body).unwrap().json(), is_final))
 }
 
 fn get(web: &Web, path: &str) -> Value {

@@ -8,10 +8,11 @@ use weir_protocol::records::BatchBuilder;
 use weir_tests::transactional::{Protocol, Transactional};
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{PATIENCE, matching, until};
 
-use super::{PATIENCE, TOPIC, get, register, run, schema, send};
+use super::{TOPIC, get, register, run, schema, send};
 use crate::logins::AUTHORISER;
-use crate::logins::audit::{events_until, until};
+use crate::logins::audit::events_until;
 use crate::logins::one_node::Node;
 
 #[test]
@@ -35,7 +36,7 @@ fn the_first_write_makes_a_topic_whose_schemas_and_highest_id_outlive_compaction
     assert_eq!(register(&web, "b", 2)["id"], 3);
 
     run(&weir.bootstrap(), "topic delete _schemas --yes");
-    until(|| get(&web, "/subjects") == json!([]), || "the subjects have outlived their topic".to_owned());
+    until("the subjects go with their topic", || get(&web, "/subjects") == json!([]));
     assert_eq!(register(&web, "c", 4)["id"], 4);
 }
 
@@ -72,11 +73,11 @@ fn the_topic_of_another_registry_is_served_and_written_to_only_once_it_is_adopte
     assert_eq!([1, 2].map(|number| register(&web, "s", number)["id"].take()), [41, 42]);
 
     wire.set_cluster_config("schema.registry.adopt.topic", "true").unwrap();
-    until(|| refusal().contains("cleanup.policy=compact"), refusal);
+    until("another refusal", || matching(refusal(), |said| said.contains("cleanup.policy=compact")));
     let health = weir_tests::weir::command(&weir.bootstrap(), "health").output().unwrap();
     assert!(String::from_utf8_lossy(&health.stdout).contains("retention may delete schemas"), "{health:?}");
     wire.set_topic_config(TOPIC, "cleanup.policy", "compact").unwrap();
-    until(|| register(&web, "s", 3)["id"] == 43, refusal);
+    until("a registration", || matching(register(&web, "s", 3), |answer| answer["id"] == 43));
 }
 
 #[test]
@@ -87,13 +88,13 @@ fn the_acls_of_a_topic_are_all_that_its_producer_and_its_consumer_need() {
     let [alice, bob] = ["alice", "bob"].map(|user| node.weir.web().with_password(user, &format!("{user}-secret")));
     assert_eq!(register(&alice, "t-value", 1)["error_code"], 40301);
     run(&node.weir.bootstrap(), "acl allow alice --operation write --topic t");
-    until(|| register(&alice, "t-value", 1)["id"] == 1, || "the producer is refused".to_owned());
+    until("the producer may register", || register(&alice, "t-value", 1)["id"] == 1);
     assert_eq!(get(&alice, "/subjects/t-value/versions/latest")["id"], 1);
     assert_eq!(get(&bob, "/schemas/ids/1")["error_code"], 40301);
     assert_eq!(get(&bob, "/subjects"), json!([]));
 
     run(&node.weir.bootstrap(), "acl allow bob --operation read --topic t");
-    until(|| get(&bob, "/schemas/ids/1")["schema"] == schema(1), || "the consumer is refused".to_owned());
+    until("the consumer may read", || get(&bob, "/schemas/ids/1")["schema"] == schema(1));
     assert_eq!(get(&bob, "/subjects"), json!(["t-value"]));
     for denied in [register(&bob, "t-value", 2), send(&alice, "DELETE", "/subjects/t-value", ""), get(&alice, "/mode")]
     {

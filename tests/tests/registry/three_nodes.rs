@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_tests::cluster::Cluster;
 use weir_tests::web::Web;
+use weir_wait::PATIENCE;
 
-use super::{PATIENCE, TOPIC, get, register, schema};
+use super::{TOPIC, get, register, schema};
 
 /// Registers each of the schemas at some node, with a thread for each node, and asks the next node for it at once. Calls
 /// `meanwhile` after the first answer.

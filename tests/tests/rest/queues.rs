@@ -1,6 +1,7 @@
 //! Receiving and acknowledging on one node.
 
 use serde_json::json;
+use weir_wait::until;
 
 use super::site::{Site, acknowledge, assert_refused, each, ok, read, receive, write};
 
@@ -49,14 +50,12 @@ fn the_first_receive_makes_a_group_without_members_for_any_topic() {
     let (site, web) = Site::start(1, &[]);
     for _ in 0..2 {
         // The group begins at the end, so only a record that follows its start is sure to arrive.
-        let mut answers = (0..300).map(|value| {
-            write(&web, "t", 0, [value]);
-            web.send("POST", "/queues/new/receive?topic=t&timeout=0", "").unwrap().json()
-        });
-        assert!(answers.any(|answer| {
+        until("a record is accepted", || {
+            write(&web, "t", 0, [7]);
+            let answer = web.send("POST", "/queues/new/receive?topic=t&timeout=0", "").unwrap().json();
             let verdicts = json!({ "accept": [answer["records"][0]["receipt"]] });
             web.post("/queues/new/acknowledge", &verdicts).unwrap().status == 200
-        }));
+        });
         site.weir("group delete new");
     }
 }

@@ -2,8 +2,9 @@
 
 use serde_json::json;
 use weir_tests::transactional::{Protocol, Transactional};
+use weir_wait::PATIENCE;
 
-use super::site::{Events, PATIENCE, Site, assert_refused, each, ok, read, write};
+use super::site::{Events, Site, assert_refused, each, ok, read, write};
 
 #[test]
 fn a_reader_chooses_its_start_and_size_and_no_record_stops_it() {

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::site::{Events, Site, acknowledge, assert_refused, ok, receive, v3_path, write};
+use super::site::{Events, Site, acknowledge, assert_refused, ok, receive, until_status, v3_path, write};
 
 #[test]
 fn each_route_needs_its_rights_and_a_stream_ends_with_them() {
@@ -11,7 +11,7 @@ fn each_route_needs_its_rights_and_a_stream_ends_with_them() {
     let [ann, bob] = ["ann", "bob"].map(|name| web.with_password(name, &format!("{name}-secret")));
     site.weir("queue create jobs");
     site.weir("acl allow ann --producer --consumer --topic jobs --group jobs");
-    site.until(200, || ann.get("/topics/jobs"));
+    until_status(200, || ann.get("/topics/jobs"));
     write(&ann, "jobs", 0, [1]);
     let (held, body) = (receive(&ann, 1), json!({ "records": [{}] }));
 
@@ -30,13 +30,13 @@ fn each_route_needs_its_rights_and_a_stream_ends_with_them() {
 
     // A receipt needs both rights.
     site.weir("acl allow bob --operation read --topic jobs");
-    site.until(200, || bob.get("/topics/jobs"));
+    until_status(200, || bob.get("/topics/jobs"));
     assert_refused(bob.send("POST", "/queues/jobs/receive", ""), 40301, "GROUP_AUTHORIZATION_FAILED");
     assert_refused(acknowledge(&bob, "accept", &held), 40301, "GROUP_AUTHORIZATION_FAILED");
     let mut of_bob = Events::open(&bob, "/topics/jobs/events");
     site.weir("acl allow bob --operation read --group jobs");
     site.weir("acl deny bob --operation read --topic jobs");
-    site.until(403, || bob.get("/topics/jobs/partitions/0/records"));
+    until_status(403, || bob.get("/topics/jobs/partitions/0/records"));
     assert_refused(acknowledge(&bob, "accept", &held), 40301, "TOPIC_AUTHORIZATION_FAILED");
     ok(acknowledge(&ann, "accept", &held));
     write(&ann, "jobs", 0, [2]);

@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -10,9 +9,7 @@ use weir_tests::cluster::{Cluster, NodeOptions, PartitionState};
 use weir_tests::ports::free_ports;
 use weir_tests::web::{Answer, Web, WebConnection};
 use weir_tests::weir;
-
-/// Longest wait, on a machine that others use too.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+use weir_wait::{matching, until};
 
 pub(super) struct Site {
     pub(super) cluster: Cluster,
@@ -64,21 +61,15 @@ impl Site {
         assert!(output.status.success(), "weir {line}: {}", String::from_utf8_lossy(&output.stderr));
     }
 
-    #[track_caller]
-    pub(super) fn wait_for<T>(&self, what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
-        self.cluster.watch().wait_for(PATIENCE, || ask().ok_or_else(|| io::Error::other("not yet"))).expect(what)
-    }
-
     pub(super) fn partitions(&self, topic: &str) -> Vec<PartitionState> {
-        self.wait_for("the topic is known", || self.cluster.watch().partitions(topic).ok().filter(|it| !it.is_empty()))
+        until("the topic is known", || self.cluster.watch().partitions(topic).ok().filter(|it| !it.is_empty()))
     }
+}
 
-    /// Repeats a request until it gets this status.
-    #[track_caller]
-    pub(super) fn until(&self, status: u16, mut ask: impl FnMut() -> io::Result<Answer>) -> Answer {
-        let ask = || ask().and_then(|it| if it.status == status { Ok(it) } else { Err(io::Error::other(it.text)) });
-        self.cluster.watch().wait_for(PATIENCE, ask).expect("the status comes")
-    }
+/// Repeats a request until it gets this status.
+#[track_caller]
+pub(super) fn until_status(status: u16, mut ask: impl FnMut() -> io::Result<Answer>) {
+    until(&format!("the status {status}"), || matching(ask()?, |answer| answer.status == status));
 }
 
 /// The body of an answer with the status 200.

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use weir_wait::until;
 
-use super::site::{Events, Site, acknowledge, receive, write};
+use super::site::{Events, Site, acknowledge, receive, until_status, write};
 
 fn partition_of(records: &Value) -> usize {
     records[0]["partition"].as_u64().expect("a record") as usize
@@ -16,7 +17,7 @@ fn receipts_and_streams_outlast_a_node() {
     let mut webs: Vec<_> = site.cluster.nodes().iter().map(|node| node.web()).collect();
     site.weir("queue create jobs -p 3 -r 3");
     for (partition, web) in (0..).zip(&webs) {
-        site.until(200, || web.get("/topics/jobs"));
+        until_status(200, || web.get("/topics/jobs"));
         write(web, "jobs", partition, [0]);
     }
     // The node that gives the receipts will die. It is the one after the group's coordinator.
@@ -39,8 +40,8 @@ fn receipts_and_streams_outlast_a_node() {
     // Only a change of its leader ends a lock. A loaded machine may cause more of those than the kill.
     held.retain(|_, records| acknowledge(&webs[2], "accept", records).unwrap().status != 200);
     for &partition in held.keys() {
-        site.wait_for("the leader has changed", || {
-            (site.partitions("jobs")[partition].leader_epoch > before[partition].leader_epoch).then_some(())
+        until("the leader has changed", || {
+            site.partitions("jobs")[partition].leader_epoch > before[partition].leader_epoch
         });
     }
     for _ in 0..3 {

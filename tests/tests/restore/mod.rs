@@ -3,16 +3,13 @@
 mod one_node;
 mod under_load;
 
-use std::io;
 use std::path::Path;
 use std::process::Command;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_tests::paths;
-
-/// Longest wait, on a machine that others use too.
-const PATIENCE: Duration = Duration::from_secs(60);
+use weir_wait::until;
 
 /// Nodes in the folder `name` of `dir`, which share the bucket in `dir`. `arguments` are those of `weir serve`.
 fn nodes(dir: &Path, name: &str, roles: &[Roles], arguments: &str) -> Vec<NodeOptions> {
@@ -40,13 +37,6 @@ fn try_weir(cluster: &Cluster, line: &str) -> Result<String, String> {
 #[track_caller]
 fn weir(cluster: &Cluster, line: &str) -> String {
     try_weir(cluster, line).unwrap_or_else(|said| panic!("weir {line}: {said}"))
-}
-
-/// Waits until `holds` does.
-#[track_caller]
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let watch = weir_tests::cluster::Watch::new(Vec::new());
-    watch.wait_for(PATIENCE, || if holds() { Ok(()) } else { Err(io::Error::other(what)) }).unwrap();
 }
 
 /// Waits for a backup with everything that was acknowledged so far. The last node must be a broker.

@@ -15,8 +15,9 @@ use weir_protocol::messages::InitProducerIdRequest;
 use weir_tests::cluster::{Cluster, Roles};
 use weir_tests::load::{Quiet, client};
 use weir_tests::wire::Wire;
+use weir_wait::{PATIENCE, matching, until};
 
-use super::{PATIENCE, nodes, until, wait_for_backup, wait_for_problem, weir};
+use super::{nodes, wait_for_backup, wait_for_problem, weir};
 
 const WORKERS: usize = 4;
 const PARTITIONS: i32 = 3;
@@ -118,12 +119,8 @@ fn check(cluster: &Cluster) -> Vec<i64> {
 fn producer_ids(cluster: &Cluster) -> Vec<i64> {
     let of_broker = |address: &str| {
         let mut wire = Wire::connect(address).ok()?;
-        let (request, mut id) = (InitProducerIdRequest::default().with_transactional_id(None), -1);
-        until("a producer id", || {
-            id = wire.call(&request, 1).unwrap().producer_id.0;
-            id >= 0
-        });
-        Some(id)
+        let request = InitProducerIdRequest::default().with_transactional_id(None);
+        Some(until("a producer id", || matching(wire.call(&request, 1).unwrap().producer_id.0, |id| *id >= 0)))
     };
     cluster.bootstrap().split(',').filter_map(of_broker).collect()
 }

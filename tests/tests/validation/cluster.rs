@@ -6,6 +6,7 @@ use kafka_protocol::messages::create_topics_request::{
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
 use kafka_protocol::messages::{BrokerId, CreateTopicsRequest, MetadataRequest, TopicName};
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
+use weir_wait::{PATIENCE, until};
 
 use super::*;
 
@@ -46,12 +47,14 @@ fn a_schema_of_another_node_counts_at_once_and_without_the_registry_only_unknown
 
     cluster.node(1).kill().unwrap();
     let unknown = batch(&[&tagged(999, AVRO.good)]);
-    until(|| (code(&wire.produce("t", 0, unknown.clone()).unwrap()) == ErrorCode::NotEnoughReplicas).then_some(()));
+    until("the registry is missed", || {
+        code(&wire.produce("t", 0, unknown.clone()).unwrap()) == ErrorCode::NotEnoughReplicas
+    });
     assert_eq!(code(&produce(&mut wire, "counted", 0, &unknown)), ErrorCode::None);
     assert_eq!(code(&produce(&mut wire, "t", 0, &batch(&[&known]))), ErrorCode::None);
     assert_eq!(refused(&produce(&mut wire, "t", 0, &batch(&[b"tea"]))), [0]);
     for metric in ["weir_validation_undecided_batches_total", "weir_validation_unchecked_records_total"] {
-        until(|| cluster.node(0).metric(metric).ok().filter(|count| *count >= 1.0));
+        until(metric, || cluster.node(0).metric(metric).ok().filter(|count| *count >= 1.0));
     }
 
     cluster.node(1).start(PATIENCE).unwrap();
@@ -73,7 +76,7 @@ fn no_request_for_metadata_creates_the_registrys_topic_and_it_grows_with_the_clu
     let mut replicas = || wire.call(&request, 9).unwrap().topics[0].partitions.first().map(|it| it.isr_nodes.len());
     assert_eq!(replicas(), None);
     register(&cluster.node(0).web(), "t-value", &AVRO);
-    until(|| replicas().filter(|count| *count == 2));
+    until("2 replicas in sync", || replicas() == Some(2));
     cluster.node(2).start(PATIENCE).unwrap();
-    until(|| replicas().filter(|count| *count == 3));
+    until("3 replicas in sync", || replicas() == Some(3));
 }

@@ -5,9 +5,6 @@ mod cluster;
 mod producers;
 mod rules;
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use bytes::Bytes;
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use serde_json::json;
@@ -18,8 +15,8 @@ use weir_protocol::records::{BatchBuilder, NO_TIMESTAMP};
 use weir_tests::web::Web;
 use weir_tests::weir::{Weir, WeirOptions};
 use weir_tests::wire::{NewTopic, Wire};
+use weir_wait::{matching, until};
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const VALUE: &str = "schema.validation.value";
 
 /// A schema, with the bytes after the id of a record that fits it, and of one whose field `item` does not.
@@ -96,13 +93,15 @@ impl World {
 fn register(web: &Web, subject: &str, sample: &Sample<'_>) -> i32 {
     let (path, body) =
         (format!("/subjects/{subject}/versions"), json!({"schemaType": sample.format, "schema": sample.text}));
-    let answer = until(|| Some(web.post(&path, &body).unwrap()).filter(|answer| answer.status < 500));
+    let answer = until("a registration", || matching(web.post(&path, &body).unwrap(), |answer| answer.status < 500));
     answer.json()["id"].as_i64().expect(&answer.text) as i32
 }
 
 /// Retries as a producer does.
 fn produce(wire: &mut Wire, topic: &str, partition: i32, batch: &Bytes) -> PartitionProduceResponse {
-    until(|| Some(wire.produce(topic, partition, batch.clone()).unwrap()).filter(|it| !code(it).is_retriable()))
+    until("a final answer", || {
+        matching(wire.produce(topic, partition, batch.clone()).unwrap(), |it| !code(it).is_retriable())
+    })
 }
 
 fn code(answer: &PartitionProduceResponse) -> ErrorCode {
@@ -133,16 +132,4 @@ fn built(mut builder: BatchBuilder, values: &[&[u8]]) -> Bytes {
         builder.append(NO_TIMESTAMP, None, Some(value), &[]).unwrap();
     }
     builder.build().unwrap().freeze()
-}
-
-#[track_caller]
-fn until<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(done) = attempt() {
-            return done;
-        }
-        assert!(Instant::now() < deadline, "it did not happen");
-        thread::sleep(Duration::from_millis(10));
-    }
 }

@@ -4,6 +4,7 @@ use kafka_protocol::messages::ProduceRequest;
 use weir_protocol::records::{RecordIter, batches};
 use weir_tests::transactional::{Protocol, Transactional};
 use weir_tests::wire::{self, PRODUCE};
+use weir_wait::{PATIENCE, until};
 
 use super::*;
 
@@ -36,7 +37,7 @@ fn requests_in_flight_keep_their_order_also_without_acks_and_after_the_producer_
         producer.send(&wire::produce_request("t", 0, batch(&[value])).with_acks(0), PRODUCE).unwrap();
     }
     drop(producer);
-    assert_eq!(until(|| Some(stored_values(&mut world)).filter(|it| it.len() == values.len())), values);
+    assert_eq!(until("all records", || Some(stored_values(&mut world)).filter(|it| it.len() == values.len())), values);
 }
 
 #[test]
@@ -87,6 +88,6 @@ fn a_transaction_waits_for_coordinator_and_validator_and_its_markers_pass() {
         assert_eq!(producer.send(&bad).unwrap(), [ErrorCode::InvalidRecord; 2]);
         assert_eq!(producer.end(true).unwrap(), ErrorCode::None);
     }
-    until(|| (world.wire.fetch("t", 0, 0, 1).unwrap().last_stable_offset >= 6).then_some(()));
+    until("the markers", || world.wire.fetch("t", 0, 0, 1).unwrap().last_stable_offset >= 6);
     assert_eq!(stored_values(&mut world), [values.clone(), values].concat());
 }

@@ -4,6 +4,7 @@ use uuid::Uuid;
 use weir_schema::frame::{KEY_HEADER, VALUE_HEADER};
 use weir_schema::limits::MAX_PAYLOAD_DEPTH;
 use weir_schema::{Format, JsonStyle, Origin, Schema};
+use weir_wait::{matching, until};
 
 use super::*;
 
@@ -61,7 +62,7 @@ fn a_topic_refuses_before_any_schema_exists_and_takes_one_until_it_is_deleted_fo
     }
     world.wire.set_topic_config("_schemas", VALUE, "id").unwrap();
     world.wire.set_topic_config("t", VALUE, "off").unwrap();
-    until(|| world.takes("t", &value).then_some(()));
+    until("the validation is off", || world.takes("t", &value));
     assert_ne!(tagged(world.register("t-value", &JSON), AVRO.good), value, "the registry still writes");
 }
 
@@ -151,9 +152,9 @@ fn counting_refuses_nothing_and_tells_bad_ids_from_bad_payloads() {
     world.prepare("strict", "id", &AVRO);
     let id = world.prepare("t", "count", &AVRO);
     assert!(world.refused("t", &[b"tea", &tagged(id, AVRO.good), b"", &tagged(id, AVRO.bad)]).is_empty());
-    until(|| (world.weir.metric("weir_validation_counted_records_total").unwrap() == 3.0).then_some(()));
+    until("the records are counted", || world.weir.metric("weir_validation_counted_records_total").unwrap() == 3.0);
     for (fault, count) in [("id", 2.0), ("payload", 1.0)] {
         let name = format!(r#"weir_topic_invalid_records_total{{topic="t",outcome="written",fault="{fault}"}}"#);
-        assert_eq!(world.weir.metric(&name).unwrap(), count);
+        until(&name, || matching(world.weir.metric(&name)?, |found| *found == count));
     }
 }

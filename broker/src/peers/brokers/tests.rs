@@ -14,10 +14,9 @@ use weir_protocol::ids::BrokerEpoch;
 use weir_protocol::messages::api_versions_response::ApiVersion;
 use weir_protocol::messages::{ApiKey, ApiVersionsResponse, ListGroupsRequest, ListGroupsResponse};
 use weir_protocol::{request, response};
+use weir_wait::PATIENCE;
 
 use super::*;
-
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The client of broker 2, in `image` with broker 1 at `port`.
 pub(crate) fn peers_of(mut image: MetadataImage, port: u16) -> Peers {

@@ -114,8 +114,6 @@ fn spawn(work: impl FnOnce(&tokio::runtime::Runtime) + Send + 'static) -> io::Re
 
 #[cfg(test)]
 mod tests {
-    use std::time::Instant;
-
     use base64::prelude::{BASE64_STANDARD, Engine};
 
     use weir_storage::identity::DirectoryIdentity;
@@ -156,11 +154,7 @@ mod tests {
         let changed = node(home.path(), &[2, 1]);
         let keys = changed.key_wrap().unwrap().unwrap();
         let wrapping = Wrapping::start(changed.bucket.unwrap().bucket, keys, tenant()).unwrap();
-        let began = Instant::now();
-        while let Some(obstacle) = wrapping.obstacle() {
-            assert!(began.elapsed() < Duration::from_secs(60), "{obstacle}");
-            std::thread::yield_now();
-        }
+        weir_wait::until("no obstacle", || weir_wait::matching(wrapping.obstacle(), Option::is_none));
         assert_eq!(bucket_of(&node(home.path(), &[2])).get("c/data/1").await.unwrap(), "text");
     }
 

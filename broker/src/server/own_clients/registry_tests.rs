@@ -10,8 +10,9 @@ use weir_client::{
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
+use weir_wait::{PATIENCE, until_async};
 
-use super::tests::{Cluster, HOME, PATIENCE, produce, until};
+use super::tests::{Cluster, HOME, produce};
 
 fn topic(name: &str, key: &str, value: &str) -> NewTopic {
     NewTopic { name: name.to_owned(), configs: vec![(key.to_owned(), value.to_owned())], ..NewTopic::default() }
@@ -68,9 +69,10 @@ fn cluster_action_is_enough_to_keep_the_topic_of_schemas_and_users_keep_their_ow
         cluster.admin().create_acls(&acls).await.unwrap();
         let (peer, partition) = (cluster.client("peer", HOME), TopicPartition::new(SCHEMAS_TOPIC, 0));
         let (admin, new) = (Admin::new(peer.clone()), [topic(SCHEMAS_TOPIC, REGISTRY_FORMAT_KEY, "1")]);
-        until(async || admin.create_topics(&new, false).await.unwrap()[0].1.is_ok()).await;
+        until_async("the topic is created", async || admin.create_topics(&new, false).await.unwrap()[0].1.is_ok())
+            .await;
         let id = id_of(&peer, SCHEMAS_TOPIC).await;
-        until(async || peer.append_at(&partition, id, 0, &records()).await.is_ok()).await;
+        until_async("an append", async || peer.append_at(&partition, id, 0, &records()).await.is_ok()).await;
         let mut configs = admin.describe_configs(&[ConfigResource::Topic(SCHEMAS_TOPIC.into())]).await.unwrap();
         let configs = configs.remove(0).1.unwrap();
         assert!(configs.iter().map(|it| &*it.name).filter(|it| it.contains("schema")).eq([REGISTRY_FORMAT_KEY]));
@@ -98,7 +100,7 @@ fn without_a_validator_producers_must_retry_unless_their_topic_only_counts() {
         cluster.create_topic(1).await;
         for (mode, code) in [("id", ErrorCode::NotEnoughReplicas), ("count", ErrorCode::None)] {
             cluster.admin().create_topics(&[topic(mode, "schema.validation.value", mode)], false).await.unwrap();
-            until(async || produce(&cluster.client("admin", HOME), 1, mode).await.0 == code).await;
+            until_async(mode, async || produce(&cluster.client("admin", HOME), 1, mode).await.0 == code).await;
         }
     });
     cluster.stop();

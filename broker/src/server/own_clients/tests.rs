@@ -1,7 +1,6 @@
 //! Clients inside a node, in a cluster whose brokers run in this process.
 
 use std::net::{SocketAddr, TcpListener};
-use std::time::Instant;
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -20,6 +19,7 @@ use weir_protocol::messages::{ProduceRequest, StrBytes, TopicName};
 use weir_protocol::own_topics::USAGE_TOPIC;
 use weir_protocol::records::BatchBuilder;
 use weir_protocol::sasl::Secret;
+use weir_wait::{PATIENCE, until_async};
 
 use super::*;
 use crate::config::{BrokerConfig, Settings};
@@ -27,7 +27,6 @@ use crate::process::StartInterrupt;
 use crate::server::{Node, Server};
 use crate::serverless::usage;
 
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
 /// The address that a service reports for its user. Nothing dials it.
 pub(super) const HOME: &str = "192.0.2.7:40000";
 const AUDIT: &str = "audit";
@@ -95,10 +94,13 @@ impl Cluster {
 
     /// Creates the topic `on-ID` on that broker.
     pub(super) async fn create_topic(&self, id: i32) {
-        until(async || self.server(1).broker.image().is_active(BrokerId(id))).await;
+        until_async("the broker serves", async || self.server(1).broker.image().is_active(BrokerId(id))).await;
         let topic = NewTopic { name: format!("on-{id}"), assignments: vec![vec![BrokerId(id)]], ..NewTopic::default() };
         self.admin().create_topics(&[topic], false).await.unwrap().remove(0).1.unwrap();
-        until(async || produce(&self.client("admin", HOME), id, &format!("on-{id}")).await.0.is_none()).await;
+        until_async("a write", async || {
+            produce(&self.client("admin", HOME), id, &format!("on-{id}")).await.0.is_none()
+        })
+        .await;
     }
 
     /// Lets every user write one byte a second.
@@ -119,15 +121,6 @@ impl Cluster {
 
 fn address(node: &Node, listener: &str) -> SocketAddr {
     node.addresses().iter().find(|(name, _)| **name == *listener).unwrap().1
-}
-
-/// Repeats `is_done` until it holds: a change reaches the brokers one after the other.
-pub(super) async fn until(mut is_done: impl AsyncFnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !is_done().await {
-        assert!(Instant::now() < deadline, "it did not happen");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
 }
 
 /// Sends a record to one broker, whatever the metadata says. Returns its error code, and whether the client must wait.
@@ -158,7 +151,7 @@ fn acls_quotas_and_the_audit_log_apply_to_a_services_user_on_its_own_broker_and_
             let is_denial = |it: &Value| {
                 fields.map(|key| it[key].as_str()) == ["denied", "User:alice", HOME, "console", topic].map(Some)
             };
-            until(async || cluster.audit_file(id).iter().any(is_denial)).await;
+            until_async("a denial", async || cluster.audit_file(id).iter().any(is_denial)).await;
         }
 
         let acl = Acl {
@@ -172,7 +165,7 @@ fn acls_quotas_and_the_audit_log_apply_to_a_services_user_on_its_own_broker_and_
         };
         cluster.admin().create_acls(&[acl]).await.unwrap();
         for (id, topic) in brokers {
-            until(async || produce(&alice, id, topic).await == (ErrorCode::None, false)).await;
+            until_async("a write", async || produce(&alice, id, topic).await == (ErrorCode::None, false)).await;
             assert_eq!(produce(&cluster.client("alice", "192.0.2.8:40000"), id, topic).await, DENIED);
             // This needs ClusterAction, which the node had on the same connection.
             assert_eq!(produce(&alice, id, USAGE_TOPIC).await, DENIED);
@@ -180,7 +173,10 @@ fn acls_quotas_and_the_audit_log_apply_to_a_services_user_on_its_own_broker_and_
 
         cluster.set_quota().await;
         for (id, topic) in brokers {
-            until(async || produce(&cluster.client("alice", HOME), id, topic).await == (ErrorCode::None, true)).await;
+            until_async("a throttled write", async || {
+                produce(&cluster.client("alice", HOME), id, topic).await == (ErrorCode::None, true)
+            })
+            .await;
         }
     });
     assert!(cluster.server(2).own_clients.network.is_unused());
@@ -203,7 +199,7 @@ fn only_a_client_with_cluster_action_that_knows_the_incarnation_passes_a_user_on
     };
     cluster.runtime.block_on(async {
         let broker = &cluster.server(1).broker;
-        until(async || broker.image().is_active(BrokerId(1))).await;
+        until_async("the broker serves", async || broker.image().is_active(BrokerId(1))).await;
         let incarnation_id = broker.image().broker(BrokerId(1)).unwrap().incarnation_id.as_u128();
         for (user, shown) in [("bob", incarnation_id), ("node", incarnation_id ^ 1)] {
             let connection = connect(user).await;
@@ -229,7 +225,10 @@ fn the_node_itself_needs_no_right_pays_no_quota_and_causes_no_audit_event() {
     cluster.runtime.block_on(async {
         cluster.create_topic(1).await;
         cluster.set_quota().await;
-        until(async || produce(&cluster.client("admin", HOME), 1, "on-1").await == (ErrorCode::None, true)).await;
+        until_async("a throttled write", async || {
+            produce(&cluster.client("admin", HOME), 1, "on-1").await == (ErrorCode::None, true)
+        })
+        .await;
         assert_eq!(produce(&node, 1, "on-1").await, (ErrorCode::None, false));
 
         // The denial is the last event, so any event of the node's would be before it.
@@ -237,7 +236,7 @@ fn the_node_itself_needs_no_right_pays_no_quota_and_causes_no_audit_event() {
         let mut consumer = Consumer::new(&cluster.client("admin", HOME), ConsumerConfig::default());
         consumer.assign_offsets([(TopicPartition::new(AUDIT, PartitionIndex(0)), 0)]);
         let mut events: Vec<Value> = Vec::new();
-        until(async || {
+        until_async("an audit event", async || {
             let polled = consumer.poll(Duration::from_millis(200)).await.unwrap_or_default();
             let values = polled.iter().flat_map(|it| &it.records).filter_map(|record| record.value.as_deref());
             events.extend(values.map(|value| serde_json::from_slice::<Value>(value).unwrap()));
@@ -260,7 +259,7 @@ fn audit_events_have_no_key_and_still_reach_a_topic_that_is_compacted_by_default
         produce(&cluster.client("alice", HOME), 1, "on-1").await;
         let mut consumer = Consumer::new(&cluster.client("admin", HOME), ConsumerConfig::default());
         consumer.assign_offsets([(TopicPartition::new(AUDIT, PartitionIndex(0)), 0)]);
-        until(async || {
+        until_async("an audit event", async || {
             let polled = consumer.poll(Duration::from_millis(200)).await.unwrap_or_default();
             polled.iter().any(|it| !it.records.is_empty())
         })
@@ -276,7 +275,7 @@ fn each_broker_writes_usage_wherever_it_is_led_and_no_user_does() {
     cluster.runtime.block_on(async {
         for server in [1, 2].map(|id| cluster.server(id)) {
             let mut producer = usage::producer(server.broker.clone(), server.own_clients.of_node(Purpose::Usage));
-            until(async || producer.send(USAGE_TOPIC, &records).await[0].is_ok()).await;
+            until_async("a write", async || producer.send(USAGE_TOPIC, &records).await[0].is_ok()).await;
         }
         let image = cluster.server(1).broker.image();
         let leader = image.partition_by_name(USAGE_TOPIC, PartitionIndex(0)).unwrap().leader;

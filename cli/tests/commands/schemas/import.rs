@@ -1,10 +1,10 @@
 //! `weir schema import`.
 
 use std::process::Stdio;
-use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
+use weir_wait::PATIENCE;
 
 use super::other_registry::{Answer, OtherRegistry, error};
 use super::{Shell, register_with_rules, start};
@@ -104,7 +104,7 @@ fn an_interrupted_import_restores_the_mode_and_the_source_never_sees_the_login()
     });
     let shell = Shell::with(&[("WEIR_REGISTRY", &target.url), ("WEIR_USER", "a"), ("WEIR_PASSWORD", "b")]);
     let mut import = shell.command(&format!("schema import {}", source.url)).stderr(Stdio::null()).spawn().unwrap();
-    while !target.requests.recv_timeout(Duration::from_secs(60)).unwrap().line.starts_with("POST") {}
+    while !target.requests.recv_timeout(PATIENCE).unwrap().line.starts_with("POST") {}
     kill_process(Pid::from_child(&import), Signal::TERM).unwrap();
     assert!(!import.wait().unwrap().success());
     let last = target.requests.try_iter().last().unwrap();

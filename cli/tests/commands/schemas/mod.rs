@@ -8,12 +8,12 @@ mod subjects;
 
 use std::fs;
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_client::http::header::{CONTENT_TYPE, HeaderMap};
 use weir_client::http::{HttpClient, Limits, Proxies, Request};
+use weir_wait::PATIENCE;
 
 use crate::broker::Broker;
 use crate::commands::CommandOutput;
@@ -107,7 +107,7 @@ fn register_with_rules(broker: &Broker, subject: &str) {
         headers: HeaderMap::from_iter([(CONTENT_TYPE, "application/json".parse().unwrap())]),
         body: Some(body.to_string().into()),
     };
-    let limits = Limits { max_body_bytes: 1 << 20, timeout: Duration::from_secs(60) };
+    let limits = Limits { max_body_bytes: 1 << 20, timeout: PATIENCE };
     let answer = block_on(HttpClient::new(None, Proxies::default(), limits).send(&request)).unwrap();
     assert!(answer.status.is_success(), "{:?}", answer.body);
 }

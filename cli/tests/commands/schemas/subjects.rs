@@ -1,6 +1,7 @@
 //! The life of a subject.
 
 use serde_json::json;
+use weir_wait::{matching, until};
 
 use super::other_registry::{OtherRegistry, error};
 use super::{Shell, start};
@@ -18,8 +19,8 @@ fn a_subject_is_registered_shown_compared_and_deleted() {
     shell.prepare(&["schema register a/b-value 2.avsc"]);
     shell.weir("schema list").printed("SUBJECT    VERSION  ID  TYPE  STATE\na/b-value        2   2  AVRO  live\n");
     // A Tab gives up early on a busy machine, so it is pressed again.
-    let tab = |_| shell.command("-- 'weir schema get a' a").env("_WEIR_COMPLETE", "bash").output().unwrap().stdout;
-    assert_eq!((0..100).map(tab).find(|names| !names.is_empty()).unwrap(), b"a/b-value\n");
+    let tab = || shell.command("-- 'weir schema get a' a").env("_WEIR_COMPLETE", "bash").output().unwrap().stdout;
+    assert_eq!(until("a completion", || matching(tab(), |names| !names.is_empty())), b"a/b-value\n");
 
     let diff = shell.weir("schema diff a/b-value").out;
     assert!(diff.contains("\n+    {\"name\": \"note\"") && diff.contains("(backward): yes"), "{diff}");

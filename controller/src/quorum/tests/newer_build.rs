@@ -206,7 +206,7 @@ fn a_follower_that_is_sent_a_record_of_a_newer_build_says_so_and_takes_no_furthe
     let unknown = EntryPayload::Normal(Change(Bytes::from_static(OF_UNKNOWN_TYPE)));
     // The answer does not matter, because the entry is in the log either way.
     let _ = send(&service, vec![Entry { log_id: log_id(1, 3), payload: unknown }], 3);
-    let failure = heard.recv_timeout(Duration::from_secs(20)).unwrap();
+    let failure = heard.recv_timeout(weir_wait::PATIENCE).unwrap();
     let said = failure.to_string();
     assert!(matches!(&*failure, ControllerFailure::OfNewerBuild { .. }), "{said}");
     assert!(["offset 3", "type 99", "upgrade this node"].iter().all(|words| said.contains(words)), "{said}");

@@ -1,15 +1,13 @@
 //! A connection for one request at a time: answers in pieces, of every size, and with extra bytes behind them.
 
-use std::time::Duration;
-
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use weir_client::{Address, ClientConfig, ClientError, SerialConnection};
 use weir_protocol::messages::{MetadataRequest, MetadataResponse};
+use weir_wait::PATIENCE;
 
 use crate::fake_broker::FakeBroker;
 
-const WITHIN: Duration = Duration::from_secs(10);
 const VERSION: i16 = 12;
 
 /// A proxy to `broker` that sends each answer followed by `behind`, `piece` bytes at a time.
@@ -39,7 +37,7 @@ async fn relay(broker: FakeBroker, piece: usize, behind: &'static [u8]) -> Addre
 }
 
 async fn metadata(connection: &mut SerialConnection) -> Result<MetadataResponse, ClientError> {
-    connection.call(&MetadataRequest::default().with_topics(None), VERSION, WITHIN).await
+    connection.call(&MetadataRequest::default().with_topics(None), VERSION, PATIENCE).await
 }
 
 #[tokio::test]

@@ -3,25 +3,15 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::task::yield_now;
-use tokio::time::timeout;
 use weir_schema::frame::SchemaId;
+use weir_wait::until_async;
 
 use super::memory_log::{Mishap, Stored, stored};
-use super::node::{LONG, Node};
+use super::node::Node;
 use super::*;
 use crate::registry::errors;
 use crate::registry::store::Patience;
 use crate::registry::store::log::Failure;
-
-async fn until(is_reached: impl Fn() -> bool) {
-    let wait = async {
-        while !is_reached() {
-            yield_now().await;
-        }
-    };
-    timeout(LONG, wait).await.unwrap();
-}
 
 #[test]
 fn registrations_at_three_nodes_at_once_get_one_id_and_version_for_each_schema() {
@@ -70,7 +60,7 @@ fn the_change_of_a_client_that_goes_away_is_audited_and_holds_up_no_other() {
     node.runtime.block_on(async {
         tokio::select! {
             answer = node.exchange("POST /subjects/s/versions", &body) => panic!("{answer}"),
-            () = until(|| node.log.lock().end == 1) => {}
+            () = until_async("the append", async || node.log.lock().end == 1) => {}
         }
     });
     assert_eq!(*node.user.audit.lock(), ["registered version 1 of subject s with id 1 (not confirmed)"]);
@@ -86,7 +76,7 @@ fn reads_at_the_same_time_share_one_question_and_a_node_follows_without_any() {
     node.runtime.block_on(join_all((0..20).map(|_| node.exchange("GET /subjects", ""))));
     assert_eq!(node.log.lock().rounds, rounds + 1);
     node.peer().add("s", numbered(2));
-    node.runtime.block_on(until(|| node.registry.has("s", SchemaId::Number(2))));
+    node.runtime.block_on(until_async("the schema", async || node.registry.has("s", SchemaId::Number(2))));
 }
 
 #[test]
@@ -98,7 +88,7 @@ fn without_a_leader_the_loaded_state_answers_but_never_with_404() {
     node.log.lock().outage = outage();
     assert!(is_retried(node.get("/subjects")));
     node.log.lock().outage = None;
-    node.runtime.block_on(until(|| node.registry.has("s", SchemaId::Number(1))));
+    node.runtime.block_on(until_async("the schema", async || node.registry.has("s", SchemaId::Number(1))));
 
     node.log.lock().outage = outage();
     assert_eq!(node.get("/subjects"), json!(["s"]));

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use http_body_util::BodyExt;
 use parking_lot::Mutex;
@@ -13,15 +12,13 @@ use weir_client::{Address, ClientConfig};
 use weir_private::troubles::Trouble;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::BrokerId;
+use weir_wait::PATIENCE;
 
 use super::memory_log::MemoryLog;
 use crate::host::{Caller, Host, RegistrySettings, Resource};
 use crate::registry::Registry;
 use crate::registry::store::Patience;
 use crate::web::{Body, Head, Request, Response};
-
-/// A time that no test reaches, even on a busy machine.
-pub(super) const LONG: Duration = Duration::from_secs(60);
 
 #[derive(Clone)]
 pub(super) struct Node {
@@ -34,7 +31,7 @@ pub(super) struct Node {
 
 impl Node {
     pub(super) fn new() -> Self {
-        Self::with_patience(Patience { short: LONG, long: LONG })
+        Self::with_patience(Patience { short: PATIENCE, long: PATIENCE })
     }
 
     pub(super) fn with_patience(patience: Patience) -> Self {
@@ -43,7 +40,7 @@ impl Node {
 
     /// Another node of the same cluster, or this one after a restart.
     pub(super) fn peer(&self) -> Self {
-        Self::on(self.log.clone(), self.runtime.clone(), Patience { short: LONG, long: LONG })
+        Self::on(self.log.clone(), self.runtime.clone(), Patience { short: PATIENCE, long: PATIENCE })
     }
 
     fn on(log: Arc<MemoryLog>, runtime: Arc<Runtime>, patience: Patience) -> Self {
