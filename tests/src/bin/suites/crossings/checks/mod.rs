@@ -1,6 +1,6 @@
 //! The rules that are checked after each round, when no operation is under way and the load goes on.
 //!
-//! No rule has a deadline but [`PATIENCE`](crate::crossings::PATIENCE).
+//! No rule has a deadline but [`weir_wait::PATIENCE`].
 
 pub(crate) mod deliveries;
 mod health;
