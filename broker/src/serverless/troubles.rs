@@ -58,13 +58,13 @@ impl ScalingTroubles {
 
     /// Takes the failure to start a broker that has replicas. A provisioner's error is a cause, a semicolon and a remedy.
     pub(super) fn on_failed_start(&mut self, broker: BrokerId, error: &str) {
-        let (cause, way_out) = error.split_once("; ").unwrap_or((error, "see `weir cluster autoscale`"));
+        let (cause, remedy) = error.split_once("; ").unwrap_or((error, "see `weir cluster autoscale`"));
         let trouble = Trouble {
             facts: Facts::default(),
             severity: Severity::Problem,
             what: format!("added broker {broker} cannot be started: {cause}"),
             effect: "Partitions that have no other replica wait for it.".to_owned(),
-            next: way_out.to_owned(),
+            next: remedy.to_owned(),
         };
         self.troubles.raise(&key(broker), trouble);
         self.unstarted.insert(broker);

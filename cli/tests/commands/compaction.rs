@@ -30,7 +30,7 @@ fn a_compacted_topic_keeps_the_last_record_of_each_key_and_tells_what_that_saved
 }
 
 #[test]
-fn a_topic_that_is_not_compacted_is_told_with_the_way_out() {
+fn a_topic_that_is_not_compacted_is_told_with_the_remedy() {
     let broker = Broker::start_with(&["log.cleaner.enable=false".to_owned()]);
     broker.weir("topic create orders -o json").json();
     broker.weir("topic clean orders").failed(1, &["does not include compact", "`weir config set topic orders"]);

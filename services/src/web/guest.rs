@@ -51,11 +51,11 @@ impl<'a> Guest<'a> {
         }
         let Some(caller) = self.entrance.log_in(&self.peer, header, client_id).await else {
             let cause = if header.is_some() { "The credentials were rejected" } else { "This listener needs a login" };
-            let way_out = match self.schemes {
+            let remedy = match self.schemes {
                 [] => "set web.security.listener.name to a listener with passwords, tokens or certificates".to_owned(),
                 schemes => format!("send a Kafka user's credentials as Authorization: {}", schemes.join(" or ")),
             };
-            return Err(Refusal::new(StatusCode::UNAUTHORIZED, format!("{cause}: {way_out}")));
+            return Err(Refusal::new(StatusCode::UNAUTHORIZED, format!("{cause}: {remedy}")));
         };
         self.note_login();
         *self.login.lock() = Some(Login { authorization, client_id, caller: caller.clone() });

@@ -52,7 +52,7 @@ pub enum BucketError {
     #[error("{0}")]
     Invalid(String),
     /// The store, or the way to it, has failed.
-    #[error("{url}: {cause}; {}", fault.way_out())]
+    #[error("{url}: {cause}; {}", fault.remedy())]
     Store {
         /// The bucket.
         url: String,
@@ -113,7 +113,7 @@ pub enum Fault {
 
 impl Fault {
     /// The advice to an operator.
-    pub fn way_out(self) -> &'static str {
+    pub fn remedy(self) -> &'static str {
         match self {
             Self::Away => "check that the store runs, and bucket.endpoint, the network and the proxies",
             Self::Busy => "wait for the store to recover; if this lasts, check its health and its limits on requests",

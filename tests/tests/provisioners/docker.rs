@@ -190,7 +190,7 @@ async fn a_container_that_does_not_stop_is_not_removed() {
 }
 
 #[tokio::test]
-async fn a_missing_image_or_engine_is_told_with_the_way_out() {
+async fn a_missing_image_or_engine_is_told_with_the_remedy() {
     fails(description(&["serverless.docker.image=weir:other"], &[]).await, &["weir:other", "docker/build"]);
     let setup = docker();
     let missing = format!("serverless.docker.socket={}", setup.dir.path().join("missing").display());

@@ -102,7 +102,7 @@ async fn a_set_that_does_not_fit_is_not_scaled() {
 }
 
 #[tokio::test]
-async fn missing_rights_or_a_missing_set_are_told_with_the_way_out() {
+async fn missing_rights_or_a_missing_set_are_told_with_the_remedy() {
     let setup = kubernetes();
     fails(setup.with(&["serverless.kubernetes.namespace=other"]).unwrap().list().await, &["403", "other/", "Role"]);
     setup.server.interfere(|_, _| Some(Reply::failure(404, "not found")));

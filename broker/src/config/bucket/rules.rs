@@ -131,9 +131,8 @@ pub(in crate::config) fn check_topic(
     }
     let values = Values { layers, set: configs, prefix: "" };
     if values.is_compacted() {
-        let way_out =
-            if was_tiered && layers.settings.flag(key!("serverless.enable")) { TIERED_BY_DEFAULT } else { "" };
-        return Err(format!("{ONLY_DELETE}{way_out}"));
+        let remedy = if was_tiered && layers.settings.flag(key!("serverless.enable")) { TIERED_BY_DEFAULT } else { "" };
+        return Err(format!("{ONLY_DELETE}{remedy}"));
     }
     if is_internal(name) {
         return Err(format!("The internal topic {name} cannot be tiered."));

@@ -47,7 +47,7 @@ fn refused(pairs: &[&str], words: &str) {
 }
 
 #[test]
-fn a_mechanism_that_cannot_work_is_refused_with_the_way_out() {
+fn a_mechanism_that_cannot_work_is_refused_with_the_remedy() {
     refused(&[SASL], "Kerberos (GSSAPI, the default) is not supported: use SCRAM-SHA-512");
     refused(&[SASL, "sasl.enabled.mechanisms=OAUTHBEARER"], "unsigned tokens are never accepted");
     refused(&[SASL, "sasl.enabled.mechanisms=AWS_MSK_IAM"], "secrets.key.file");

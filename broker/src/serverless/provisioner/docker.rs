@@ -198,7 +198,7 @@ impl Docker {
         let log_driver = engine.log_driver().await?;
         let description = self.description(order, log_driver.as_deref())?;
         let answer = engine.send(Method::POST, &format!("create?name={name}"), Some(description)).await?;
-        let way_out = match answer.status {
+        let remedy = match answer.status {
             StatusCode::NOT_FOUND => format!("; build {image} with docker/build or pull it, or set {IMAGE}"),
             StatusCode::BAD_REQUEST => format!("; check {MOUNTS}, {IMAGE}, {MEMORY} and {CPU}"),
             StatusCode::CONFLICT => match self.container(engine, order.broker).await? {
@@ -208,7 +208,7 @@ impl Docker {
             },
             _ => String::new(),
         };
-        let created = answer.read(&format!("create container {name}")).map_err(|error| error + &way_out);
+        let created = answer.read(&format!("create container {name}")).map_err(|error| error + &remedy);
         created.map(|Created { id }| id)
     }
 

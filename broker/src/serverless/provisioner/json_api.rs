@@ -143,14 +143,14 @@ impl Answer<'_> {
             return Ok(());
         }
         let JsonApi { name, address_key, token_file, .. } = self.api;
-        let way_out = match (self.status, token_file) {
+        let remedy = match (self.status, token_file) {
             (StatusCode::UNAUTHORIZED, Some((key, _))) => format!("; check the token in the file of {key}"),
             (StatusCode::UNAUTHORIZED, None) => "; no token was sent".to_owned(),
             (status, _) if status.is_redirection() => format!("; redirections are not followed: set {address_key}"),
             _ => String::new(),
         };
         let message = self.message().map(|message| format!(" ({message})")).unwrap_or_default();
-        Err(format!("on the request to {action}, {name} answers {}{message}{way_out}", self.status))
+        Err(format!("on the request to {action}, {name} answers {}{message}{remedy}", self.status))
     }
 
     /// The body of a request that succeeded.

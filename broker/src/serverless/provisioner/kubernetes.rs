@@ -92,12 +92,12 @@ impl Kubernetes {
     /// Sends a request; the statuses with a known remedy are errors.
     async fn send(&self, method: Method, path: &str, body: Option<Value>, action: &str) -> Result<Answer<'_>, String> {
         let answer = self.api.send(method, path, body).await?;
-        let way_out = match answer.status {
+        let remedy = match answer.status {
             StatusCode::FORBIDDEN => ROLE.to_owned(),
             StatusCode::NOT_FOUND => format!("create it as in docker/kubernetes.yaml, or check {SET} and {NAMESPACE}"),
             _ => return Ok(answer),
         };
-        answer.check(action).map(|()| answer).map_err(|error| format!("{error}; {way_out}"))
+        answer.check(action).map(|()| answer).map_err(|error| format!("{error}; {remedy}"))
     }
 
     async fn view(&self) -> Result<View, String> {

@@ -114,7 +114,7 @@ fn a_trust_store_of_each_tool_gives_its_certificates() {
 }
 
 #[test]
-fn an_error_names_the_file_the_cause_and_the_way_out_but_no_password() {
+fn an_error_names_the_file_the_cause_and_the_remedy_but_no_password() {
     let wrong = "keystore.password=wrong-secret";
     let cases: [(&str, &[&str], &str); 9] = [
         ("jdk8.jks", &[wrong], "ssl.keystore.password is not its password"),

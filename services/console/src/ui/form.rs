@@ -84,7 +84,7 @@ impl Form {
                 div #plan {
                     @match &problem {
                         Some(problem) if is_asked => div role="alert" {
-                            (parts::notice(Tone::Bad, &problem.message, way_out(visit, problem)))
+                            (parts::notice(Tone::Bad, &problem.message, remedy(visit, problem)))
                         },
                         Some(problem) => p.muted { (text::sentence(&problem.message)) },
                         None => {},
@@ -110,7 +110,7 @@ impl Form {
 }
 
 /// Kafka's errors do not name the right that is missing, but the brokers note it.
-fn way_out(visit: &Visit, problem: &Problem) -> Markup {
+fn remedy(visit: &Visit, problem: &Problem) -> Markup {
     html! {
         @if let Some(command) = &problem.command {
             (parts::command(command))

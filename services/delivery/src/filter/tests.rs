@@ -62,7 +62,7 @@ fn one_of_several_patterns_suffices_and_a_null_part_is_absent() {
 }
 
 #[test]
-fn a_wrong_pattern_is_refused_with_the_way_out() {
+fn a_wrong_pattern_is_refused_with_the_remedy() {
     for (rule, advice) in [
         ("{", "write it like"),
         ("{}", "names no field"),

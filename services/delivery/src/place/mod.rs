@@ -70,7 +70,7 @@ pub(crate) async fn try_out(folder: &Folder) -> Result<(), Halt> {
         let read = folder.get(&name, 1).await.and(folder.list("_trial").await);
         read.and(folder.delete(&[name]).await)
     };
-    let late = |_| Halt::wait(format!("{}: the store does not answer", folder.url()), way_out(Fault::Away));
+    let late = |_| Halt::wait(format!("{}: the store does not answer", folder.url()), remedy(Fault::Away));
     Ok(tokio::time::timeout(TRIAL_TIMEOUT, trial).await.map_err(late)??)
 }
 
@@ -107,7 +107,7 @@ impl From<BucketError> for Halt {
     fn from(error: BucketError) -> Self {
         let restore = "restore it from a copy, and let no other program change or expire it";
         match error {
-            BucketError::Store { url, fault, cause } => Self::wait(format!("{url}: {cause}"), way_out(fault)),
+            BucketError::Store { url, fault, cause } => Self::wait(format!("{url}: {cause}"), remedy(fault)),
             BucketError::Missing { name } => Self::wait(format!("the object {name} is missing"), restore),
             BucketError::Damaged { name, reason } => Self::wait(format!("{name} is damaged: {reason}"), restore),
             other => Self::wait(other, "correct --to or the node's bucket"),
@@ -116,7 +116,7 @@ impl From<BucketError> for Halt {
 }
 
 /// The bucket's own advice names only settings of the node.
-fn way_out(fault: Fault) -> &'static str {
+fn remedy(fault: Fault) -> &'static str {
     match fault {
         Fault::Away => "check that the store runs, and --endpoint or bucket.endpoint, the network and the proxies",
         Fault::WrongCredentials => "check --access-key-id and --secret-key-file, or else the node's credentials",
@@ -124,6 +124,6 @@ fn way_out(fault: Fault) -> &'static str {
         Fault::NoBucket => "create the bucket, or correct --to or bucket.url",
         Fault::Tls => "name the store's CA in --ca-file or bucket.ca.location, or correct the endpoint",
         Fault::Unexpected => "check that --endpoint or bucket.endpoint is the address of the store's S3 API",
-        other => other.way_out(),
+        other => other.remedy(),
     }
 }

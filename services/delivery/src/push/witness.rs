@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::outcome::{Outcome, Verdict};
 use crate::halt::Halt;
 
-const WAY_OUT: &str = "see its log and its load, or raise --call-timeout; if one record is the cause, answer it with \
+const REMEDY: &str = "see its log and its load, or raise --call-timeout; if one record is the cause, answer it with \
                        500, or skip it with --filter or --max-age";
 
 /// Numbers the calls of all partitions of a job.
@@ -32,7 +32,7 @@ impl Witness {
             (Outcome::Overwhelmed(halt), 1) if self.latest_success.load(Relaxed) > number => {
                 Outcome::Failed(format!("{}, while it takes other records", halt.cause))
             }
-            (Outcome::Overwhelmed(halt), 1) => Outcome::Overwhelmed(Halt::wait(halt.cause, WAY_OUT)),
+            (Outcome::Overwhelmed(halt), 1) => Outcome::Overwhelmed(Halt::wait(halt.cause, REMEDY)),
             (outcome, _) => outcome,
         }
     }

@@ -29,7 +29,7 @@ fn a_table_gets_a_name_that_needs_no_quotes() {
 }
 
 #[test]
-fn a_refusal_names_the_option_and_the_way_out() {
+fn a_refusal_names_the_option_and_the_remedy() {
     let cases = [
         ("", "name a target"),
         ("table files", "one target"),

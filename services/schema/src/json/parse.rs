@@ -126,13 +126,10 @@ impl<'a> Parser<'a> {
         let reference = self.read(keyword, "a string", Value::as_str)?;
         let resolve = if keyword == "$ref" { Documents::resolve } else { Documents::resolve_dynamic };
         let Some(target) = resolve(self.documents, self.at, reference) else {
-            let way_out = "No URL or file is read: register the target, and name it in \"references\"";
+            let remedy = "No URL or file is read: register the target, and name it in \"references\"";
             self.refuse(
                 keyword,
-                &format!(
-                    "names {}, which is neither in the schema nor in its references. {way_out}",
-                    quoted(reference)
-                ),
+                &format!("names {}, which is neither in the schema nor in its references. {remedy}", quoted(reference)),
             );
             return Some(Id::ANY);
         };

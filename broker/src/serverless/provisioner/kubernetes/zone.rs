@@ -19,11 +19,11 @@ pub async fn zone_of_kubernetes_node(settings: &Settings) -> Result<Option<Strin
     let name = object_name(settings.text(KUBERNETES_NODE).to_owned()).map_err(refused)?;
     let api = api_server(settings)?;
     let answer = api.send(Method::GET, &format!("/api/v1/nodes/{name}"), None).await.map_err(refused)?;
-    let way_out = if answer.status == StatusCode::FORBIDDEN {
+    let remedy = if answer.status == StatusCode::FORBIDDEN {
         "; let this pod's service account get nodes, or set broker.rack"
     } else {
         ""
     };
-    let node: Tree = answer.read(&format!("show node {name}")).map_err(|error| refused(error + way_out))?;
+    let node: Tree = answer.read(&format!("show node {name}")).map_err(|error| refused(error + remedy))?;
     Ok(node["metadata"]["labels"][ZONE_LABEL].as_str().filter(|zone| !zone.is_empty()).map(str::to_owned))
 }

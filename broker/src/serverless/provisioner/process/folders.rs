@@ -119,14 +119,14 @@ impl Folders {
         if has_data(&folder) {
             return Ok(());
         }
-        let way_out = match self.left_behind(broker) {
+        let remedy = match self.left_behind(broker) {
             Some(found) => {
                 let (found, home, folder) = (found.display(), self.home.display(), folder.display());
                 format!("they seem to be in {found}: run `mkdir -p '{home}' && mv -T '{found}' '{folder}'`")
             }
             None => format!("put that folder back, mount its volume, or correct {DIR}"),
         };
-        Err(format!("it has replicas, and their folder {} is missing or empty; {way_out}", folder.join(DATA).display()))
+        Err(format!("it has replicas, and their folder {} is missing or empty; {remedy}", folder.join(DATA).display()))
     }
 
     /// The broker's folder in a place beside the node's directory, as after that directory was renamed.

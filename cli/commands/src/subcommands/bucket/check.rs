@@ -164,7 +164,7 @@ fn of_step(step: &Step, trial: &Trial) -> Outcome {
     };
     let problem = |cause: &str, next: &str| found(Severity::Problem, format!("cannot {doing}: {cause}"), effect, next);
     match &step.outcome {
-        Err(BucketError::Store { fault, cause, .. }) => problem(cause, fault.way_out()),
+        Err(BucketError::Store { fault, cause, .. }) => problem(cause, fault.remedy()),
         Err(error) => {
             let message = error.to_string();
             let (cause, next) = message.split_once("; ").unwrap_or((&message, "check the bucket's settings"));
@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_failed_step_is_a_problem_with_its_way_out_and_the_rest_are_notes() {
+    fn a_failed_step_is_a_problem_with_its_remedy_and_the_rest_are_notes() {
         let step = |name, outcome| Step { name, outcome };
         let mut trial = Trial {
             steps: vec![

@@ -24,7 +24,7 @@ const REPLACE_REPLICA: &str = "if another replica is intact, Weir's next scrub f
     drops damage beyond what was flushed";
 
 /// The next step for a problem in a topic's partition, or in the metadata log.
-pub(super) fn way_out(problem: &Problem, is_metadata_log: bool) -> &'static str {
+pub(super) fn remedy(problem: &Problem, is_metadata_log: bool) -> &'static str {
     match problem {
         Problem::Io(error) if error.kind() == ErrorKind::PermissionDenied => AS_OWNER,
         Problem::Io(error) if UnknownKey::is_cause_of(error) => {

@@ -8,7 +8,7 @@ use weir_admin::finding::{counted, some};
 use weir_protocol::ordered::Ordered;
 use weir_storage::inspect::{Finding, MAX_FINDINGS, Problem, Report, Verifier};
 
-use super::remedy::way_out;
+use super::remedy::remedy;
 use super::{Input, Paths, shown};
 use crate::error::CommandError;
 use crate::input::help::examples;
@@ -124,7 +124,7 @@ impl Printer {
             path: path.to_string_lossy().into_owned(),
             position: *position,
             problem: problem.to_string(),
-            next: way_out(problem, is_metadata_log),
+            next: remedy(problem, is_metadata_log),
         }))
     }
 
@@ -133,12 +133,12 @@ impl Printer {
             self.outcome.findings.extend(findings);
             return Ok(());
         }
-        let mut last_way_out = "";
+        let mut last_remedy = "";
         for Found { damage, path, position, problem, next } in findings {
             let severity = if damage { "damage" } else { "note" };
             let place = position.map_or_else(String::new, |position| format!(" at byte {position}"));
             output::print(&terminal::escaped(&format!("{severity}: {path}{place}: {problem}"), &[]))?;
-            if std::mem::replace(&mut last_way_out, next) != next {
+            if std::mem::replace(&mut last_remedy, next) != next {
                 output::print(&format!("  {next}"))?;
             }
         }

@@ -36,7 +36,7 @@ pub(super) fn listing<'a>(visit: &'a Visit, refusals: &'a [Refusal]) -> Listing<
     let refused =
         |it: &Refusal| html! { bdi { (text::sentence(&attempt(&it.cause))) } small { (text::plain(&it.via)) } };
     let button = |refusal: &Refusal| {
-        html! { @if let Some((label, link)) = way_out(visit, refusal) { a.button.small href=(link) { (label) } } }
+        html! { @if let Some((label, link)) = remedy(visit, refusal) { a.button.small href=(link) { (label) } } }
     };
     Listing::new(visit, "refusals", refusals)
         .column(Column::text("User", |it: &Refusal| or_none(it.user.as_deref().map(text::name))))
@@ -69,7 +69,7 @@ fn cause(Refusal { cause, .. }: &Refusal) -> Markup {
     }
 }
 
-fn way_out(visit: &Visit, refusal: &Refusal) -> Option<(&'static str, Link)> {
+fn remedy(visit: &Visit, refusal: &Refusal) -> Option<(&'static str, Link)> {
     match &refusal.cause {
         // The subject may not exist, and the list then teaches how to register it.
         Cause::Schema { subject, .. } => Some(("Schemas", visit.link("schemas").with("q", subject))),

@@ -129,13 +129,13 @@ pub(super) fn wrong_keys_region_and_clock_are_named(place: &Place<'_>) -> Outcom
     site.wait_for_trouble(&["bucket.secret.access.key"])?;
     site.node(1).options_mut().settings.pop();
     // SeaweedFS minds neither, so the proxy answers as S3 does.
-    for (refusal, way_out) in [
+    for (refusal, remedy) in [
         (Fault::Refusal(301, "PermanentRedirect"), "set bucket.region"),
         (Fault::Refusal(403, "RequestTimeTooSkewed"), "set the clocks"),
     ] {
         proxy.always(refusal);
         site.restart()?;
-        site.wait_for_trouble(&[way_out])?;
+        site.wait_for_trouble(&[remedy])?;
         topic.write(100)?;
     }
     assert_eq!(topic.tiers()?.local_start, 0);

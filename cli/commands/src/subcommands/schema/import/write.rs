@@ -71,8 +71,8 @@ async fn enter_import<'a>(
         let fields = registry.setting(Setting::Mode, scope).await?;
         let mode = fields.and_then(|fields| Some(fields.get("mode")?.as_str()?.to_owned()));
         if mode.as_deref() == Some(IMPORT) {
-            let way_out = config_command(scope, "--mode readwrite");
-            remark(&format!("the mode is IMPORT already, and stays so: {way_out} lets clients register"));
+            let remedy = config_command(scope, "--mode readwrite");
+            remark(&format!("the mode is IMPORT already, and stays so: {remedy} lets clients register"));
         } else if mode.is_some() || contexts.contains(&scope) {
             to_change.push(EarlierMode { scope, mode });
         }
