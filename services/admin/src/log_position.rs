@@ -7,7 +7,6 @@ use std::str::FromStr;
 use weir_client::{Client, Isolation, OffsetSpec};
 use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::ordered::Ordered;
 
 use crate::failure::Failed;
 use crate::text::{quantity, timestamp};
@@ -89,7 +88,7 @@ pub async fn resolve(
         let wanted: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
         let listed = client.list_offsets(&wanted, isolation).await;
         let listed = listed.map_err(|error| Failed::new("find the position in the log", error))?;
-        Ok(listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).into_map())
+        Ok(listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect())
     };
     let (mut starts, mut ends, mut times) = (HashMap::new(), HashMap::new(), HashMap::new());
     if !matches!(position, LogPosition::Latest | LogPosition::At(_)) {

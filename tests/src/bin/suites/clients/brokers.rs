@@ -177,7 +177,9 @@ pub(crate) fn start_reference_cluster(
     for node in &mut nodes {
         node.settings.push(TELEMETRY.to_owned());
     }
-    let nodes = NodeOptions::of_apache_kafka(nodes, &REFERENCE_JVM_FLAGS);
+    // Followers copy the drivers' largest records through the heap. With less of it, they drop out of the ISR.
+    let flags = [&REFERENCE_JVM_FLAGS[..], &["-Xms1536m", "-Xmx1536m"]].concat();
+    let nodes = NodeOptions::of_apache_kafka(nodes, &flags);
     let cluster = Cluster::of(nodes)?;
     println!("Apache Kafka's {NODES} nodes serve");
     let endpoint = cluster_endpoint(name, &dir, &cluster, ssl_bootstrap, certificates);

@@ -56,7 +56,7 @@ struct Options {
     minutes: u32,
     /// The seed of the schedule; by default `WEIR_TESTS_SEED`, or a random one.
     #[arg(long)]
-    seed: Option<u32>,
+    seed: Option<u64>,
     /// Only clusters of so many nodes.
     #[arg(long, value_parser = ["1", "3"])]
     nodes: Option<String>,
@@ -110,7 +110,7 @@ pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
             };
             let operations = OPERATIONS.iter().filter(|it| fits(it) && is_chosen(it.name)).collect();
             let storage = if has_bucket { Storage::Bucket } else { Storage::Plain };
-            let (seed, time) = (first_seed.wrapping_add(life), share * shares / lives);
+            let (seed, time) = (first_seed.wrapping_add(life.into()), share * shares / lives);
             let run = Run { nodes, storage, mode, seed, time, operations, is_keyed_only: options.keyed_only };
             run.carry_out(&mut verdict)?;
         }

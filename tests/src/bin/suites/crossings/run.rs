@@ -33,7 +33,7 @@ pub(crate) struct Run {
     pub(crate) nodes: usize,
     pub(crate) storage: Storage,
     pub(crate) mode: Mode,
-    pub(crate) seed: u32,
+    pub(crate) seed: u64,
     pub(crate) time: Duration,
     pub(crate) operations: Vec<&'static Operation>,
     pub(crate) is_keyed_only: bool,
@@ -57,7 +57,7 @@ impl Run {
 
     fn live(&self, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
         let (began, failed_before) = (Instant::now(), verdict.failed());
-        let mut random = StdRng::seed_from_u64(self.seed.into());
+        let mut random = StdRng::seed_from_u64(self.seed);
         let (mut stage, loads) =
             Stage::set(dir, self.nodes, self.storage, self.mode, self.is_keyed_only, random.random())?;
         let mut without_effect: BTreeSet<&str> = self.operations.iter().map(|operation| operation.name).collect();

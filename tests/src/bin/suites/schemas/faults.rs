@@ -23,10 +23,10 @@ pub(super) fn during(
     cluster: &mut Cluster,
     registry: &Registrations,
     kills: usize,
-    seed: u32,
+    seed: u64,
     work: impl FnMut() -> Result<(), AnyError>,
 ) -> Result<(), AnyError> {
-    let mut random = StdRng::seed_from_u64(seed.into());
+    let mut random = StdRng::seed_from_u64(seed);
     thread::scope(|scope| {
         let killer = scope.spawn(|| (0..kills).try_for_each(|_| kill(cluster, &mut random)));
         let is_over = || killer.is_finished();

@@ -23,7 +23,7 @@ struct Pair {
 
 pub(super) fn compare(
     registry: &Registrations,
-    seed: u32,
+    seed: u64,
     count: usize,
     verdict: &mut Verdict,
 ) -> Result<(), AnyError> {

@@ -41,7 +41,7 @@ struct Options {
     pairs: usize,
     /// The seed of the pairs and of the kills; by default `WEIR_TESTS_SEED`, or a random one.
     #[arg(long)]
-    seed: Option<u32>,
+    seed: Option<u64>,
 }
 
 pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
