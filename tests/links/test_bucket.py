@@ -70,8 +70,7 @@ def restore(cluster):
         node.kill()
         shutil.rmtree(node.folder / "data")
     for node in nodes:
-        # Without their number, a restore waits only a few seconds for a late broker.
-        node.launch("--restore", "--restore-brokers", str(len(nodes)))
+        node.launch("--restore")
     for node in nodes:
         eventually(node.is_ready)
     cluster.settle()

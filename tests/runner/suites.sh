@@ -69,6 +69,8 @@ run_clients() {
 
 suite clients-cluster run_clients_at java "python quix node go"
 suite clients-serverless run_clients_at java "python quix node go"
+suite clients-cluster:confluent-rust run_clients_at "java rust"
+suite clients-serverless:confluent-rust run_clients_at "java rust"
 suite clients-secured run_clients_at java "python node go iam"
 run_clients_at() { counted "$1" target/debug/suites clients "--${1#clients-}" "${@:2}"; }
 

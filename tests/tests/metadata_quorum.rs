@@ -4,13 +4,16 @@
 use std::fs;
 use std::io;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use weir_tests::cluster::{Cluster, Node, NodeOptions, Roles};
 use weir_tests::ports;
 use weir_tests::wire::{NewTopic, Wire};
 use weir_wait::{PATIENCE, until};
+
+/// The longest time without metadata changes after the active controller has died, on a busy machine. One second is usual.
+const MAX_FAILOVER: Duration = Duration::from_secs(10);
 
 fn create(node: &Node, name: &str) -> io::Result<()> {
     let topic = NewTopic { name: name.to_owned(), partitions: 3, configs: &[] };
@@ -32,16 +35,16 @@ fn active(cluster: &Cluster) -> usize {
     })
 }
 
-/// Kills the active controller, has another one make a change, and returns the dead one's place. The cluster suite
-/// checks how long that takes.
+/// Kills the active controller, has another one make a change, and returns the dead one's place.
 fn kill_active(cluster: &mut Cluster, ask: usize, topic: &str) -> usize {
     let place = active(cluster);
     let ask = if ask == place { (ask + 1) % cluster.len() } else { ask };
     cluster.node(place).kill().expect("killed");
-
+    let killed = Instant::now();
     let created = create(cluster.node(ask), topic);
     created
         .unwrap_or_else(|error| panic!("no other controller took over: {error}\n{}", cluster.node(ask).log_tail(20)));
+    assert!(killed.elapsed() < MAX_FAILOVER, "metadata could not be changed for {:?}", killed.elapsed());
     place
 }
 

@@ -12,7 +12,8 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 #[test]
 fn every_test_file_is_a_module_of_main_or_a_target_of_the_manifest() {
     let mut forgotten = Vec::new();
-    for package in entries(paths::repository()) {
+    let folders = || entries(paths::repository()).filter(|path| path.join("Cargo.toml").exists());
+    for package in folders().chain(folders().flat_map(|folder| entries(&folder))) {
         let Ok(main) = fs::read_to_string(package.join("tests/main.rs")) else { continue };
         let manifest = fs::read_to_string(package.join("Cargo.toml")).expect("a manifest");
         let is_rust = |path: &PathBuf| {
