@@ -230,7 +230,10 @@ fn only_tests_depend_on_the_crate_for_waiting() {
 #[test]
 fn every_crate_is_in_the_list() {
     let manifest = fs::read_to_string(repository().join("Cargo.toml")).unwrap();
-    let folders = manifest.lines().filter(|line| line.starts_with("weir-")).filter_map(|line| line.split('"').nth(1));
+    let folders = manifest
+        .lines()
+        .filter(|line| line.starts_with("weir-"))
+        .filter_map(|line| line.split_once("path = \"")?.1.split('"').next());
     let of_product = folders.filter(|folder| *folder != "tests/wait");
     assert_eq!(of_product.chain(["cli"]).collect::<BTreeSet<_>>(), BTreeSet::from(CRATES));
 }
