@@ -1,4 +1,4 @@
-//! The broker's part of the console, and of the commands that share its features. The pages are in `weir_services`.
+//! The broker's part of the console, and of the commands that share its features. The pages are in `weir_console`.
 //!
 //! | module | owns |
 //! |---|---|
