@@ -177,8 +177,8 @@ pub(crate) fn start_reference_cluster(
     for node in &mut nodes {
         node.settings.push(TELEMETRY.to_owned());
     }
-    // Followers copy the drivers' largest records through the heap. With less of it, they drop out of the ISR.
-    let flags = [&REFERENCE_JVM_FLAGS[..], &["-Xms1536m", "-Xmx1536m"]].concat();
+    // Without a cached buffer, each read of a 60 MB record allocates and clears that much, and followers time out.
+    let flags = [&REFERENCE_JVM_FLAGS[..], &["-Djdk.nio.maxCachedBufferSize=134217728"]].concat();
     let nodes = NodeOptions::of_apache_kafka(nodes, &flags);
     let cluster = Cluster::of(nodes)?;
     println!("Apache Kafka's {NODES} nodes serve");
