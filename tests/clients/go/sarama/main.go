@@ -191,7 +191,7 @@ func shapes() error {
 	return err
 }
 
-func large(admin sarama.ClusterAdmin) error {
+func large() error {
 	limit := "70000000"
 	err := admin.CreateTopic(self+"-large", &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: -1, ConfigEntries: map[string]*string{"max.message.bytes": &limit}}, false)
 	if err != nil {
@@ -272,7 +272,10 @@ func (h *holder) until(size int) error {
 	}
 }
 
+var admin sarama.ClusterAdmin
+
 // again repeats a call whose connection ended with a broker that was restarted: this client's admin leaves that to its users.
+// That of version 1.43 also keeps the broken connection, so the call gets a new admin.
 func again(call func() error) error {
 	deadline := time.Now().Add(outcome.Patience)
 	for {
@@ -283,10 +286,14 @@ func again(call func() error) error {
 		}
 		fmt.Fprintln(os.Stderr, "again:", err)
 		time.Sleep(20 * time.Millisecond)
+		if next, err := sarama.NewClusterAdmin(plaintext(), settings()); err == nil {
+			admin.Close()
+			admin = next
+		}
 	}
 }
 
-func groups(admin sarama.ClusterAdmin) error {
+func groups() error {
 	for name, strategy := range map[string]sarama.BalanceStrategy{
 		"range": sarama.NewBalanceStrategyRange(), "round-robin": sarama.NewBalanceStrategyRoundRobin(), "sticky": sarama.NewBalanceStrategySticky()} {
 		group := self + "-" + name
@@ -322,7 +329,7 @@ func groups(admin sarama.ClusterAdmin) error {
 	return nil
 }
 
-func administration(admin sarama.ClusterAdmin) error {
+func administration() error {
 	plain := func(call func() error) string { return strings.ReplaceAll(outcome.Result(again(call)), "\n", " ") }
 	outcome.Line("topic.again", "%s", plain(func() error {
 		return admin.CreateTopic(topic, &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: 1}, false)
@@ -426,8 +433,8 @@ func secured() error {
 }
 
 func main() {
-	admin, err := sarama.NewClusterAdmin(plaintext(), settings())
-	if err != nil {
+	var err error
+	if admin, err = sarama.NewClusterAdmin(plaintext(), settings()); err != nil {
 		panic(err)
 	}
 	outcome.Section("topic", func() error {
@@ -438,9 +445,9 @@ func main() {
 	outcome.Section("idempotent", idempotent)
 	outcome.Section("transactions", transactions)
 	outcome.Section("shapes", shapes)
-	outcome.Section("large", func() error { return large(admin) })
+	outcome.Section("large", large)
 	outcome.Section("offsets", offsets)
-	outcome.Section("groups", func() error { return groups(admin) })
-	outcome.Section("administration", func() error { return administration(admin) })
+	outcome.Section("groups", groups)
+	outcome.Section("administration", administration)
 	outcome.Section("tls", secured)
 }
