@@ -190,6 +190,8 @@ end_of_epoch("no such partition", partition=9)
 end_of_epoch("no such topic", name=f"{NAME}-unknown")
 
 ask("DescribeProducers", "none", topics=[{"name": NAME, "partitionIndexes": [0, 9]}, {"name": f"{NAME}-unknown", "partitionIndexes": [0]}, {"name": "bad/name", "partitionIndexes": [0]}])
+# The first id of a new cluster is 0, which would be printed as it is.
+answer("InitProducerId", 0, transactionalId=None, transactionTimeoutMs=60_000)
 ask("InitProducerId", "idempotent", transactionalId=None, transactionTimeoutMs=60_000)
 ask("InitProducerId", "an id of its own", since=3, transactionalId=None, transactionTimeoutMs=60_000, producerId=7, producerEpoch=3)
 ask("InitProducerId", "an empty transactional id", transactionalId="", transactionTimeoutMs=60_000)

@@ -3,6 +3,7 @@
 from answers import answer, ask
 from answers_topics import NOBODY, id_of, make
 from kafka_batches import batch
+from outcome import until
 
 NAME = "answers-share"
 # Each version of ShareFetch and of ShareAcknowledge has a group of its own.
@@ -102,12 +103,23 @@ def offsets() -> None:
     ask("DeleteShareGroupOffsets", "again", groupId=group, topics=[{"topicName": NAME}])
 
 
+def start_at_zero(group: str) -> None:
+    """Apache Kafka may fail to store a group's start while it creates the topic for that state."""
+
+    def is_stored() -> bool:
+        answer("AlterShareGroupOffsets", 0, groupId=group, topics=starts(0))
+        described = answer("DescribeShareGroupOffsets", 0, groups=[{"groupId": group, "topics": [{"topicName": NAME, "partitions": [0]}]}])
+        return [each["startOffset"] for topic in described["groups"][0]["topics"] for each in topic["partitions"]] == [0]
+
+    until(f"the start of {group}", is_stored)
+
+
 def run() -> None:
     make(NAME)
     records = batch([b"a", b"b", b"c", b"d", b"e"], stamp=1_600_000_000_000)
     answer("Produce", 9, acks=-1, timeoutMs=20_000, topicData=[{"name": NAME, "partitionData": [{"index": 0, "records": records}]}])
     for version in (1, 2):
-        answer("AlterShareGroupOffsets", 0, groupId=GROUP.format(v=version), topics=starts(0))
+        start_at_zero(GROUP.format(v=version))
     heartbeats()
     offsets()
     sessions()
