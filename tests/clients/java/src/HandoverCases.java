@@ -26,7 +26,8 @@ final class HandoverCases {
                 traffic.drain(ledger);
             }
         }
-        Outcome.line("handover.records", "read twice " + ledger.repeats() + ", faults " + ledger.faults());
+        Outcome.line("handover.faults", ledger.faults());
+        Outcome.line("handover.repeats", "read twice " + ledger.repeats());
     }
 
     /** A classic member's commit may be refused during a rebalance, so records may be read twice here; committed ones may not. */

@@ -170,7 +170,9 @@ fn positions() -> Result<(), AnyError> {
     for time in [0, 1_600_000_000_100, 1_700_000_000_000] {
         let mut wanted = TopicPartitionList::new();
         wanted.add_partition_offset(topic, 0, Offset::Offset(time))?;
-        let found = consumer.offsets_for_times(wanted, PATIENCE)?;
+        // librdkafka does not ask again if the leader has moved.
+        let ask = || consumer.offsets_for_times(wanted.clone(), PATIENCE).map_err(std::io::Error::other);
+        let found = weir_wait::try_until(PATIENCE, ask)?;
         line(&format!("times.{time}"), format!("{:?}", found.elements_for_topic(topic)[0].offset()));
     }
     line("assigned", next(&consumer)?.offset());
