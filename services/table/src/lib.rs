@@ -5,6 +5,7 @@
 //! | room | owns |
 //! |---|---|
 //! | `types` | the types of columns, and how a table's columns may change |
+//! | `connect` | the wrapper of Kafka Connect's JSON |
 //! | `mask` | the fields that are left out or hashed |
 //! | `entry` | a record with its schemas |
 //! | `columns` | values in memory, with Parquet's levels |
@@ -13,6 +14,7 @@
 //! | `iceberg` | metadata, manifests and snapshots of format 2; the choice of files to merge and to remove |
 
 pub mod columns;
+pub mod connect;
 pub mod entry;
 pub mod iceberg;
 pub mod mask;

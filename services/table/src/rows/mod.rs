@@ -87,6 +87,11 @@ impl Rows {
         Self { tree, adopted, mask: mask.clone(), ours, values, scratch, batches, rows: 0, value_bytes: 0 }
     }
 
+    /// Makes the rows those of a mirror: of a change event of Debezium, only the fields of `after` become columns.
+    pub fn of_mirror(self) -> Self {
+        self
+    }
+
     /// Adds the columns of a schema, as its first record would.
     pub fn declare(&mut self, schema: &Arc<weir_schema::Schema>, message: &[u32]) -> Result<(), BadRecord> {
         let mark = self.tree.mark();

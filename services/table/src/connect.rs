@@ -1,0 +1,31 @@
+//! The wrapper that Kafka Connect's `JsonConverter` puts around a key or value: `{"schema": ..., "payload": ...}`.
+//!
+//! Connect's users name fields without it, so masks, filters, columns and the keys of a mirror look inside.
+
+use weir_json::{Json, Kind};
+
+/// A key or value with the schema that it carries.
+#[derive(Clone, Copy)]
+pub struct Wrapper<'a> {
+    /// An object with a `type`, or null for data without a schema.
+    pub schema: Json<'a>,
+    /// The data.
+    pub payload: Json<'a>,
+}
+
+impl<'a> Wrapper<'a> {
+    /// `None` unless `json` has exactly these two members.
+    pub fn of(json: Json<'a>) -> Option<Self> {
+        let mut schema = None;
+        let mut payload = None;
+        for (name, value) in json.members() {
+            match name.text() {
+                r#""schema""# if schema.is_none() => schema = Some(value),
+                r#""payload""# if payload.is_none() => payload = Some(value),
+                _ => return None,
+            }
+        }
+        let is_schema = |schema: &Json<'_>| schema.kind() == Kind::Null || schema.get("type").is_some();
+        Some(Self { schema: schema.filter(is_schema)?, payload: payload? })
+    }
+}
