@@ -58,6 +58,7 @@ impl RedriveOptions {
         admin: &Admin,
         topic: &str,
         owner: Owner<'_>,
+        includes_superseded: bool,
         format: Format,
     ) -> Result<(), CommandError> {
         let limits = Limits {
@@ -66,6 +67,9 @@ impl RedriveOptions {
             dry_run: self.dry_run,
         };
         let mut redrive = Redrive::new(admin, topic, owner, limits).await?;
+        if includes_superseded {
+            redrive.include_superseded();
+        }
         let (mut outcome, mut ended_by) = (Ok(()), None);
         while !redrive.is_done() && outcome.is_ok() && ended_by.is_none() {
             let mut portion = pin!(redrive.send_portion(|remark| output::remark(&remark)));
@@ -95,6 +99,7 @@ fn print(report: &Report, owner: Owner<'_>, format: Format) -> Result<(), Comman
         Format::Table if report.sent == 0 => output::print(&format!("{verb} no dead letters of {owner}"))?,
         Format::Table => output::print(&format!("{verb} {} to {topics}", counted(report.sent, "dead letter")))?,
     }
+    report.remarks().iter().for_each(|remark| output::remark(remark));
     if report.sent > 0 {
         output::remark(&format!("every other group that reads {topics} gets these records again too"));
     }

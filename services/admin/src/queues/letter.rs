@@ -8,6 +8,9 @@ use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
 use weir_protocol::share::dead_letter;
 
+/// The header with the name of the delivery that has written a letter.
+pub const DELIVERY: &str = "__dlq.errors.delivery.name";
+
 /// The headers of one writer of dead letters.
 struct Dialect {
     /// The start of the headers that end in `topic`, `partition` and `offset`.
@@ -76,6 +79,11 @@ impl<'a> Letter<'a> {
     /// The share group that has given the record up, if a broker wrote the letter.
     pub fn queue(&self) -> Option<&'a str> {
         str::from_utf8(self.last(dead_letter::GROUP)?).ok()
+    }
+
+    /// The delivery that has given the record up, if one wrote the letter.
+    pub fn delivery(&self) -> Option<&'a str> {
+        str::from_utf8(self.last(DELIVERY)?).ok()
     }
 
     /// The number of deliveries, if a broker wrote the letter.

@@ -6,7 +6,7 @@
 //!
 //! The bookmark moves only after the records are written, so a run that is killed loses none, and the next one repeats at
 //! most one portion. A run ends where the dead-letter topic ended at its start, so records that die again wait for the next.
-//! No letter is deleted.
+//! No letter is deleted. The letters of a topic pass a `Screen` first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice;
@@ -20,10 +20,14 @@ use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
 
 use super::dead_letters::{self, LETTER_ISOLATION, LetterError, Owner, Ranges};
+use super::later::Standing;
 use super::letter::{self, Letter, Origin};
 use super::reader::Reader;
+use super::screen::Screen;
 use super::share_offsets::{begin_at, share_offsets};
 use crate::failure::{Failed, of_producer};
+use crate::finding::counted;
+use crate::text::shell::quoted;
 use crate::topics::lookup::partitions_of;
 
 /// Most records that are read in a portion, which lies between two moves of the bookmark.
@@ -57,6 +61,44 @@ pub struct Report {
     pub unsendable: usize,
     /// Records in the dead-letter topic that are no letters of this owner.
     pub foreign: usize,
+    /// Letters that were skipped, because an earlier one stands for the same record.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub repeated: usize,
+    /// Letters that were skipped, because their key has a later record.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub superseded: usize,
+    /// The delivery that has written the last letter, if one has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delivery: Option<String>,
+    /// Whether keys were not checked, because the user may not see if the topic is compacted.
+    #[serde(skip)]
+    is_unchecked: bool,
+}
+
+fn is_zero(count: &usize) -> bool {
+    *count == 0
+}
+
+impl Report {
+    /// Lines about the letters that were skipped or not checked, and about a better command.
+    pub fn remarks(&self) -> Vec<String> {
+        let skipped = |count, cause| (count > 0).then(|| format!("skipped {} {cause}", counted(count, "dead letter")));
+        let unchecked =
+            format!("keys were not checked for later records, which needs DescribeConfigs on {}", self.name);
+        let better = |name: &String| {
+            let command = format!("weir delivery redrive {}", quoted(name));
+            format!(
+                "`{command}` sends a delivery's dead letters to its target alone; using both commands sends them twice"
+            )
+        };
+        let remarks = [
+            skipped(self.repeated, "whose record an earlier one stands for"),
+            skipped(self.superseded, "whose key has a later record"),
+            self.is_unchecked.then_some(unchecked),
+            self.delivery.as_ref().map(better),
+        ];
+        remarks.into_iter().flatten().collect()
+    }
 }
 
 /// One run.
@@ -72,6 +114,8 @@ pub struct Redrive<'a> {
     unread: Ranges,
     letters: Reader,
     originals: Reader,
+    screen: Option<Screen<'a>>,
+    checks_keys: bool,
     left: usize,
     report: Report,
 }
@@ -85,6 +129,10 @@ impl<'a> Redrive<'a> {
             Owner::Queue(queue) => (queue, share_offsets(admin, queue).await?.into_keys().collect()),
             Owner::Topic(topic) => (topic, partitions_of(admin, topic).await?),
         };
+        let screen = match owner {
+            Owner::Queue(_) => None,
+            Owner::Topic(topic) => Some(Screen::new(admin, topic, limits.max_batch_bytes).await?),
+        };
         let config = |codec| ProducerConfig { codec, create_topics: false, ..ProducerConfig::default() };
         Ok(Self {
             admin,
@@ -95,9 +143,16 @@ impl<'a> Redrive<'a> {
             unread,
             letters: Reader::new(admin, LETTER_ISOLATION, limits.max_batch_bytes),
             originals: Reader::new(admin, Isolation::ReadUncommitted, limits.max_batch_bytes),
+            screen,
+            checks_keys: true,
             left: limits.max_letters,
             report: Report { name: name.to_owned(), dry_run: limits.dry_run, ..Report::default() },
         })
+    }
+
+    /// Also sends the letters whose key has a later record, or may have one.
+    pub fn include_superseded(&mut self) {
+        self.checks_keys = false;
     }
 
     /// Whether all letters are read, or enough are sent.
@@ -128,7 +183,22 @@ impl<'a> Redrive<'a> {
                 self.report.foreign += 1;
                 continue;
             };
-            match self.record_of(&letter, &found).await? {
+            let record = match self.record_of(&letter, &found).await? {
+                Ok(record) => match self.screen(&partition, &letter, &found, offsets.end).await? {
+                    Some(Standing::Current) => Ok(record),
+                    Some(Standing::Unknown) => Err("retention hides whether its key has a later record".to_owned()),
+                    Some(Standing::Superseded) => {
+                        self.report.superseded += 1;
+                        continue;
+                    }
+                    None => {
+                        self.report.repeated += 1;
+                        continue;
+                    }
+                },
+                Err(cause) => Err(cause),
+            };
+            match record {
                 Ok((origin, record)) => {
                     (self.left, bytes) = (self.left - 1, bytes + letter::size_bytes(&record));
                     let record = NewRecord { partition: Some(origin.partition), ..letter.revived(&record) };
@@ -152,6 +222,30 @@ impl<'a> Redrive<'a> {
             self.unread.insert(partition, offsets);
         }
         Ok(())
+    }
+
+    /// The standing of a letter's key; `None` if the letter repeats an earlier one.
+    async fn screen(
+        &mut self,
+        partition: &TopicPartition,
+        letter: &Letter<'_>,
+        found: &Record,
+        end: i64,
+    ) -> Result<Option<Standing>, LetterError> {
+        let Some(screen) = &mut self.screen else { return Ok(Some(Standing::Current)) };
+        // Any producer can write the header, and its text is shown.
+        let is_name = |name: &&str| name.len() < 256 && name.bytes().all(|byte| byte.is_ascii_graphic());
+        if let Some(name) = letter.delivery().filter(is_name) {
+            self.report.delivery = Some(name.to_owned());
+        }
+        if screen.is_repeated(partition, found).await? {
+            return Ok(None);
+        }
+        if !self.checks_keys {
+            return Ok(Some(Standing::Current));
+        }
+        self.report.is_unchecked |= screen.is_compacted.is_none() && letter.delivery().is_none() && found.key.is_some();
+        screen.standing(partition, found, end).await.map(Some)
     }
 
     /// The record that a letter stands for, and its partition; or the reason why it has none.

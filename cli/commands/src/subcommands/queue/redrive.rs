@@ -48,5 +48,5 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         CommandError::Client { .. } => error,
         missing => missing.with_hint(Some(format!("`weir queue create {}` creates it again", quoted(name)))),
     })?;
-    arguments.options.run(admin, topic, Owner::Queue(name), format).await
+    arguments.options.run(admin, topic, Owner::Queue(name), false, format).await
 }

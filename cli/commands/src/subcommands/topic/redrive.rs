@@ -24,13 +24,16 @@ pub(super) struct Arguments {
     /// Redrive the dead letters whose headers name this topic. No other topic is written to.
     #[arg(long, value_name = "TOPIC", add = candidates::topics())]
     to: String,
+    /// Also redrive a dead letter whose key has a later record, which it then replaces.
+    #[arg(long)]
+    include_superseded: bool,
     #[command(flatten)]
     options: RedriveOptions,
 }
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let Arguments { name, to, options } = arguments;
+    let Arguments { name, to, include_superseded, options } = arguments;
     find(admin, name).await?;
     find(admin, to).await?;
-    options.run(admin, name, Owner::Topic(to), format).await
+    options.run(admin, name, Owner::Topic(to), *include_superseded, format).await
 }

@@ -109,6 +109,7 @@ async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result
         @if !redrive.is_done() {
             (parts::notice(Tone::Warning, "The request has reached its time limit. Redrive again to continue with the rest.", ""))
         }
+        @for remark in report.remarks() { p { (text::sentence(&remark)) } }
         @if report.unsendable > 0 {
             @let finding = format!("{} could not be redriven.", figures::counted(report.unsendable, "dead letter"));
             @let causes = html! { @for remark in &remarks { p { (text::sentence(remark)) } } };
