@@ -325,7 +325,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The delivery {{ $labels.delivery }} of {{ $labels.job }} writes dead letters"
-          description: "`weir delivery describe {{ $labels.delivery }}` names the topic that has them, with their causes."
+          description: "`weir delivery describe {{ $labels.delivery }}` names the topic that has them, with their causes. `weir delivery redrive` retries them."
 
       - alert: WeirDeliveryGap
         expr: sum by (job, delivery) (increase(weir_delivery_gap_offsets_total[1h])) > 0

@@ -117,6 +117,7 @@ CASES = {
     "deliveries/{delivery}/alter": Case(delivery, "window=1s", DELIVERY, OF_OWNER),
     "deliveries/{delivery}/pause": Case(delivery, "", DELIVERY, "Topic(Read)"),
     "deliveries/{delivery}/resume": Case(paused_delivery, "", DELIVERY, "Topic(Read)"),
+    "deliveries/{delivery}/redrive": Case(delivery, "", "weir delivery describe NAME | grep ^redrive || true", "Topic(Read)"),
     "deliveries/{delivery}/delete": Case(delivery, "", DELIVERY, "Topic(Read)", destroys=True),
     "new-schema": Case(nothing, 'subject=NAME&schema="int"', SUBJECTS, "Subject(Write)"),
     "compatibility": Case(nothing, "level=none", "weir schema config"),

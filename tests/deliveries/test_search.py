@@ -43,7 +43,8 @@ class Model:
         if document and ("_id" in document or isinstance(document.get("n"), str)):
             return {"status": 400, "error": {"type": "mapper_parsing_exception", "reason": "failed to parse"}}
         if place.get("version", version + 1) <= version or (action == "create" and old):
-            return {"status": 409, "error": {"type": "version_conflict_engine_exception"}}
+            reason = f"[{place['_id']}]: version conflict, current version [{version}] is higher or equal to the one provided"
+            return {"status": 409, "error": {"type": "version_conflict_engine_exception", "reason": reason}}
         self.stored[place["_index"], place["_id"]] = (place.get("version", version + 1), document)
         return {"status": 200 if old else 201 if document else 404}
 
@@ -131,6 +132,26 @@ def test_a_bad_document_is_set_aside_and_its_neighbours_are_not(laptop, server):
     assert all("mapper_parsing_exception" in causes[value] for value in (b'{"n": "one"}', b'{"_id": 1}'))
     assert all("no JSON object" in causes[value] for value in (b"[1]", b"{"))
     holds(server, name, [1, 2])
+
+
+def test_a_keyed_index_has_one_delivery_and_another_writers_version_is_reported(laptop, endpoint, model):
+    def loses_the_first_answer(call):
+        answer = model.bulk(call)
+        return answer if len(endpoint.calls) > 1 else None
+
+    endpoint.answer = loses_the_first_answer
+    name = deliver(laptop, [keyed("a", 1), keyed("b", 1)], "--opensearch", model.url)
+    settled(laptop, name)
+    second = ["delivery", "create", f"{name}-2", "--topic", name, "--opensearch", model.url, "--wait", "0s"]
+    assert f"delivery redrive {name}" in laptop.weir(*second, check=False).stderr
+    laptop.weir(*second, "--index", "other")
+    assert "by key" in laptop.weir("delivery", "alter", f"{name}-2", "--index", name, check=False).stderr
+
+    model.stored[name, "a"] = (model.stored[name, "a"][0] + (1 << 20), {"n": 9})
+    laptop.produce(name, [keyed("a", 2), keyed("b", 2)])
+    assert "version conflict" in letters(laptop, name, 1)[keyed("a", 2)["value"].encode()]
+    holds(model, name, {"a": 9, "b": 2})
+    shows(laptop, name, '"records": 3', '"dead_letters": 1')
 
 
 def test_schemas_are_decoded_and_masks_hold_for_documents_and_ids(laptop, server):

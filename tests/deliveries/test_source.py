@@ -97,6 +97,7 @@ def test_a_filter_reads_every_format_and_a_bad_record_is_set_aside_with_its_byte
     assert (letter.key(), letter.value(), letter.headers()[:2]) == (cut["key"], cut["value"], cut["headers"])
     told = {name.removeprefix("__dlq.errors."): value.decode() for name, value in letter.headers()[2:]}
     assert "does not fit schema" in told.pop("message")
+    assert told.pop("delivery.signature").startswith("1.0.0.")
     assert told == {"topic": topic, "partition": "0", "offset": "8", "timestamp": "1234", "delivery.name": topic}
 
 

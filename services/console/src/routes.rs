@@ -78,6 +78,7 @@ routes! {
     Action "deliveries/{delivery}/alter" Cluster(Alter) => deliveries::define::alter;
     Action "deliveries/{delivery}/pause" Cluster(Alter) => deliveries::control::pause;
     Action "deliveries/{delivery}/resume" Cluster(Alter) => deliveries::control::resume;
+    Action "deliveries/{delivery}/redrive" Cluster(Alter) => deliveries::control::redrive;
     Action "deliveries/{delivery}/delete" Cluster(Alter) => deliveries::control::delete;
 
     // Clients.

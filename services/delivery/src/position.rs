@@ -13,5 +13,15 @@ pub struct Position {
     pub epoch: Option<i32>,
 }
 
-/// Positions by the index of the partition.
+/// Positions by input. An input is the index of a partition, or a negative number for the redriven letters of one.
 pub type Positions = BTreeMap<i32, Position>;
+
+/// The input of the letters of `partition`.
+pub(crate) fn redrive_input(partition: i32) -> i32 {
+    -1 - partition
+}
+
+/// The partition that the records of `input` come from.
+pub(crate) fn partition_of(input: i32) -> i32 {
+    input.max(-1 - input)
+}

@@ -10,7 +10,7 @@ use weir_admin::failure::reason;
 use weir_client::{Client, ClientConfig, ClientError};
 use weir_private::Refused;
 
-use super::{Alter, Asked, Changed, Command, Create, Description, TableListing};
+use super::{Alter, Asked, Changed, Command, Create, Description, RedriveAction, RedriveAnswer, TableListing};
 
 /// The least time for a command. The broker may try the target, and waits for the other nodes.
 const MIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -52,6 +52,11 @@ pub async fn resume(client: &Client, name: &str) -> Result<Changed, ApiError> {
 /// Deletes a delivery, and waits until the nodes have stopped. With `purge` its table goes too.
 pub async fn delete(client: &Client, name: &str, purge: bool) -> Result<Changed, ApiError> {
     call(client, Command::Delete { name: name.to_owned(), purge }).await
+}
+
+/// Starts, previews or stops a redrive of a delivery's dead letters. [`describe`] shows its progress.
+pub async fn redrive(client: &Client, name: &str, action: RedriveAction) -> Result<RedriveAnswer, ApiError> {
+    call(client, Command::Redrive { name: name.to_owned(), action }).await
 }
 
 /// Describes the deliveries whose topics the caller may describe, by name.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use weir_private::Question;
 use weir_private::numbers::PrivateApi;
 
+use super::RedriveAction;
 use crate::settings::Options;
 
 #[derive(Serialize, Deserialize)]
@@ -23,6 +24,10 @@ pub(crate) enum Command {
     Delete {
         name: String,
         purge: bool,
+    },
+    Redrive {
+        name: String,
+        action: RedriveAction,
     },
     List,
     Describe {

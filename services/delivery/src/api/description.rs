@@ -4,6 +4,7 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
+use super::RedriveStatus;
 use crate::halt::Halt;
 use crate::settings::Options;
 
@@ -27,6 +28,12 @@ pub struct Description {
     pub place: Option<String>,
     /// The topic of its dead letters, which may not exist yet.
     pub dead_letter_topic: String,
+    /// The dead letters that no redrive has taken yet, by its counts. The topic's retention may have deleted some.
+    #[serde(default)]
+    pub letters_to_redrive: u64,
+    /// Its latest redrive.
+    #[serde(default)]
+    pub redrive: Option<RedriveStatus>,
     /// Its state on all nodes together.
     pub status: Status,
     /// The reasons why it waits or has stopped.

@@ -4,16 +4,19 @@
 //! |---|---|
 //! | `command` | the body of a request |
 //! | `description` | a delivery as users see it |
+//! | `redrive` | the letters that a redrive finds, and their outcome |
 //! | `tables` | the tables as `weir sql` needs them |
 //! | `calls` | the client's side, for `weir delivery` and the console |
 
 mod calls;
 mod command;
 mod description;
+mod redrive;
 mod tables;
 
-pub use calls::{ApiError, alter, create, delete, describe, list, pause, resume, table_names, tables};
+pub use calls::{ApiError, alter, create, delete, describe, list, pause, redrive, resume, table_names, tables};
 pub use command::{Alter, Changed, Create};
 pub(crate) use command::{Asked, Command};
 pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};
+pub use redrive::{FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveState, RedriveStatus};
 pub use tables::{TableListing, TableVersion};

@@ -29,7 +29,7 @@ impl Pending {
 
     /// Takes at least one record of `chunk`, and more until it is full. Returns the rest.
     pub(super) fn add(&mut self, topic: &str, mut chunk: Chunk, max_bytes: usize) -> Option<Chunk> {
-        let from = TopicPartition::new(topic, chunk.partition);
+        let from = TopicPartition::new(topic, chunk.origin());
         take(&mut chunk.letters).into_iter().for_each(|letter| self.set_aside(letter));
         self.counts.filtered += take(&mut chunk.filtered);
         self.counts.skipped += take(&mut chunk.gap);

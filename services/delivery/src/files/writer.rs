@@ -57,7 +57,7 @@ impl<'a> Writer<'a> {
         let mut tidied = Instant::now();
         // An earlier run may have committed between the start of the job and the claim.
         let progress = Progress::load(&job.node.state, &job.definition)?;
-        let positions = job.partitions.iter().map(|&it| (it, progress.position(it))).into_map();
+        let positions = job.inputs.iter().map(|&it| (it, progress.position(it))).into_map();
         job.advance(&positions, Counts::default());
         let mut source = Source::open(job, positions);
         while !job.is_ending() && self.stage.ledger()?.has_run(self.run) {

@@ -5,11 +5,14 @@
 //! | `node`, `schemas` | the parts that all jobs of a node share; the registry as they see it |
 //! | `definition` | a delivery as it is stored, with its sealed secrets |
 //! | `progress` | its stored positions and totals |
+//! | `redrive`, `fates` | the dead letters that are delivered again; their outcome, and the recent rejections |
 //! | `tally` | this node's positions, counts and halts |
 
 mod definition;
+mod fates;
 mod node;
 mod progress;
+mod redrive;
 mod schemas;
 mod tally;
 
@@ -24,15 +27,17 @@ use weir_protocol::clock::now_ms;
 use weir_protocol::ordered::Ordered;
 
 pub(crate) use definition::{DEFINITIONS, Definition};
+pub(crate) use fates::{Fate, Fates};
 pub use node::Node;
 pub(crate) use progress::Progress;
+pub(crate) use redrive::{Offsets, Redrive, Selection, Stamp};
 pub use schemas::{SchemaError, Schemas};
 pub(crate) use tally::Tally;
 
 pub(crate) use crate::api::Counts;
 use crate::halt::Halt;
 use crate::memory::Share;
-use crate::position::Positions;
+use crate::position::{Positions, partition_of, redrive_input};
 use crate::settings::{Settings, Target};
 use crate::state::Transaction;
 
@@ -50,6 +55,11 @@ pub(crate) struct Job {
     pub(crate) client: Client,
     /// Never empty.
     pub(crate) partitions: BTreeSet<i32>,
+    /// The keys of the positions that this run reads from: its partitions, or in a redrive the inputs of their letters.
+    pub(crate) inputs: BTreeSet<i32>,
+    /// The redrive that this run carries out instead of reading the topic. The run ends with it.
+    pub(crate) redrive: Option<Arc<Redrive>>,
+    is_redriven: watch::Sender<bool>,
     pub(crate) memory: Share,
     tally: Arc<Mutex<Tally>>,
     is_ending: watch::Receiver<bool>,
@@ -68,45 +78,88 @@ impl Job {
         node.state.catch_up().await?;
         let stored = Progress::load(&node.state, &definition)?;
         tally.lock().take_over(&stored, &partitions);
+        let redrive = Redrive::load(&node.state, &definition)?;
+        let unfinished = &Fates::load(&node.state, &definition)?.unfinished(&redrive) & &partitions;
+        let letters = unfinished.into_iter().filter(|_| !redrive.is_stopped).map(redrive_input).into_set();
+        let letters = tally.lock().take_over_redrive(&stored, letters, &redrive);
+        let redrive = (!letters.is_empty()).then(|| Arc::new(redrive));
+        let inputs = if redrive.is_some() { letters } else { partitions.clone() };
+        let is_redriven = watch::Sender::new(false);
         let caller = node.host.act_for(&definition.owner);
         let client = Client::new(caller.client());
         let fills_files = matches!(settings.target, Target::Table(_) | Target::Files(_));
         let memory = node.memory.share(if fills_files { FILE_WEIGHT } else { 1 });
-        Ok(Self { node, definition, settings, caller, client, partitions, memory, tally, is_ending })
+        Ok(Self {
+            node,
+            definition,
+            settings,
+            caller,
+            client,
+            partitions,
+            inputs,
+            redrive,
+            is_redriven,
+            memory,
+            tally,
+            is_ending,
+        })
     }
 
-    /// The furthest known position in each of the job's partitions.
+    /// The furthest known position in each of the job's inputs.
     pub(crate) fn positions(&self) -> Positions {
         let tally = self.tally.lock();
-        self.partitions.iter().map(|&partition| (partition, tally.progress.position(partition))).into_map()
+        self.inputs.iter().map(|&input| (input, tally.progress.position(input))).into_map()
+    }
+
+    /// The difference between a position of this run and the offset of the record there.
+    pub(crate) fn base(&self) -> i64 {
+        self.redrive.as_ref().map_or(0, |redrive| redrive.base)
+    }
+
+    /// The stamp of the letters that this run writes.
+    pub(crate) fn stamp(&self) -> Stamp {
+        Stamp { round: self.definition.round, redrive: self.redrive.as_ref().map_or(0, |redrive| redrive.number) }
     }
 
     /// Notes that all records before `positions` are delivered. No position goes back.
     pub(crate) fn advance(&self, positions: &Positions, counts: Counts) {
-        self.tally.lock().advance(now_ms(), positions, counts);
+        let mut tally = self.tally.lock();
+        let counts = tally.count_fates(now_ms(), positions, counts, self.redrive.as_deref());
+        tally.advance(now_ms(), positions, counts);
+        if let Some(redrive) = &self.redrive
+            && self.inputs.iter().all(|&input| tally.progress.position(input).offset >= redrive.end())
+        {
+            self.is_redriven.send_replace(true);
+        }
     }
 
-    /// Adds to the totals.
-    pub(crate) fn count(&self, counts: Counts) {
-        self.advance(&Positions::new(), counts);
+    /// Notes the end of the record at `offset`. It is counted when the position of `input` passes it, and so only once.
+    pub(crate) fn note_fate(&self, input: i32, offset: i64, fate: Fate) {
+        self.tally.lock().note_fate(input, self.base() + offset, fate);
     }
 
-    /// Shows that `partition` waits within this run, or with `None` that it goes on. Each halt counts as a failed attempt.
-    pub(crate) fn trouble(&self, partition: i32, halt: Option<Halt>) {
+    /// Shows that `input` waits within this run, or with `None` that it goes on. Each halt counts as a failed attempt.
+    pub(crate) fn trouble(&self, input: i32, halt: Option<Halt>) {
+        let partition = partition_of(input);
         match halt {
             Some(halt) => self.tally.lock().fail(now_ms(), Some(partition), halt),
             None => self.tally.lock().recover(Some(partition)),
         }
     }
 
-    /// Resolves when the run should finish up. It is dropped a few seconds later.
+    /// Resolves when the run should finish up. It is dropped a few seconds later, unless its redrive has ended it.
     pub(crate) async fn ending(&self) {
+        let mut is_ending = self.is_ending.clone();
+        let mut is_redriven = self.is_redriven.subscribe();
         // A sender that is gone means the same.
-        let _ = self.is_ending.clone().wait_for(|is_ending| *is_ending).await;
+        tokio::select! {
+            _ = is_ending.wait_for(|is_ending| *is_ending) => {}
+            _ = is_redriven.wait_for(|is_redriven| *is_redriven) => {}
+        }
     }
 
     pub(crate) fn is_ending(&self) -> bool {
-        *self.is_ending.borrow()
+        *self.is_ending.borrow() || *self.is_redriven.borrow()
     }
 
     /// Makes an update depend on the delivery's being still in this round.

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Definition;
+use super::{Definition, Fates};
 use crate::api::Counts;
 use crate::halt::Halt;
 use crate::position::{Position, Positions};
@@ -22,6 +22,9 @@ pub(crate) struct Progress {
     pub(crate) advanced_ms: Option<i64>,
     pub(crate) letter_ms: Option<i64>,
     pub(crate) gap_ms: Option<i64>,
+    /// Only news has them. They are stored under a key of their own.
+    #[serde(skip)]
+    pub(crate) fates: Fates,
 }
 
 impl Progress {
@@ -40,6 +43,7 @@ impl Progress {
         let current = transaction.get::<Definition>(&Definition::key_of(&definition.name))?;
         let Some(current) = current.filter(|current| current.id == definition.id) else { return Ok(()) };
         let mut stored = Self::read(transaction, &current)?;
+        self.fates.store(self.counts, stored.counts, transaction, &current)?;
         stored.merge(self);
         transaction.put(current.key(KEY), &stored);
         Ok(())

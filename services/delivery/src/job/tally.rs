@@ -5,10 +5,10 @@ use std::mem::take;
 
 use weir_protocol::ordered::Ordered;
 
-use super::Progress;
+use super::{Fate, Fates, Progress, Redrive};
 use crate::api::{Counts, Obstacle};
 use crate::halt::Halt;
-use crate::position::Positions;
+use crate::position::{Positions, partition_of};
 
 #[derive(Default)]
 pub(crate) struct Tally {
@@ -18,6 +18,8 @@ pub(crate) struct Tally {
     /// The counts and the failed attempts since the node's start.
     pub(crate) totals: Counts,
     pub(crate) errors: u64,
+    /// The records of this run that the target does not get, by input and position, until the position passes them.
+    fates: BTreeMap<(i32, i64), Fate>,
     /// The halt of each partition, or under `None` of the whole job, with the time of the first failure.
     halts: BTreeMap<Option<i32>, (Halt, i64)>,
 }
@@ -30,6 +32,70 @@ impl Tally {
         }
         self.progress.advance(&partitions.iter().map(|&partition| (partition, stored.position(partition))).into_map());
         self.halts.retain(|partition, _| partition.is_none());
+        self.fates.clear();
+    }
+
+    /// Takes over the `inputs` of a redrive, and returns those that have letters left.
+    pub(super) fn take_over_redrive(
+        &mut self,
+        stored: &Progress,
+        inputs: BTreeSet<i32>,
+        of: &Redrive,
+    ) -> BTreeSet<i32> {
+        self.take_over(stored, &inputs);
+        inputs.into_iter().filter(|&input| !self.finish(input, self.progress.position(input).offset, of)).into_set()
+    }
+
+    /// Notes that an input is finished, if `position` is its end.
+    fn finish(&mut self, input: i32, position: i64, redrive: &Redrive) -> bool {
+        let is_finished = position >= redrive.end();
+        if is_finished {
+            let mut news = Fates::of_redrive(redrive.number);
+            news.finished.insert(partition_of(input));
+            self.progress.fates.merge(&news);
+            self.has_news = true;
+        }
+        is_finished
+    }
+
+    pub(super) fn note_fate(&mut self, input: i32, position: i64, fate: Fate) {
+        self.fates.insert((input, position), fate);
+    }
+
+    /// Counts the fates before `positions`, and returns `counts` with the new dead letters. A record that fails again in
+    /// a redrive is no new one.
+    pub(super) fn count_fates(
+        &mut self,
+        now_ms: i64,
+        positions: &Positions,
+        mut counts: Counts,
+        redrive: Option<&Redrive>,
+    ) -> Counts {
+        let mut news = Fates::of_redrive(redrive.map_or(0, |redrive| redrive.number));
+        for (&input, position) in positions {
+            for (_, fate) in self.fates.extract_if((input, i64::MIN)..(input, position.offset), |_, _| true) {
+                *match fate {
+                    Fate::Rejected => &mut news.counts.failed,
+                    Fate::Superseded => &mut news.counts.superseded,
+                    Fate::Unverifiable => &mut news.counts.unverifiable,
+                    Fate::Unavailable => &mut news.counts.unavailable,
+                } += 1;
+            }
+        }
+        let Some(redrive) = redrive else {
+            counts.dead_letters += news.counts.failed;
+            return counts;
+        };
+        for (&input, position) in positions {
+            self.finish(input, position.offset, redrive);
+        }
+        if news.counts.failed > 0 {
+            self.progress.letter_ms = Some(now_ms);
+        }
+        news.counts.delivered = counts.records;
+        news.counts.filtered = counts.filtered;
+        self.progress.fates.merge(&news);
+        counts
     }
 
     pub(super) fn advance(&mut self, now_ms: i64, positions: &Positions, counts: Counts) {
@@ -50,12 +116,17 @@ impl Tally {
 
     /// Hands out the progress that is to be stored, if there is any.
     pub(crate) fn take_news(&mut self) -> Option<Progress> {
-        take(&mut self.has_news).then(|| Progress { counts: take(&mut self.progress.counts), ..self.progress.clone() })
+        take(&mut self.has_news).then(|| Progress {
+            counts: take(&mut self.progress.counts),
+            fates: take(&mut self.progress.fates),
+            ..self.progress.clone()
+        })
     }
 
     /// Takes back news that could not be stored.
     pub(crate) fn keep_news(&mut self, news: &Progress) {
         self.progress.counts += news.counts;
+        self.progress.fates.merge(&news.fates);
         self.has_news = true;
     }
 
@@ -97,6 +168,18 @@ mod tests {
         tally.advance(2, &Positions::new(), counts);
         tally.keep_news(&news);
         assert_eq!((tally.take_news().unwrap().counts.records, tally.totals.records), (4, 4));
+    }
+
+    #[test]
+    fn a_letter_is_counted_once_when_a_position_passes_it() {
+        let mut tally = Tally::default();
+        let pass = |tally: &mut Tally, offset| {
+            tally.count_fates(1, &[(0, Position { offset, epoch: None })].into(), Counts::default(), None).dead_letters
+        };
+        tally.note_fate(0, 1, Fate::Rejected);
+        tally.take_over(&Progress::default(), &[0].into());
+        [(0, 3), (0, 3), (0, 7), (1, 0)].into_iter().for_each(|(input, at)| tally.note_fate(input, at, Fate::Rejected));
+        assert_eq!([3, 4, 4, 9].map(|offset| pass(&mut tally, offset)), [0, 1, 0, 1]);
     }
 
     #[test]

@@ -1,12 +1,13 @@
 //! One record that is set aside, with the headers of KIP-1191. Pure.
 
 use bytes::Bytes;
+use weir_admin::queues::letter::DELIVERY;
 use weir_client::NewRecord;
 use weir_protocol::records::{Header, Record};
 use weir_protocol::share::dead_letter::{DELIVERY_COUNT, MESSAGE, OFFSET, OMITTED, PARTITION, TOPIC};
 
-/// The header with the name of the delivery.
-const DELIVERY: &str = "__dlq.errors.delivery.name";
+use crate::position::partition_of;
+
 /// The header with the record's time. The letter gets a new one, so that retention does not delete it at once.
 const TIMESTAMP: &str = "__dlq.errors.timestamp";
 const MAX_CAUSE_BYTES: usize = 1000;
@@ -14,23 +15,41 @@ const MAX_CAUSE_BYTES: usize = 1000;
 /// A record as it was written, unmasked, and the reason why it is not delivered.
 #[derive(Clone, Debug)]
 pub(crate) struct Letter {
-    pub(crate) partition: i32,
+    /// The input that has given the record.
+    pub(super) input: i32,
     pub(crate) record: Record,
     cause: String,
     attempts: Option<u32>,
+    /// Whether an earlier run has written it.
+    pub(crate) is_written: bool,
+}
+
+/// The content of a stored letter.
+pub(crate) struct Restored {
+    pub(crate) partition: i32,
+    /// The record with its own offset, timestamp and headers.
+    pub(crate) record: Record,
+    /// Whether `record` has more than its offset and timestamp.
+    pub(crate) has_copy: bool,
 }
 
 impl Letter {
-    pub(crate) fn new(partition: i32, record: &Record, cause: impl ToString) -> Self {
+    pub(crate) fn new(input: i32, record: &Record, cause: impl ToString) -> Self {
         let cause = cause.to_string();
         let cause = cause[..cause.floor_char_boundary(MAX_CAUSE_BYTES)].to_owned();
-        Self { partition, record: detached(record), cause, attempts: None }
+        Self { input, record: detached(record), cause, attempts: None, is_written: false }
+    }
+
+    /// Stands for a letter that an earlier run has written.
+    pub(crate) fn written(input: i32, offset: i64) -> Self {
+        let record = Record { offset, timestamp: 0, key: None, value: None, headers: Vec::new() };
+        Self { is_written: true, ..Self::new(input, &record, "") }
     }
 
     /// A letter that only tells where its record is, because that does not fit the memory.
-    pub(crate) fn without_copy(partition: i32, offset: i64, timestamp: i64, cause: String) -> Self {
+    pub(crate) fn without_copy(input: i32, offset: i64, timestamp: i64, cause: String) -> Self {
         let headers = vec![header(OMITTED, "the record is too large")];
-        Self::new(partition, &Record { offset, timestamp, key: None, value: None, headers }, cause)
+        Self::new(input, &Record { offset, timestamp, key: None, value: None, headers }, cause)
     }
 
     /// Notes how often the target was called with the record.
@@ -52,7 +71,7 @@ impl Letter {
         let Record { offset, timestamp, key, value, mut headers } = self.record.clone();
         headers.extend([
             header(TOPIC, topic),
-            header(PARTITION, self.partition),
+            header(PARTITION, partition_of(self.input)),
             header(OFFSET, offset),
             header(TIMESTAMP, timestamp),
             header(DELIVERY, delivery),
@@ -61,6 +80,23 @@ impl Letter {
         headers.extend(self.attempts.map(|attempts| header(DELIVERY_COUNT, attempts)));
         NewRecord { key, value, headers, ..NewRecord::default() }
     }
+}
+
+/// The inverse of [`Letter::to_record`]. The record's own headers may have the same names, and come first.
+pub(super) fn restore(letter: &Record) -> Option<Restored> {
+    let (own, added) = letter.headers.split_at(letter.headers.iter().rposition(|(name, _)| name == TOPIC)?);
+    let number = |wanted: &str| -> Option<i64> {
+        str::from_utf8(added.iter().find(|(name, _)| name == wanted)?.1.as_ref()?).ok()?.parse().ok()
+    };
+    let record = Record {
+        offset: number(OFFSET)?,
+        timestamp: number(TIMESTAMP)?,
+        key: letter.key.clone(),
+        value: letter.value.clone(),
+        headers: own.to_vec(),
+    };
+    let has_copy = record.key.is_some() || record.value.is_some() || !matches!(own, [(name, _)] if name == OMITTED);
+    Some(Restored { partition: number(PARTITION)?.try_into().ok()?, record, has_copy })
 }
 
 fn header(name: &'static str, value: impl ToString) -> Header {

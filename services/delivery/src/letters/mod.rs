@@ -1,88 +1,189 @@
-//! Writes dead letters with the owner's rights, at least once. `letter` has their form.
+//! Writes dead letters with the owner's rights, one for a record.
 //!
-//! A target sends its letters before its position passes them. No letter is given up: the delivery waits instead.
+//! A target sends its letters before its position passes them. No letter is given up: the delivery waits instead. The next
+//! run finds the letters whose commit has failed (`source/written`). A node that is frozen just before its write, or a lost
+//! acknowledgement, can still leave a second copy, which a redrive drops.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `letter`, `signer` | the form of a letter; its signature |
+//! | `journal` | the places of uncommitted letters |
 
+mod journal;
 mod letter;
+mod signer;
 
+use std::collections::BTreeMap;
 use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::time::timeout;
-use weir_client::{Admin, ClientError, NewRecord, NewTopic, Producer, ProducerConfig};
+use uuid::Uuid;
+use weir_client::{Admin, ClientError, Isolation, NewRecord, NewTopic, OffsetSpec, Producer, ProducerConfig};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{PartitionIndex, TopicId, TopicPartition};
 
-pub(crate) use self::letter::{Letter, detached};
+pub(crate) use self::journal::Journal;
+use self::journal::Write;
+pub(crate) use self::letter::{Letter, Restored, detached};
+pub(crate) use self::signer::Signer;
 use crate::halt::Halt;
-use crate::job::{Counts, Job};
+use crate::job::{Fate, Job, Progress};
+use crate::position::partition_of;
 
 /// The largest record that a delivery reads, uncompressed. A new topic of letters takes it.
 pub(crate) const MAX_RECORD_BYTES: usize = 64 << 20;
 /// Room for the headers of a letter, and for the smaller letters in its batch.
-const SPARE_BYTES: usize = 1 << 20;
+pub(crate) const SPARE_BYTES: usize = 1 << 20;
 /// Most letters that are encoded at once.
 const PORTION_LETTERS: usize = 1000;
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
-/// The writer of one job's letters.
+/// The reason why an attempt has failed.
+enum Setback {
+    Write(Arc<ClientError>),
+    State(Halt),
+    /// The run is outdated, and must end.
+    Fenced(Halt),
+}
+
+impl From<ClientError> for Setback {
+    fn from(error: ClientError) -> Self {
+        Self::Write(Arc::new(error))
+    }
+}
+
+/// The writer of one run's letters.
 pub(crate) struct Letters {
     job: Arc<Job>,
+    run: Uuid,
+    /// The journals at the start of the run. Any other one, unless it is the run's own, reveals another writer.
+    inherited: BTreeMap<i32, Journal>,
     /// Taken out during a write: after one that was dropped, its sequence numbers are of no use.
     producer: Mutex<Option<Producer>>,
 }
 
 impl Letters {
     pub(crate) fn new(job: &Arc<Job>) -> Self {
-        Self { job: job.clone(), producer: Mutex::default() }
+        // A journal that cannot be read halts the source.
+        let inherited = Journal::of_inputs(job).unwrap_or_default();
+        Self { job: job.clone(), run: Uuid::new_v4(), inherited, producer: Mutex::default() }
     }
 
-    /// Writes `letters` to all in-sync replicas, and counts them. Fails only if the job ends before that.
-    ///
-    /// It waits here and not in a new run, which would repeat the letters that were written.
+    /// Writes `letters` to all in-sync replicas. They are counted when a position passes them. Fails only if the job ends
+    /// before that, or if another run has taken its place.
     pub(crate) async fn send(&self, letters: &[Letter]) -> Result<(), Halt> {
-        let (job, definition) = (&self.job, &self.job.definition);
+        let job = &self.job;
         for portion in letters.chunks(PORTION_LETTERS) {
-            let mut unsent = portion.iter().map(|it| it.to_record(&definition.name, &definition.topic)).collect();
+            let mut unsent = portion.iter().filter(|letter| !letter.is_written).collect();
             let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
-            while let Err(error) = self.write(&mut unsent).await {
-                job.trouble(portion[0].partition, Some(self.explain(&error)));
+            while let Err(setback) = self.write(&mut unsent).await {
+                let halt = match setback {
+                    Setback::Write(error) => self.explain(&error),
+                    Setback::State(halt) => halt,
+                    Setback::Fenced(halt) => return Err(halt),
+                };
+                job.trouble(portion[0].input, Some(halt.clone()));
                 if timeout(backoff.next_pause(), job.ending()).await.is_ok() {
-                    return Err(self.explain(&error));
+                    return Err(halt);
                 }
             }
             if !backoff.last_pause().is_zero() {
-                job.trouble(portion[0].partition, None);
+                job.trouble(portion[0].input, None);
             }
-            job.count(Counts { dead_letters: portion.len() as u64, ..Counts::default() });
+            portion.iter().for_each(|letter| job.note_fate(letter.input, letter.offset(), Fate::Rejected));
         }
         Ok(())
     }
 
-    /// Makes one attempt, and removes the records that were written.
-    async fn write(&self, unsent: &mut Vec<NewRecord>) -> Result<(), Arc<ClientError>> {
-        let topic = &self.job.settings.dead_letters;
+    /// Makes one attempt, and removes the letters that were written.
+    async fn write(&self, unsent: &mut Vec<&Letter>) -> Result<(), Setback> {
+        if unsent.is_empty() {
+            return Ok(());
+        }
+        let Job { definition, settings, .. } = &*self.job;
+        let topic = &settings.dead_letters;
         let mut kept = self.producer.lock().await;
         if kept.is_none() {
             self.ensure_topic().await?;
         }
         let mut producer = kept.take().unwrap_or_else(|| self.new_producer(Codec::None));
-        let mut outcomes = producer.send(topic, unsent).await;
+        let (topic_id, writes) = self.place(unsent).await?;
+        let signer = self.announce(topic_id, &writes).await?;
+        let record_of = |letter: &&Letter| NewRecord {
+            partition: Some(PartitionIndex(writes[&letter.input].partition)),
+            ..signer.sign(self.job.stamp(), letter.to_record(&definition.name, &definition.topic))
+        };
+        let records: Vec<_> = unsent.iter().map(record_of).collect();
+        let mut outcomes = producer.send(topic, &records).await;
         // The record's own producer may have sent it alone, or compressed.
         let mut compressing = self.new_producer(Codec::Zstd);
-        for (record, outcome) in unsent.iter().zip(&mut outcomes) {
+        for (record, outcome) in records.iter().zip(&mut outcomes) {
             if outcome.as_ref().is_err_and(|error| is_too_large(error)) {
                 *outcome = compressing.send(topic, slice::from_ref(record)).await.remove(0);
             }
         }
         let mut failed = outcomes.iter().map(Result::is_err);
         unsent.retain(|_| failed.next() == Some(true));
-        outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))?;
+        outcomes.into_iter().try_for_each(|outcome| outcome.map(drop)).map_err(Setback::Write)?;
         *kept = Some(producer);
         Ok(())
+    }
+
+    /// Returns the id of the dead-letter topic, and the place there for the letters of each input.
+    async fn place(&self, letters: &[&Letter]) -> Result<(TopicId, BTreeMap<i32, Write>), ClientError> {
+        let Job { client, settings, .. } = &*self.job;
+        let name = settings.dead_letters.as_str();
+        let metadata = client.retry(|_| client.metadata_of(name)).await?;
+        let topic = metadata.topics.get(name).filter(|topic| !topic.partitions.is_empty());
+        let topic = topic.ok_or_else(|| ClientError::UnknownTopicOrPartition { subject: name.to_owned() })?;
+        let mut writes = BTreeMap::new();
+        for letter in letters {
+            let partition = partition_of(letter.input) % topic.partitions.len() as i32;
+            let write = writes.entry(letter.input).or_insert(Write { partition, from: 0, through: 0 });
+            write.through = write.through.max(self.job.base() + letter.offset());
+        }
+        let place = |write: &Write| TopicPartition::new(name, write.partition);
+        let wanted: BTreeMap<_, _> = writes.values().map(|write| (place(write), OffsetSpec::Latest)).collect();
+        let ends = client.list_offsets(&Vec::from_iter(wanted), Isolation::ReadUncommitted).await?;
+        for write in writes.values_mut() {
+            write.from = ends.get(&place(write)).and_then(|end| end.offset).unwrap_or(0);
+        }
+        Ok((topic.id.unwrap_or_default(), writes))
+    }
+
+    /// Enters `writes` in the journals, unless another run has written letters of their inputs, or passed their records.
+    async fn announce(&self, topic_id: TopicId, writes: &BTreeMap<i32, Write>) -> Result<Signer, Setback> {
+        let job = &self.job;
+        let known = job.positions();
+        let update = job.node.state.update(|transaction| {
+            if let Err(halt) = job.confirm(transaction) {
+                return Ok(Err(halt));
+            }
+            let stored = Progress::read(transaction, &job.definition)?;
+            let mut journals = Vec::new();
+            for (input, write) in writes {
+                let key = Journal::key(&job.definition, *input);
+                let found = transaction.get::<Journal>(&key)?;
+                let committed = stored.position(*input).offset;
+                let is_foreign = |found: &Journal| found.run != self.run && self.inherited.get(input) != Some(found);
+                if found.as_ref().is_some_and(is_foreign) || known.get(input).is_some_and(|it| it.offset < committed) {
+                    return Ok(Err(Halt::wait("another node has delivered a partition meanwhile", "wait a moment")));
+                }
+                let mut journal = found.unwrap_or_default();
+                journal.run = self.run;
+                journal.enter(job.definition.round, topic_id, committed, *write);
+                journals.push((key, journal));
+            }
+            journals.into_iter().for_each(|(key, journal)| transaction.put(key, &journal));
+            Signer::ensure(transaction, &job.definition).map(Ok)
+        });
+        update.await.map_err(Setback::State)?.map_err(Setback::Fenced)
     }
 
     fn new_producer(&self, codec: Codec) -> Producer {

@@ -23,6 +23,7 @@ enum Api {
 }
 
 pub(super) struct Courier {
+    job: Arc<Job>,
     endpoint: Endpoint,
     api: Api,
     letters: Letters,
@@ -37,6 +38,7 @@ impl Courier {
             _ => Api::Function(Function::new(job, &metadata)?),
         };
         Ok(Self {
+            job: job.clone(),
             endpoint: Endpoint::new(&job.node, &job.settings)?,
             api,
             letters: Letters::new(job),
@@ -52,20 +54,21 @@ impl Courier {
     /// JSON may be many times as long as Avro.
     pub(super) fn prepare(&self, mut chunk: Chunk, max_bytes: usize) -> Stretch {
         let letters = std::mem::take(&mut chunk.letters);
-        let mut stretch = Stretch { items: Vec::new(), letters, filtered: 0, gap: chunk.gap, next: chunk.next };
+        let mut stretch =
+            Stretch { items: Vec::new(), letters, filtered: 0, gap: chunk.gap, base: chunk.base, next: chunk.next };
         let (mut text, mut size_bytes) = (Vec::new(), 0);
         for (index, entry) in chunk.entries.iter().enumerate() {
             let at = chunk.position_at(entry.record.offset);
             if size_bytes > max_bytes {
-                stretch.letters.retain(|letter| letter.offset() < at.offset);
+                stretch.letters.retain(|letter| letter.offset() < entry.record.offset);
                 stretch.next = at;
                 chunk.filtered = chunk.filtered.min((at.offset - chunk.from) as u64 - index as u64);
                 break;
             }
             text.clear();
             let written = match &self.api {
-                Api::Function(function) => function.write(&self.endpoint, chunk.partition, entry, &mut text),
-                Api::Search(search) => search.write(chunk.partition, entry, &mut text),
+                Api::Function(function) => function.write(&self.endpoint, chunk.origin(), entry, &mut text),
+                Api::Search(search) => search.write(chunk.origin(), entry, &mut text),
             };
             match written {
                 Ok(()) if text.is_empty() => stretch.filtered += 1,
@@ -81,10 +84,10 @@ impl Courier {
     pub(super) async fn perform(&self, task: Task, spare_bytes: usize) -> Result<Done, Halt> {
         match task {
             Task::Call(batch) => self.call(&batch, spare_bytes).await.map(Done::Called),
-            Task::SetAside(letters) => {
-                let sent = self.letters.send(&letters).await;
-                Ok(Done::SetAside(letters, sent))
-            }
+            Task::SetAside(letters) => match self.letters.send(&letters).await {
+                Err(fenced) if !self.job.is_ending() => Err(fenced),
+                sent => Ok(Done::SetAside(letters, sent)),
+            },
         }
     }
 

@@ -40,7 +40,11 @@ pub(super) struct Driver {
 impl Driver {
     pub(super) async fn open(job: &Arc<Job>) -> Result<Self, Halt> {
         let (courier, positions) = (Arc::new(Courier::open(job).await?), job.positions());
-        let (lanes, source) = (Schedule::new(&positions, courier.settings()), Source::open(job, positions));
+        let mut settings = courier.settings().clone();
+        // A redrive asks for old records.
+        settings.max_age.take_if(|_| job.redrive.is_some());
+        let lanes = Schedule::new(&positions, &settings);
+        let source = Source::open(job, positions);
         Ok(Self {
             job: job.clone(),
             courier,

@@ -37,6 +37,8 @@ pub(super) struct Stretch {
     pub(super) filtered: u64,
     /// The number of offsets that were deleted before they were read.
     pub(super) gap: u64,
+    /// The difference between its positions and the offsets of its records.
+    pub(super) base: i64,
     pub(super) next: Position,
 }
 

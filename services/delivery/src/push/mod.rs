@@ -22,7 +22,7 @@ mod witness;
 use std::sync::Arc;
 
 use crate::halt::Halt;
-use crate::job::{Job, Node};
+use crate::job::{Definition, Job, Node};
 use crate::outbound;
 use crate::settings::{Settings, Target};
 use driver::Driver;
@@ -34,9 +34,11 @@ pub(crate) async fn run(job: &Arc<Job>) -> Result<(), Halt> {
 }
 
 /// Refuses settings with which no call could succeed. It makes none: the target may come later.
-pub(crate) async fn check(node: &Node, settings: &Settings) -> Result<(), String> {
+pub(crate) async fn check(node: &Node, definition: &Definition, settings: &Settings) -> Result<(), String> {
     let checked = match &settings.target {
-        Target::Search(search) => search::check(settings, search),
+        Target::Search(search) => {
+            search::check(settings, search).and_then(|()| search::check_sole(node, definition, search))
+        }
         target => function::check(target),
     };
     let endpoint = checked.and_then(|()| Endpoint::new(node, settings)).map_err(|halt| halt.to_string())?;

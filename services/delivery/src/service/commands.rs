@@ -54,6 +54,7 @@ pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused
         Command::Pause { name }
         | Command::Resume { name }
         | Command::Delete { name, .. }
+        | Command::Redrive { name, .. }
         | Command::Describe { name } => Some(Err(unknown(name, &[]))),
     }
 }
@@ -73,7 +74,11 @@ impl Session {
     pub(super) async fn answer(self, command: Command) -> Option<Bytes> {
         let changes_target = matches!(
             command,
-            Command::Create(_) | Command::Alter(_) | Command::Resume { .. } | Command::Delete { purge: true, .. }
+            Command::Create(_)
+                | Command::Alter(_)
+                | Command::Resume { .. }
+                | Command::Redrive { .. }
+                | Command::Delete { purge: true, .. }
         );
         if changes_target && let Err(halt) = identity::check(&self.node) {
             return encode(Err::<(), _>(invalid(halt.to_string())));
@@ -84,6 +89,7 @@ impl Session {
             Command::Pause { name } => encode(self.set_paused(&name, true).await),
             Command::Resume { name } => encode(self.set_paused(&name, false).await),
             Command::Delete { name, purge } => encode(self.delete(&name, purge).await),
+            Command::Redrive { name, action } => encode(self.redrive(&name, action).await),
             Command::List => encode(self.list().await),
             Command::Describe { name } => encode(self.describe(&name).await),
             Command::TableNames => {

@@ -69,7 +69,7 @@ impl Session {
         let checked = writers(&known);
         self.change(&line, &|transaction| {
             // The target's check has made sure that none of these has the same place.
-            if writes_once(&new) && !writers(&transaction.scan(DEFINITIONS)?).is_subset(&checked) {
+            if owns_place(&new) && !writers(&transaction.scan(DEFINITIONS)?).is_subset(&checked) {
                 return Err(overtaken());
             }
             replace(transaction, None, &new)
@@ -182,7 +182,11 @@ fn writes_once(definition: &Definition) -> bool {
     matches!(definition.options.kind(), Ok(Kind::Table | Kind::Files))
 }
 
-/// The ids of the deliveries to tables and files.
+fn owns_place(definition: &Definition) -> bool {
+    writes_once(definition) || definition.options.kind() == Ok(Kind::Search)
+}
+
+/// The ids of the deliveries to tables, files and indexes.
 fn writers(definitions: &[(String, Definition)]) -> BTreeSet<Uuid> {
-    definitions.iter().filter(|(_, it)| writes_once(it)).map(|(_, it)| it.id).into_set()
+    definitions.iter().filter(|(_, it)| owns_place(it)).map(|(_, it)| it.id).into_set()
 }

@@ -8,7 +8,7 @@ use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::board::{Board, Slot};
 use crate::api::Obstacle;
-use crate::job::{Definition, Progress};
+use crate::job::{Definition, Fates, Progress};
 
 /// A shorter wait is only a note: a target that restarts is no reason for an alarm.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -16,6 +16,8 @@ const MAX_WAIT: Duration = Duration::from_secs(60);
 const MAX_DELAY: Duration = Duration::from_secs(600);
 /// Time for which a dead letter or a gap is mentioned.
 const RECENT: Duration = Duration::from_secs(3600);
+/// Time after its last dead letter for which a delivery that rejects most records is a problem.
+const REJECTING: Duration = Duration::from_secs(24 * 3600);
 const RECORDS_WAIT: &str = "Its records wait in the topic, for as long as retention keeps them.";
 
 pub(super) fn troubles(board: &Board, now_ms: i64) -> Vec<Trouble> {
@@ -30,7 +32,7 @@ pub(super) fn troubles(board: &Board, now_ms: i64) -> Vec<Trouble> {
 
 /// The troubles of a delivery that every node knows.
 pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64) -> impl Iterator<Item = Trouble> {
-    let Definition { name, topic, dead_letters, stop, .. } = definition;
+    let Definition { name, topic, stop, .. } = definition;
     let is_recent = |time_ms: Option<i64>| time_ms.is_some_and(|time_ms| age(time_ms, now_ms) < RECENT);
     let stop = stop.as_ref().map(|stop| held_up(&format!("delivery {name} has stopped"), stop, now_ms));
     let gap = is_recent(progress.gap_ms).then(|| Trouble {
@@ -40,14 +42,34 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
         effect: format!("The target has a gap. Skipped offsets in all: {}.", progress.counts.skipped),
         next: format!("raise the retention of the topic {topic}, or delivery.retention.hold.ms"),
     });
-    let letters = is_recent(progress.letter_ms).then(|| Trouble {
+    [stop, gap].into_iter().flatten()
+}
+
+/// A problem while most records become dead letters, and otherwise a note on recent ones.
+pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &Fates, now_ms: i64) -> Option<Trouble> {
+    let Definition { name, dead_letters, .. } = definition;
+    let age = age(progress.letter_ms?, now_ms);
+    let (severity, what) = if age < REJECTING && fates.rejects_most(progress.counts) {
+        (Severity::Problem, "rejects most of its recent records")
+    } else if age < RECENT {
+        (Severity::Note, "has written dead letters in the last hour")
+    } else {
+        return None;
+    };
+    Some(Trouble {
         facts: Facts::default(),
-        severity: Severity::Note,
-        what: format!("delivery {name} has written dead letters in the last hour"),
-        effect: format!("The target lacks them. Dead letters in all: {}.", progress.counts.dead_letters),
-        next: format!("`weir consume {dead_letters} --from 1h -e --show headers` shows their causes"),
-    });
-    [stop, gap, letters].into_iter().flatten()
+        severity,
+        what: format!("delivery {name} {what}"),
+        effect: format!(
+            "The target lacks them until a redrive, and they expire with the retention of {dead_letters}. Dead letters \
+             in all: {}.",
+            progress.counts.dead_letters
+        ),
+        next: format!(
+            "`weir consume {dead_letters} --from 1d -e --show headers` shows their causes; fix those, and run `weir \
+             delivery redrive {name}`"
+        ),
+    })
 }
 
 fn of_share(slot: &Slot, now_ms: i64) -> Option<Trouble> {
@@ -134,7 +156,11 @@ mod tests {
     #[test]
     fn gaps_and_letters_are_mentioned_for_an_hour() {
         let progress = Progress { gap_ms: Some(0), letter_ms: Some(10 * MINUTE_MS), ..Progress::default() };
-        let count = |minutes: i64| of_state(&Definition::sample("a", "b"), &progress, minutes * MINUTE_MS).count();
+        let definition = Definition::sample("a", "b");
+        let count = |minutes: i64| {
+            let letters = of_letters(&definition, &progress, &Fates::default(), minutes * MINUTE_MS);
+            of_state(&definition, &progress, minutes * MINUTE_MS).chain(letters).count()
+        };
         assert_eq!([59, 61, 71].map(count), [2, 1, 0]);
     }
 }

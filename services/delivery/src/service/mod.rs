@@ -14,6 +14,7 @@
 //! | `survey` | asks all nodes: for descriptions, and whether they follow a change |
 //! | `rules`, `restart` | the definitions that are refused; a new start that repeats no record |
 //! | `commands`, `define`, `delete` | the commands and their rights; `create` and `alter`; `delete` |
+//! | `redrive` | `redrive` |
 //!
 //! A change returns once all nodes follow it, or after 10 s with the names of the nodes that have not confirmed it. A
 //! pause gives the work in progress 4 s to finish. The other nodes take over from a killed or frozen node after 5 s.
@@ -26,6 +27,7 @@ mod delete;
 mod health;
 mod identity;
 mod member;
+mod redrive;
 mod restart;
 mod rules;
 mod runner;

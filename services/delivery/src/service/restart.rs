@@ -38,7 +38,7 @@ pub(super) async fn fit(
         ));
     }
     new.start = new.start_after(&remaining);
-    delivered.retain(|partition, position| remaining.get(partition) != Some(position));
+    delivered.retain(|partition, position| *partition >= 0 && remaining.get(partition) != Some(position));
     new.cut = delivered.into_keys().into_set();
     Ok(overlap.map(|_| "The delivery skips the records that it has delivered before.".to_owned()))
 }

@@ -20,7 +20,7 @@ use super::board::{Board, Slot, View};
 use super::runner::Runner;
 use super::{health, topic};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, Node, Progress};
+use crate::job::{DEFINITIONS, Definition, Fates, Node, Progress};
 
 /// Interval at which the holds and the troubles follow the stored progress.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
@@ -97,10 +97,12 @@ impl Supervisor {
         let (mut holds, mut troubles) = (Vec::new(), Vec::new());
         for definition in definitions {
             let progress = Progress::load(&self.node.state, definition)?;
-            let offsets = progress.positions.iter().map(|(&partition, position)| (partition, position.offset));
+            let offsets = progress.positions.range(0..).map(|(&partition, position)| (partition, position.offset));
             holds.push(Hold { topic: definition.topic_id, offsets: offsets.into_map() });
             if topic::is_first_broker(&self.client, &*self.node.host) {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
+                let fates = Fates::load(&self.node.state, definition)?;
+                troubles.extend(health::of_letters(definition, &progress, &fates, now_ms()));
             }
         }
         self.node.host.hold(holds);

@@ -9,10 +9,10 @@ use weir_client::host::Caller;
 use weir_client::{Client, ClientError};
 
 use super::board::Report;
-use super::{targets, topic};
+use super::{redrive, targets, topic};
 use crate::api::{Asked, Command, Description, Obstacle, PartitionProgress, Status};
 use crate::halt::Halt;
-use crate::job::{Definition, Node, Progress};
+use crate::job::{Definition, Fates, Node, Progress, Redrive};
 
 /// Time for all nodes to follow a change. It outlasts the end of a job.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -67,6 +67,8 @@ async fn describe_one(
     let indexes = Vec::from_iter(0..found.map_or(0, |topic| topic.partitions.len() as i32));
     let ends = topic::ends(client, &definition.topic, &indexes).await;
     let progress = Progress::load(&node.state, &definition)?;
+    let redrive = Redrive::load(&node.state, &definition)?;
+    let fates = Fates::load(&node.state, &definition)?;
     let progress_in = |partition| {
         let offset = progress.position(partition).offset;
         let lag = ends.get(&partition).map(|&end| topic::lag(offset, end));
@@ -97,6 +99,8 @@ async fn describe_one(
         created_ms: definition.created_ms,
         options: definition.options,
         dead_letter_topic: definition.dead_letters,
+        letters_to_redrive: fates.awaiting(&redrive, progress.counts),
+        redrive: redrive::status(&redrive, &fates),
         status,
         obstacles: Obstacle::joined(obstacles),
         lag: lag.filter(|_| !partitions.is_empty()),

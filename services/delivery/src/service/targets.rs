@@ -27,7 +27,7 @@ pub(super) fn check<'a>(
     match settings.target {
         Target::Table(_) => tables::check(node, definition, settings).boxed(),
         Target::Files(_) => files::check(node, definition, settings).boxed(),
-        Target::Http(_) | Target::Lambda(_) | Target::Search(_) => push::check(node, settings).boxed(),
+        Target::Http(_) | Target::Lambda(_) | Target::Search(_) => push::check(node, definition, settings).boxed(),
     }
 }
 

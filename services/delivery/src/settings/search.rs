@@ -72,6 +72,12 @@ pub enum SearchLogin {
 }
 
 impl SearchSettings {
+    /// Whether a record's key is the id of its document.
+    pub fn is_keyed(&self) -> bool {
+        let is_one_index = self.index.parts().iter().all(|part| matches!(part, Part::Text(_)));
+        self.id.map_or(is_one_index, |id| id == DocumentId::Key)
+    }
+
     pub(super) fn read(values: &Values<'_>, topic: &str) -> Result<Self, String> {
         let id = values.text("id").map(|_| values.choice("id", &[DocumentId::Key, DocumentId::Offset]));
         let name = values.string("index").unwrap_or_else(|| topic.to_ascii_lowercase());

@@ -3,12 +3,15 @@
 use weir_table::entry::Entry;
 
 use crate::letters::Letter;
-use crate::position::Position;
+use crate::position::{Position, partition_of};
 
 /// All that lies between two positions of a partition, which may be nothing.
 pub(crate) struct Chunk {
+    /// Its input: the key of its positions, and the argument of [`Letter::new`]. Rows and events name [`Self::origin`].
     pub(crate) partition: i32,
-    /// The offset at which the previous chunk ended.
+    /// The difference between its positions and the offsets of its records. It is 0 except in a redrive.
+    pub(crate) base: i64,
+    /// The position at which the previous chunk ended.
     pub(crate) from: i64,
     /// The position after it, and after the markers and aborted batches at its end.
     pub(crate) next: Position,
@@ -31,6 +34,7 @@ impl Chunk {
         let (entries, letters) = (Vec::new(), Vec::new());
         Self {
             partition,
+            base: 0,
             from: at.offset,
             next: at,
             entries,
@@ -42,8 +46,13 @@ impl Chunk {
         }
     }
 
-    /// A position inside it. Its last epoch reaches beyond every such offset, unless the log is cut.
+    /// The partition that its records come from.
+    pub(crate) fn origin(&self) -> i32 {
+        partition_of(self.partition)
+    }
+
+    /// The position of one of its records. Its last epoch reaches beyond every such offset, unless the log is cut.
     pub(crate) fn position_at(&self, offset: i64) -> Position {
-        Position { offset, ..self.next }
+        Position { offset: self.base + offset, ..self.next }
     }
 }

@@ -10,6 +10,8 @@
 //! | `framing`, `sieve` | the schemas that records name; the way from a piece to a chunk |
 //! | `fetch`, `leaders` | one exchange with a leader; the requests in flight |
 //! | `cursor`, `answers` | the state of one partition, and how answers change it |
+//! | `scan`, `written` | a fixed range of a topic; the records that have a dead letter already |
+//! | `replay` | the pieces of a redrive, in place of the leaders' |
 //!
 //! The chunks of a partition follow each other without a hole. A source takes a quarter of its job's memory.
 
@@ -20,9 +22,12 @@ mod fetch;
 mod framing;
 mod leaders;
 mod piece;
+mod replay;
+mod scan;
 mod sieve;
 #[cfg(test)]
 mod tests;
+mod written;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -36,7 +41,10 @@ pub(crate) use self::chunk::Chunk;
 use self::cursor::Cursor;
 use self::leaders::{Leaders, SILENCE, next_done};
 use self::piece::Piece;
+use self::replay::Replay;
+pub(crate) use self::replay::{count_letters, preview};
 use self::sieve::Sieve;
+use self::written::Written;
 use crate::halt::Halt;
 use crate::job::Job;
 use crate::position::{Position, Positions};
@@ -54,13 +62,21 @@ pub(crate) struct Source {
     sifting: JoinSet<Result<(Chunk, Piece), Halt>>,
     /// The time since which the metadata lacks the topic's id.
     missing_since: Option<Instant>,
+    replay: Option<Replay>,
+    written: Written,
+    /// The task that finds `written`, before the first chunk.
+    finding: JoinSet<Result<Written, Halt>>,
 }
 
 impl Source {
-    /// Begins to read the partitions in `positions`.
+    /// Begins to read the job's inputs, which are the keys of `positions`.
     pub(crate) fn open(job: &Arc<Job>, positions: Positions) -> Self {
         let mut leaders = Leaders::new(job);
-        leaders.refresh(Duration::ZERO);
+        if job.redrive.is_none() {
+            leaders.refresh(Duration::ZERO);
+        }
+        let mut finding = JoinSet::new();
+        finding.spawn(Written::find(job.clone(), positions.clone()));
         Self {
             job: job.clone(),
             cursors: positions.into_iter().map(|(partition, position)| (partition, Cursor::new(position))).into_map(),
@@ -70,27 +86,36 @@ impl Source {
             sieve: Arc::new(Sieve::new(job)),
             sifting: JoinSet::new(),
             missing_since: None,
+            replay: Replay::of(job),
+            written: Written::default(),
+            finding,
         }
     }
 
     /// Waits for the next chunk of any partition. Nothing is lost if the future is dropped. An error ends the source.
     pub(crate) async fn next(&mut self) -> Result<Chunk, Halt> {
+        if !self.finding.is_empty() {
+            self.written = next_done(&mut self.finding).await?;
+        }
         loop {
             if std::mem::take(&mut self.is_changed) {
                 self.fetch_more();
             }
             if !self.sifting.is_empty() {
-                let (chunk, rest) = next_done(&mut self.sifting).await?;
+                let (mut chunk, rest) = next_done(&mut self.sifting).await?;
                 if self.takes(chunk.partition, chunk.from) {
                     let cursor = self.cursor(chunk.partition);
                     (cursor.position, cursor.fetched, cursor.is_at_end) = (chunk.next, rest.end, chunk.is_at_end);
                     self.pieces.extend(Some(rest).filter(|rest| !rest.is_done()));
+                    self.written.apply(&mut chunk);
                     return Ok(chunk);
                 }
             } else if let Some(piece) = self.pieces.pop_front() {
                 if self.takes(piece.partition, piece.position.offset) {
                     self.sifting.spawn(self.sieve.clone().next_chunk(piece));
                 }
+            } else if let Some(replay) = &mut self.replay {
+                self.pieces.push_back(replay.next(&self.cursors).await?);
             } else {
                 if self.leaders.has_silent_one() {
                     self.leaders.refresh(SILENCE / 4);
@@ -122,7 +147,8 @@ impl Source {
 
     /// Whether no partition is known to have more committed records.
     pub(crate) fn is_at_end(&self) -> bool {
-        self.cursors.values().all(|cursor| cursor.is_at_end)
+        let end = self.job.redrive.as_ref().map_or(i64::MAX, |redrive| redrive.end());
+        self.cursors.values().all(|cursor| cursor.is_at_end || cursor.position.offset >= end)
     }
 
     fn takes(&mut self, partition: i32, offset: i64) -> bool {

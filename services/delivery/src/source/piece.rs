@@ -37,6 +37,8 @@ pub(super) struct Piece {
     last_stable_offset: i64,
     batches: Bytes,
     aborts: Aborts,
+    /// The chunk of a piece that has no batches to unpack.
+    ready: Option<Chunk>,
 }
 
 impl Piece {
@@ -57,7 +59,21 @@ impl Piece {
             }
         }
         bytes.truncate(length);
-        Self { partition, position, end, last_stable_offset, batches: bytes, aborts: Aborts::listed(aborted) }
+        Self {
+            partition,
+            position,
+            end,
+            last_stable_offset,
+            batches: bytes,
+            aborts: Aborts::listed(aborted),
+            ready: None,
+        }
+    }
+
+    /// The records of a redrive, on their way through the sieve.
+    pub(super) fn ready(chunk: Chunk) -> Self {
+        let empty = Self::new(chunk.partition, Position { offset: chunk.from, epoch: None }, Bytes::new(), &[], 0);
+        Self { end: chunk.next, ready: Some(chunk), ..empty }
     }
 
     /// The stand-in for the records before `log_start`, which are deleted.
@@ -83,6 +99,10 @@ impl Piece {
 
     /// The next chunk; `None` if the next batch needs more room. Fails if the damage is at the position.
     pub(super) fn unpack(&mut self, room: Room) -> Result<Option<Chunk>, RecordError> {
+        if let Some(chunk) = self.ready.take() {
+            self.position = chunk.next;
+            return Ok(Some(chunk));
+        }
         let mut chunk = Chunk::empty(self.partition, self.position);
         if self.batches.is_empty() {
             (chunk.next, chunk.gap) = (self.end, self.end.offset.abs_diff(chunk.from));

@@ -66,13 +66,17 @@ impl Buffer {
         for (index, entry) in chunk.entries.iter().enumerate() {
             let record = &entry.record;
             if index > 0 && self.is_full(limit_bytes) {
-                chunk.from = record.offset;
-                self.next.insert(partition, chunk.position_at(chunk.from));
+                let split = chunk.position_at(record.offset);
+                chunk.from = split.offset;
+                self.next.insert(partition, split);
                 chunk.entries.drain(..index);
                 return Some(chunk);
             }
-            match self.rows.push_in(period.and_then(|it| self.file_for(it, record.timestamp, now_ms)), partition, entry)
-            {
+            match self.rows.push_in(
+                period.and_then(|it| self.file_for(it, record.timestamp, now_ms)),
+                chunk.origin(),
+                entry,
+            ) {
                 Ok(()) => {
                     self.counts.records += 1;
                     self.counts.bytes +=

@@ -28,7 +28,7 @@ type Turn<'a> = (Buffer, SemaphorePermit<'a>);
 /// Returns when the job ends, or when the table's offsets are no longer those that it reads from.
 pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
     let (job, ledger) = (&table.job, table.head().await?.ledger);
-    let positions = job.partitions.iter().map(|&partition| (partition, ledger.position(partition))).into_map();
+    let positions = job.inputs.iter().map(|&input| (input, ledger.position(input))).into_map();
     job.advance(&positions, Counts::default());
 
     let (source, turns) = (Source::open(job, positions.clone()), Semaphore::new(1));

@@ -1,5 +1,6 @@
 //! `weir delivery describe`.
 
+use weir_admin::finding::counted;
 use weir_client::Client;
 use weir_delivery::api::{self, Description, Status};
 use weir_delivery::settings::{self, Options, Takes};
@@ -28,6 +29,11 @@ fn head(delivery: &Description) -> String {
         shown::totals(delivery),
     ];
     lines.extend(delivery.advanced_ms.map(|time_ms| format!("it last advanced {} ago", shown::age(time_ms))));
+    lines.extend(delivery.redrive.as_ref().map(shown::redrive));
+    if delivery.letters_to_redrive > 0 {
+        let letters = counted(delivery.letters_to_redrive as usize, "dead letter");
+        lines.push(format!("`weir delivery redrive {name}` retries {letters}, unless retention deletes them first"));
+    }
     lines.extend(delivery.obstacles.iter().map(shown::obstacle));
     if *status == Status::Paused {
         lines.push(format!("`weir delivery resume {name}` resumes it"));

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `flags` | the options of `create` and `alter`, made from the deliveries' table |
 //! | `shown` | a delivery and its changes as text and as JSON |
-//! | `create`, `list`, `describe`, `alter`, `delete` | one action each |
+//! | `create`, `list`, `describe`, `alter`, `redrive`, `delete` | one action each |
 
 mod alter;
 mod create;
@@ -12,6 +12,7 @@ mod delete;
 mod describe;
 mod flags;
 mod list;
+mod redrive;
 mod shown;
 
 use clap::{Args, Subcommand};
@@ -50,6 +51,8 @@ enum Action {
     Resume(Named),
     /// Change a delivery's options. It then acts with your rights.
     Alter(alter::Arguments),
+    /// Deliver a delivery's dead letters again, to its target alone.
+    Redrive(redrive::Arguments),
     /// Delete deliveries. Their tables and files stay.
     #[command(alias = "rm")]
     Delete(delete::Arguments),
@@ -79,6 +82,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
             shown::print_change(&resumed, "resumed", "was not paused", format)
         }
         Action::Alter(alter) => alter::run(&cluster, alter).await,
+        Action::Redrive(redrive) => redrive::run(&cluster.connect().await?, redrive, format).await,
         Action::Delete(delete) => delete::run(&cluster.connect().await?, &delete, format).await,
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use weir_admin::text::quantity::rough_duration;
-use weir_delivery::api::{Changed, Description, Obstacle};
+use weir_delivery::api::{Changed, Description, Obstacle, RedriveStatus};
 use weir_delivery::settings::Kind;
 use weir_protocol::clock;
 
@@ -64,6 +64,11 @@ pub(super) fn totals(delivery: &Description) -> String {
     ];
     let others = others.iter().filter(|(count, _)| *count > 0).map(|(count, fate)| format!(", {count} {fate}"));
     format!("records: {} delivered{}", counts.records, others.collect::<String>())
+}
+
+/// Returns the state and the outcome of a redrive.
+pub(super) fn redrive(redrive: &RedriveStatus) -> String {
+    format!("redrive {} is {}: {redrive}", redrive.number, redrive.state.name())
 }
 
 /// Returns the target in words that follow "to".

@@ -1,12 +1,12 @@
-//! Pauses, resumes and deletes a delivery.
+//! Pauses, resumes, redrives and deletes a delivery.
 
 use maud::html;
-use weir_delivery::api;
+use weir_delivery::api::{self, Changed, FoundLetters, RedriveAction, RedriveState};
 use weir_delivery::settings::Kind;
 
 use super::{find, form, home, outcome};
 use crate::problem::Problem;
-use crate::ui::{Command, Field, Plan, Reply};
+use crate::ui::{Command, Field, Plan, Reply, figures};
 use crate::visit::Visit;
 
 pub(crate) async fn pause(visit: &Visit) -> Result<Reply, Problem> {
@@ -24,6 +24,36 @@ pub(crate) async fn resume(visit: &Visit) -> Result<Reply, Problem> {
     let plan = Plan::new((), Command::new("delivery resume").word(name));
     let resume = |()| async { Ok(outcome(&api::resume(visit.client(), name).await?, home(visit))) };
     form(visit, "Resume the delivery", fields).run(visit, Ok(plan), resume).await
+}
+
+pub(crate) async fn redrive(visit: &Visit) -> Result<Reply, Problem> {
+    let delivery = find(visit).await?;
+    let name = &delivery.name;
+    let state = delivery.redrive.as_ref().map_or(RedriveState::Finished, |redrive| redrive.state);
+    let fields = html! {
+        @if state == RedriveState::Finished {
+            p {
+                "This sends up to " (figures::counted(delivery.letters_to_redrive, "dead letter"))
+                " to the target, with the present options. Nothing is written to the topic. "
+                "An endpoint or a keyed index gets no record whose key has a later one."
+            }
+        } @else {
+            p { "This continues the unfinished redrive. New records wait while it runs." }
+            (Field::new(visit, "stop", "Stop it instead").checkbox())
+        }
+    };
+    let command = Command::new("delivery redrive").word(name);
+    let plan = if visit.field("stop").is_some() {
+        Plan::new(RedriveAction::Stop, command.flag("stop"))
+    } else {
+        Plan::new(RedriveAction::Start, command)
+    };
+    let redrive = |action| async move {
+        let answer = api::redrive(visit.client(), name, action).await?;
+        let notes = answer.found.iter().flat_map(FoundLetters::remarks).chain(answer.notes).collect();
+        Ok(outcome(&Changed { name: name.clone(), is_changed: true, notes }, home(visit)))
+    };
+    form(visit, "Redrive the dead letters", fields).run(visit, Ok(plan), redrive).await
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {

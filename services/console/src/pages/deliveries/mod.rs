@@ -5,7 +5,7 @@
 //! | `list`, `overview` | all deliveries; one, with its obstacles and partitions |
 //! | `option_fields` | the table of options as inputs |
 //! | `define` | the forms that create and alter |
-//! | `control` | the forms that pause, resume and delete |
+//! | `control` | the forms that pause, resume, redrive and delete |
 
 pub(crate) mod control;
 pub(crate) mod define;

@@ -26,6 +26,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .remark(status(delivery))
         .button(can_change && rests, "Resume", home(visit).join("resume"))
         .button(can_change && !rests, "Pause", home(visit).join("pause"))
+        .button(can_change && !rests && delivery.counts.dead_letters > 0, "Redrive", home(visit).join("redrive"))
         .button(can_change, "Alter", home(visit).join("alter"))
         .button(can_change, "Delete", home(visit).join("delete"));
     Ok(page.refreshed().content(html! {
@@ -58,6 +59,7 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
             (parts::stat("Lag", cells::count(delivery.lag), advanced))
             (parts::stat("Delivered", figures::count(counts.records), figures::bytes(counts.bytes)))
             (parts::stat("Dead letters", figures::count(counts.dead_letters), letters))
+            @if let Some(redrive) = &delivery.redrive { (parts::stat("Last redrive", redrive.state.name(), redrive.to_string())) }
             @if counts.filtered > 0 { (parts::stat("Filtered out", figures::count(counts.filtered), "matched no filter")) }
             @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), "deleted before delivery")) }
         }

@@ -69,7 +69,9 @@ impl Function {
         let body = self.body(to.calls.event, batch);
         let mut request = to.post("application/json", body.clone());
         if let Some(key) = &self.signing_key {
-            let id = webhook::message_id(&format!("{}/{}", self.job.definition.id, self.job.definition.round), batch);
+            let Job { definition, redrive, .. } = &*self.job;
+            let redrive = redrive.as_ref().map(|redrive| format!("/{}", redrive.number)).unwrap_or_default();
+            let id = webhook::message_id(&format!("{}/{}{redrive}", definition.id, definition.round), batch);
             key.sign(&id, clock::now_ms(), &body, &mut request.headers);
         }
         request

@@ -6,8 +6,10 @@
 //! | file | owns |
 //! |---|---|
 //! | `settle` | the end of a task: back-off, halving and the limit of attempts |
+//! | `limit` | the size of the batches that the target answers in time |
 //! | `schedule` | all lanes of a job: their turns and their memory |
 
+mod limit;
 mod schedule;
 mod settle;
 
@@ -19,8 +21,9 @@ use super::item::{Batch, Item, MAX_BATCH_BYTES, Stretch};
 use crate::api::Counts;
 use crate::halt::Halt;
 use crate::letters::Letter;
-use crate::position::Position;
+use crate::position::{Position, partition_of};
 use crate::settings::CallSettings;
+use limit::BatchLimit;
 pub(super) use schedule::Schedule;
 pub(super) use settle::Done;
 
@@ -56,6 +59,7 @@ enum Activity {
 pub(super) struct Lane {
     partition: i32,
     settings: CallSettings,
+    limit: BatchLimit,
     queue: VecDeque<Queued>,
     letters: Vec<Letter>,
     activity: Activity,
@@ -82,6 +86,7 @@ impl Lane {
     fn new(partition: i32, start: Position, settings: CallSettings) -> Self {
         Self {
             partition,
+            limit: BatchLimit::new(settings.batch_records),
             settings,
             queue: VecDeque::new(),
             letters: Vec::new(),
@@ -102,7 +107,11 @@ impl Lane {
     /// Takes the next records of the partition.
     pub(super) fn on_read(&mut self, now: Instant, stretch: Stretch) {
         let seen = self.seen;
-        stretch.letters.into_iter().filter(|letter| letter.offset() >= seen).for_each(|letter| self.post(letter));
+        stretch
+            .letters
+            .into_iter()
+            .filter(|letter| stretch.base + letter.offset() >= seen)
+            .for_each(|letter| self.post(letter));
         self.counts.filtered += stretch.filtered.min((stretch.next.offset - seen).try_into().unwrap_or(0));
         self.counts.skipped += stretch.gap;
         for item in stretch.items {
@@ -156,8 +165,9 @@ impl Lane {
         }
         let (records, _) = self.batch_from(0);
         self.activity = Activity::Calling { records, since: now };
-        let (offsets, texts) = self.queue.range(..records).map(|it| (it.item.at.offset, it.item.text.clone())).unzip();
-        Task::Call(Batch { partition: self.partition, offsets, texts })
+        let (offsets, texts) =
+            self.queue.range(..records).map(|it| (it.item.record.offset, it.item.text.clone())).unzip();
+        Task::Call(Batch { partition: partition_of(self.partition), offsets, texts })
     }
 
     /// Ends the window, and drops records beyond `fair_bytes`. Returns the position from which they must be read again.
@@ -191,7 +201,7 @@ impl Lane {
             if bytes > MAX_BATCH_BYTES {
                 return (before.max(1), true);
             }
-            if queued.ends_batch || before + 1 == self.settings.batch_records {
+            if queued.ends_batch || before + 1 == self.limit.records() {
                 return (before + 1, true);
             }
         }

@@ -58,7 +58,10 @@ impl Lane {
     fn on_outcome(&mut self, records: usize, outcome: Outcome) -> Option<Setback> {
         self.end_batch_after(records);
         let verdicts = match outcome {
-            Outcome::Each(verdicts) => verdicts,
+            Outcome::Each(verdicts) => {
+                self.limit.on_answer(records);
+                verdicts
+            }
             Outcome::Failed(cause) if records == 1 || !self.settings.bisect => vec![Verdict::Failed(cause); records],
             Outcome::TooLarge if records == 1 => {
                 vec![Verdict::Refused("the record is too large for the target".into())]
@@ -68,6 +71,7 @@ impl Lane {
                 return None;
             }
             Outcome::Overwhelmed(halt) => {
+                self.limit.on_overwhelmed(records);
                 self.end_batch_after(records / 2);
                 return Some(Setback(halt, None));
             }

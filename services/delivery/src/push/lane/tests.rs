@@ -27,7 +27,7 @@ fn at(offset: i64) -> Position {
 fn stretch(offsets: Range<i64>, text_bytes: usize) -> Stretch {
     let record = |offset| Record { offset, timestamp: 0, key: None, value: None, headers: Vec::new() };
     let items = offsets.clone().map(|offset| Item::new(at(offset), &record(offset), &vec![0; text_bytes])).collect();
-    Stretch { items, letters: Vec::new(), filtered: 0, gap: 0, next: at(offsets.end) }
+    Stretch { items, letters: Vec::new(), filtered: 0, gap: 0, base: 0, next: at(offsets.end) }
 }
 
 fn halt() -> Halt {
@@ -104,7 +104,7 @@ fn an_absent_or_slow_target_uses_up_no_attempts() {
     let steps = history(SETTINGS, stretch(0..2, 1), first(vec![away(); 100]));
     assert!(steps.starts_with("01 +100 01 +200 01 +400 01") && steps.ends_with("01 +30000 01"), "{steps}");
     let slow = first(vec![Outcome::Overwhelmed(halt()); 4]);
-    assert_eq!(history(SETTINGS, stretch(0..4, 1), slow), "0123 +100 01 +200 0 +400 0 +800 0 1 23");
+    assert_eq!(history(SETTINGS, stretch(0..4, 1), slow), "0123 +100 01 +200 0 +400 0 +800 0 1 2 3");
 }
 
 #[test]

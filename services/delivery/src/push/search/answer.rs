@@ -14,22 +14,29 @@ const REASONS_OF_INDEX: [&str; 5] =
 const REASON_OF_DATA_STREAM: &str = "only write ops";
 /// An ingest pipeline refuses a document with this error, under the status 500.
 const REFUSAL_OF_PIPELINE: &str = "fail_processor_exception";
+const OUTRANKED: &str = "version conflict: another writer or partition has given this key a higher version in the index; \
+                         stop that writer, then outrank it with `weir delivery alter --from`";
 
 pub(super) struct Answer {
     pub(super) verdicts: Vec<Verdict>,
     /// Whether the index had the same or a later version of any document.
     pub(super) has_conflict: bool,
+    /// The place in the batch of each such document whose version the index has named, with that version.
+    pub(super) versions: Vec<(usize, i64)>,
 }
 
 impl Answer {
     /// `None` unless `body` has a status for each of `records`.
     pub(super) fn read(body: &[u8], records: usize) -> Option<Self> {
-        let mut answer = Self { verdicts: Vec::with_capacity(records), has_conflict: false };
+        let mut answer = Self { verdicts: Vec::with_capacity(records), has_conflict: false, versions: Vec::new() };
         let mut waiting = None;
         for item in Json::parse(body)?.get("items")?.items().take(records + 1) {
             let (action, result) = item.members().next()?;
             let status = result.get("status")?.text().parse().ok()?;
             answer.has_conflict |= status == 409;
+            if status == 409 {
+                answer.versions.extend(current_version(result).map(|version| (answer.verdicts.len(), version)));
+            }
             let action = action.as_str()?;
             let verdict = verdict(&action, status, result.get("error"));
             if matches!(verdict, Verdict::Later(_)) {
@@ -41,6 +48,16 @@ impl Answer {
         (answer.verdicts.len() == records).then_some(answer)
     }
 
+    /// Rejects the documents that lost to a version above `own`, the highest that the delivery can have written. A
+    /// conflict with any lower version is a repetition.
+    pub(super) fn reject_outranked(&mut self, own: i64) {
+        for &(index, _) in self.versions.iter().filter(|(_, version)| *version > own) {
+            if self.verdicts[index] == Verdict::Delivered {
+                self.verdicts[index] = Verdict::Refused(OUTRANKED.to_owned());
+            }
+        }
+    }
+
     /// Sends again every document after one that must wait. Without versions, the older one would win otherwise.
     pub(super) fn keep_order(&mut self) {
         let mut rest = self.verdicts.iter_mut().skip_while(|verdict| !matches!(verdict, Verdict::Later(_)));
@@ -48,6 +65,12 @@ impl Answer {
             rest.for_each(|verdict| verdict.clone_from(first));
         }
     }
+}
+
+/// Reads `[ID]: version conflict, current version [5] is higher or equal to the one provided [3]`.
+fn current_version(result: Json<'_>) -> Option<i64> {
+    let reason = result.get("error")?.get("reason")?.as_str()?;
+    reason.rsplit_once("current version [")?.1.split_once(']')?.0.parse().ok()
 }
 
 fn verdict(action: &str, status: u16, error: Option<Json<'_>>) -> Verdict {
@@ -103,6 +126,18 @@ mod tests {
     fn a_delete_is_repeated_with_an_earlier_document_that_waits() {
         let body = br#"{"items":[{"index":{"status":429}},{"index":{"status":201}},{"delete":{"status":404}}]}"#;
         assert_eq!(signs(&Answer::read(body, 3).unwrap()), ".+.");
+    }
+
+    #[test]
+    fn a_conflict_is_a_repetition_only_with_a_version_of_the_delivery() {
+        let item = |version| {
+            let reason = format!("[current version [1]]: version conflict, current version [{version}] is higher");
+            serde_json::json!({"index": {"status": 409, "error": {"reason": reason}}})
+        };
+        let body = serde_json::json!({ "items": ([6, 7, 8].map(item)) }).to_string();
+        let mut answer = Answer::read(body.as_bytes(), 3).unwrap();
+        answer.reject_outranked(7);
+        assert_eq!(signs(&answer), "++-");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! A repetition is harmless: the document of a record is only created, and that of a key has an external version.
 //! Versions compare only while a key stays in its partition. So once the topic has gained partitions, documents are
-//! written without them, in the order of the calls.
+//! written without them, in the order of the calls. A later delivery has higher versions, so a keyed index takes only one.
 //!
 //! | file | owns |
 //! |---|---|
@@ -15,10 +15,11 @@ mod naming;
 use std::sync::Arc;
 
 use serde::Serialize;
-use weir_client::Metadata;
 use weir_client::http::{Request, Response, StatusCode};
+use weir_client::{Isolation, Metadata, OffsetSpec};
 use weir_json::{Json, Kind};
 use weir_protocol::clock;
+use weir_protocol::ids::TopicPartition;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Rule;
 
@@ -26,8 +27,8 @@ use super::endpoint::Endpoint;
 use super::item::Batch;
 use super::outcome::Outcome;
 use crate::halt::Halt;
-use crate::job::{Definition, Job};
-use crate::settings::{self, DocumentId, SearchSettings, Settings, Template};
+use crate::job::{Definition, Job, Node};
+use crate::settings::{DocumentId, SearchSettings, Settings, Target, Template};
 use answer::Answer;
 
 #[derive(Serialize)]
@@ -59,8 +60,7 @@ pub(super) struct Search {
 
 impl Search {
     pub(super) fn new(job: &Arc<Job>, settings: &SearchSettings, metadata: &Metadata) -> Self {
-        let is_one_index = settings.index.parts().iter().all(|part| matches!(part, settings::Part::Text(_)));
-        let is_keyed = settings.id.map_or(is_one_index, |id| id == DocumentId::Key);
+        let is_keyed = settings.is_keyed();
         let have_keys_moved = is_keyed && has_grown(&job.definition, metadata);
         Self { job: job.clone(), index: settings.index.clone(), is_keyed, have_keys_moved }
     }
@@ -102,6 +102,12 @@ impl Search {
             if has_grown(definition, &*client.refresh(Some(&[&definition.topic]), false).await?) {
                 return Err(Halt::wait("the topic has gained partitions", "wait a moment"));
             }
+            let wanted = [(TopicPartition::new(&*definition.topic, batch.partition), OffsetSpec::Latest)];
+            let ends = client.list_offsets(&wanted, Isolation::ReadUncommitted).await?;
+            if let Some(end) = ends.into_values().find_map(|listed| listed.offset) {
+                let offsets_passed = end - definition.start_of(batch.partition).offset;
+                answer.reject_outranked(naming::version(definition.round_ms, offsets_passed));
+            }
         }
         Ok(Outcome::Each(answer.verdicts))
     }
@@ -135,6 +141,27 @@ pub(super) fn check(settings: &Settings, search: &SearchSettings) -> Result<(), 
         return Err(Halt::stop("--id key needs the key, which is left out", "use --hash key, or --id offset"));
     }
     Ok(())
+}
+
+/// Refuses to become a further delivery that writes an index by key. One that already shares its index can still be altered.
+pub(super) fn check_sole(node: &Node, definition: &Definition, search: &SearchSettings) -> Result<(), Halt> {
+    let has_same_index = |other: &Definition| match other.settings(&*node.host).map(|settings| settings.target) {
+        Ok(Target::Search(theirs)) => {
+            theirs.is_keyed()
+                && theirs.url.expose().eq_ignore_ascii_case(search.url.expose())
+                && theirs.index.parts() == search.index.parts()
+        }
+        _ => false,
+    };
+    let mut writers = Definition::all(&node.state)?;
+    writers.retain(|other| search.is_keyed() && has_same_index(other));
+    match writers.first().filter(|_| writers.iter().all(|writer| writer.id != definition.id)) {
+        Some(Definition { name, .. }) => Err(Halt::stop(
+            format!("delivery {name} writes this index by key, and the index would then ignore its updates"),
+            format!("give another --index, or send its dead letters again with `weir delivery redrive {name}`"),
+        )),
+        None => Ok(()),
+    }
 }
 
 fn has_grown(definition: &Definition, metadata: &Metadata) -> bool {

@@ -1,0 +1,139 @@
+//! `weir delivery redrive`. The nodes do the work, so the redrive goes on if the command is interrupted.
+
+use std::time::Duration;
+
+use clap::Args;
+use tokio::time::{sleep, timeout};
+use weir_admin::finding::counted;
+use weir_admin::text::quantity;
+use weir_client::Client;
+use weir_delivery::api::{
+    self, ApiError, FoundLetters, RedriveAction, RedriveAnswer, RedriveState, RedriveStatus, Status,
+};
+use weir_protocol::error_code::ErrorCode;
+
+use super::shown;
+use crate::admin::deliveries::failed;
+use crate::connection::candidates;
+use crate::error::{CommandError, Failure};
+use crate::input::help::examples;
+use crate::output::{self, Format};
+
+const POLL: Duration = Duration::from_millis(250);
+
+/// Deliver a delivery's dead letters again, to its target alone.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir delivery redrive orders --dry-run", "weir delivery redrive orders"])]
+pub(super) struct Arguments {
+    /// Its name.
+    #[arg(add = candidates::deliveries())]
+    name: String,
+    /// Only count the dead letters that would be redriven.
+    #[arg(long)]
+    dry_run: bool,
+    /// Suspend the running redrive, so that new records are delivered. The next redrive continues it.
+    #[arg(long, conflicts_with = "dry_run")]
+    stop: bool,
+    /// Longest wait for the outcome. With 0s, only start the redrive.
+    #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = quantity::duration)]
+    wait: Duration,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum RedriveError {
+    #[error("the redrive has not finished")]
+    Unfinished { name: String },
+    #[error("{} could not be delivered", counted(*.count as usize, "dead letter"))]
+    Undelivered { count: u64, name: String },
+}
+
+impl Failure for RedriveError {
+    fn hint(&self) -> Option<String> {
+        Some(match self {
+            Self::Unfinished { name } => {
+                format!("`weir delivery describe {name}` shows its state, and repeating this command waits for it")
+            }
+            Self::Undelivered { name, .. } => format!(
+                "the topic that `weir delivery describe {name}` names still has them; the next redrive takes those that \
+                 failed again"
+            ),
+        })
+    }
+}
+
+pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -> Result<(), CommandError> {
+    let Arguments { name, dry_run, stop, wait } = arguments;
+    let action = if dry_run {
+        RedriveAction::DryRun
+    } else if stop {
+        RedriveAction::Stop
+    } else {
+        RedriveAction::Start
+    };
+    let failure = |error| failed(format!("redrive delivery {name}"), error);
+    let RedriveAnswer { mut redrive, found, notes } = api::redrive(client, &name, action).await.map_err(failure)?;
+    found.iter().flat_map(FoundLetters::remarks).chain(notes).for_each(|note| output::remark(&note));
+    let waits = action == RedriveAction::Start && !wait.is_zero();
+    if let Some(redrive) = redrive.as_mut().filter(|_| waits) {
+        timeout(wait, watch(client, &name, redrive)).await.unwrap_or(Ok(())).map_err(failure)?;
+    }
+    match (format, &redrive, &found) {
+        (Format::Json, ..) => {
+            let shown = serde_json::json!({ "name": name, "dry_run": dry_run, "found": found, "redrive": redrive });
+            output::print_json(&shown)?;
+        }
+        (_, _, Some(found)) if dry_run => output::print(&preview(found))?,
+        (_, _, Some(FoundLetters { letters: 0, is_partial: false, .. })) => {
+            output::print(&format!("delivery {name} has no dead letters to redrive"))?;
+        }
+        (_, Some(redrive), _) => output::print(&shown::redrive(redrive))?,
+        (_, None, _) => output::print(&format!("delivery {name} has no redrive"))?,
+    }
+    let Some(RedriveStatus { state, counts, .. }) = redrive.filter(|_| waits) else { return Ok(()) };
+    match counts.failed + counts.unverifiable + counts.unavailable {
+        _ if state != RedriveState::Finished => Err(RedriveError::Unfinished { name }.into()),
+        0 => Ok(()),
+        count => Err(RedriveError::Undelivered { count, name }.into()),
+    }
+}
+
+/// Keeps `latest` up to date for as long as the redrive can go on without a command, and tells each new obstacle.
+async fn watch(client: &Client, name: &str, latest: &mut RedriveStatus) -> Result<(), ApiError> {
+    let mut told = Vec::new();
+    while latest.state == RedriveState::Running {
+        sleep(POLL).await;
+        let delivery = match api::describe(client, name).await {
+            Ok(delivery) => delivery,
+            Err(ApiError::Refused(refused)) if refused.code == ErrorCode::ResourceNotFound => {
+                return Err(ApiError::Refused(refused));
+            }
+            Err(_) => continue,
+        };
+        for obstacle in &delivery.obstacles {
+            if !told.contains(&obstacle.halt) {
+                told.push(obstacle.halt.clone());
+                output::remark(&shown::obstacle(obstacle));
+            }
+        }
+        if let Some(redrive) = delivery.redrive.filter(|redrive| redrive.number >= latest.number) {
+            *latest = redrive;
+        }
+        if matches!(delivery.status, Status::Paused | Status::Stopped) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn preview(found: &FoundLetters) -> String {
+    let bound = if found.is_partial { "at least " } else { "" };
+    let skipped = match found.superseded.zip(found.unverifiable) {
+        Some((0, 0)) => String::new(),
+        Some((superseded, 0)) => format!(", and skip {superseded} of them as superseded"),
+        Some((superseded, unverifiable)) => format!(
+            ", and skip {superseded} of them as superseded and {unverifiable} because retention hides whether they are"
+        ),
+        None => ", and skip those whose key has a later record, which takes too long to count here".to_owned(),
+    };
+    format!("would redrive {bound}{}{skipped}", counted(found.letters as usize, "dead letter"))
+}

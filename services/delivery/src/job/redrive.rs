@@ -1,0 +1,192 @@
+//! The latest redrive of a delivery, under `job/ID/redrive`. It decides which dead letters are delivered again.
+//!
+//! A redrive takes the letters of the records that the delivery has passed since the redrive before it, and the letters of
+//! the records that failed again in that one. So each record belongs to one redrive, and a copy of its letter that is
+//! written later belongs to none.
+//!
+//! The letters of a partition are an input of their own, in the order of their records. Its position is `base` plus a
+//! record's offset, and a target commits it like any other. Each redrive begins above the end of the one before.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+use weir_protocol::ids::TopicId;
+
+use super::Definition;
+use crate::halt::Halt;
+use crate::state::{State, Transaction};
+
+const KEY: &str = "redrive";
+
+/// Offsets by partition. A partition without an entry is at 0.
+pub(crate) type Offsets = BTreeMap<i32, i64>;
+
+/// The circumstances in which a letter was written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Stamp {
+    pub(crate) round: u32,
+    /// The number of the redrive in which its record failed again, or 0.
+    pub(crate) redrive: u32,
+}
+
+/// The committed positions of a delivery at one moment.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Boundary {
+    pub(crate) round: u32,
+    pub(crate) offsets: Offsets,
+}
+
+impl Boundary {
+    pub(crate) fn has_passed(&self, round: u32, partition: i32, offset: i64) -> bool {
+        (round, offset) < (self.round, self.offsets.get(&partition).copied().unwrap_or(0))
+    }
+}
+
+/// The default stands for a delivery that was never redriven.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Redrive {
+    /// Counts from 1.
+    pub(crate) number: u32,
+    pub(crate) started_ms: i64,
+    pub(crate) is_stopped: bool,
+    /// The positions at the start of the redrive before it, and at its own.
+    pub(crate) after: Boundary,
+    pub(crate) until: Boundary,
+    /// The start of the round of `until`, if that began after `after`. The delivery has read later records again.
+    pub(crate) restart: Offsets,
+    /// The first position of its inputs, and a bound on the offsets of its records.
+    pub(crate) base: i64,
+    pub(crate) span: i64,
+    /// The dead-letter topic, and the offsets there that hold its letters.
+    pub(crate) topic: String,
+    pub(crate) topic_id: TopicId,
+    pub(crate) ranges: BTreeMap<i32, Range<i64>>,
+    /// The offsets in that topic from which the next redrive reads.
+    pub(crate) bookmark: Offsets,
+    /// The partitions that have letters, and the number of letters if all were counted.
+    pub(crate) partitions: BTreeSet<i32>,
+    pub(crate) letters: Option<u64>,
+    /// The part of the delivery's count of dead letters that this and earlier redrives cover.
+    pub(crate) covered: u64,
+}
+
+/// The relation of a letter to a redrive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Selection {
+    Taken,
+    /// An earlier redrive has taken its record.
+    Repeated,
+    /// The delivery has read its record again after `alter --from`.
+    Replayed,
+    /// The position has not passed its record, so a later redrive takes it.
+    Uncommitted,
+}
+
+impl Redrive {
+    /// The latest redrive, as far as this node knows.
+    pub(crate) fn load(state: &State, definition: &Definition) -> Result<Self, Halt> {
+        Ok(state.get(&definition.key(KEY))?.unwrap_or_default())
+    }
+
+    /// Stores it in place of `old`. Returns false if another command has replaced that.
+    pub(crate) fn replace(&self, old: &Self, to: &mut Transaction<'_>, definition: &Definition) -> Result<bool, Halt> {
+        let is_as_seen = to.get::<Self>(&definition.key(KEY))?.unwrap_or_default() == *old;
+        if is_as_seen {
+            to.put(definition.key(KEY), self);
+        }
+        Ok(is_as_seen)
+    }
+
+    /// The next redrive, which still lacks its letters. `committed` has the positions of all inputs in the target.
+    pub(crate) fn next(&self, definition: &Definition, committed: &Offsets, now_ms: i64) -> Self {
+        let is_same_round = definition.round == self.until.round;
+        let starts = definition.start.iter().map(|(&partition, start)| (partition, start.offset));
+        let starts: Offsets = starts.filter(|&(partition, offset)| partition >= 0 && offset > 0).collect();
+        // A table that was rolled back is behind the last boundary.
+        let mut offsets = if is_same_round { self.until.offsets.clone() } else { starts.clone() };
+        for (&partition, &offset) in committed.range(0..).filter(|(_, offset)| **offset > 0) {
+            offsets.entry(partition).and_modify(|known| *known = offset.max(*known)).or_insert(offset);
+        }
+        Self {
+            number: self.number + 1,
+            started_ms: now_ms,
+            after: self.until.clone(),
+            restart: if is_same_round { Offsets::new() } else { starts },
+            // A table keeps the positions of the deliveries that have fed it before.
+            base: committed.range(..0).map(|(_, position)| *position).fold(self.end(), i64::max),
+            span: offsets.values().copied().fold(self.span, i64::max),
+            until: Boundary { round: definition.round, offsets },
+            ..Self::default()
+        }
+    }
+
+    /// The position of an input whose letters are all settled.
+    pub(crate) fn end(&self) -> i64 {
+        self.base + self.span
+    }
+
+    pub(crate) fn select(&self, stamp: Stamp, partition: i32, offset: i64) -> Selection {
+        if stamp.redrive > 0 {
+            return if stamp.redrive + 1 == self.number { Selection::Taken } else { Selection::Repeated };
+        }
+        if self.after.has_passed(stamp.round, partition, offset) {
+            Selection::Repeated
+        } else if !self.until.has_passed(stamp.round, partition, offset) {
+            Selection::Uncommitted
+        } else if stamp.round < self.until.round && offset >= self.restart.get(&partition).copied().unwrap_or(0) {
+            Selection::Replayed
+        } else {
+            Selection::Taken
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Selection::{Repeated, Replayed, Taken, Uncommitted};
+    use super::*;
+    use crate::position::Position;
+
+    fn next(previous: &Redrive, round: u32, start: i64, committed: &[(i32, i64)]) -> Redrive {
+        let start = [(0, Position { offset: start, epoch: None })].into();
+        let definition = Definition { round, start, ..Definition::sample("a", "b") };
+        previous.next(&definition, &committed.iter().copied().collect(), 0)
+    }
+
+    fn select(redrive: &Redrive, round: u32, offset: i64) -> Selection {
+        redrive.select(Stamp { round, redrive: 0 }, 0, offset)
+    }
+
+    #[test]
+    fn each_record_belongs_to_one_redrive() {
+        let first = next(&Redrive::default(), 0, 0, &[(0, 5)]);
+        let second = next(&first, 0, 0, &[(0, 9)]);
+        assert_eq!([4, 5].map(|offset| select(&first, 0, offset)), [Taken, Uncommitted]);
+        assert_eq!([4, 5, 8, 9].map(|offset| select(&second, 0, offset)), [Repeated, Taken, Taken, Uncommitted]);
+        let after_rollback = next(&next(&second, 0, 0, &[(0, 2)]), 0, 0, &[(0, 9)]);
+        assert_eq!(select(&after_rollback, 0, 5), Repeated);
+    }
+
+    #[test]
+    fn a_record_that_fails_again_belongs_to_the_next_redrive_alone() {
+        let redrive = |number| Redrive { number, ..Redrive::default() };
+        let select = |number| redrive(number).select(Stamp { round: 0, redrive: 2 }, 0, 1);
+        assert_eq!([2, 3, 4].map(select), [Repeated, Taken, Repeated]);
+    }
+
+    #[test]
+    fn a_new_start_replaces_the_letters_of_the_records_that_it_reads_again() {
+        let rewound = next(&next(&Redrive::default(), 0, 0, &[(0, 2)]), 1, 4, &[(0, 7)]);
+        assert_eq!([1, 3, 4, 9].map(|offset| select(&rewound, 0, offset)), [Repeated, Taken, Replayed, Replayed]);
+        assert_eq!([4, 7].map(|offset| select(&rewound, 1, offset)), [Taken, Uncommitted]);
+    }
+
+    #[test]
+    fn positions_rise_above_all_that_the_target_has() {
+        let first = next(&Redrive::default(), 0, 0, &[(0, 5), (1, 7), (-1, 100)]);
+        assert_eq!((first.base, first.end()), (100, 107));
+        let rewound = next(&first, 1, 0, &[(0, 1)]);
+        assert_eq!((rewound.base, rewound.end()), (107, 114));
+    }
+}

@@ -1,0 +1,100 @@
+//! Finds and counts the letters of a new redrive, within the time of one command.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+use weir_admin::queues::letter::Letter;
+use weir_client::Client;
+
+use super::window::Selector;
+use crate::api::FoundLetters;
+use crate::halt::Halt;
+use crate::job::{Definition, Fate, Node, Redrive, Selection};
+use crate::letters::Signer;
+use crate::settings::Settings;
+use crate::source::scan::Log;
+
+/// The count ends at either limit. The redrive takes the uncounted letters too.
+const MAX_TIME: Duration = Duration::from_secs(20);
+const MAX_LETTERS: usize = 1 << 19;
+
+/// Completes `redrive` with the places of its letters. Its positions must have been read before this call.
+pub(crate) async fn count_letters(
+    node: &Arc<Node>,
+    definition: &Definition,
+    previous: &Redrive,
+    redrive: &mut Redrive,
+) -> Result<FoundLetters, Halt> {
+    let mut found = FoundLetters::default();
+    redrive.topic.clone_from(&definition.dead_letters);
+    redrive.letters = Some(0);
+    let Some(log) = Log::of_letters(node, &redrive.topic, None).await? else { return Ok(found) };
+    let start = |partition| previous.bookmark.get(&partition).copied().filter(|_| previous.topic_id == log.id);
+    let range = |(&partition, &end): (&i32, &i64)| (partition, start(partition).unwrap_or(0).min(end)..end);
+    redrive.topic_id = log.id;
+    redrive.ranges = log.ends.iter().map(range).collect();
+    redrive.bookmark.clone_from(&log.ends);
+
+    let signer = Signer::load(&node.state, definition)?;
+    let deadline = Instant::now() + MAX_TIME;
+    let mut taken = BTreeSet::new();
+    let mut scan = log.scan(redrive.ranges.clone());
+    while taken.len() < MAX_LETTERS && Instant::now() < deadline {
+        let Some(chunk) = scan.next().await? else { break };
+        for entry in &chunk.entries {
+            let Some((stamp, letter)) = signer.open(&entry.record) else {
+                let delivery = Letter::of(&entry.record).and_then(|letter| letter.delivery());
+                found.unsigned += u64::from(delivery == Some(&definition.name));
+                continue;
+            };
+            match redrive.select(stamp, letter.partition, letter.record.offset) {
+                Selection::Taken if taken.insert((letter.partition, letter.record.offset)) => {}
+                Selection::Taken | Selection::Repeated | Selection::Replayed => found.repeated += 1,
+                Selection::Uncommitted => {
+                    found.uncommitted += 1;
+                    keep_for_next(redrive, chunk.partition, entry.record.offset);
+                }
+            }
+        }
+    }
+    scan.unread.iter().for_each(|(&partition, unread)| keep_for_next(redrive, partition, unread.start));
+    found.letters = taken.len() as u64;
+    found.is_partial = !scan.unread.is_empty();
+    redrive.partitions = taken.into_iter().map(|(partition, _)| partition).collect();
+    redrive.letters = (!found.is_partial).then_some(found.letters);
+    if found.is_partial && redrive.span > 0 {
+        redrive.partitions.extend(redrive.until.offsets.keys().chain(&previous.partitions));
+    }
+    Ok(found)
+}
+
+fn keep_for_next(redrive: &mut Redrive, partition: i32, offset: i64) {
+    redrive.bookmark.entry(partition).and_modify(|bookmark| *bookmark = offset.min(*bookmark));
+}
+
+/// Adds the letters that `redrive` would skip to `found`, if they can be checked in time. `client` reads the topic.
+pub(crate) async fn preview(
+    node: &Arc<Node>,
+    definition: &Definition,
+    settings: &Settings,
+    client: &Client,
+    redrive: &Redrive,
+    found: &mut FoundLetters,
+) -> Result<(), Halt> {
+    if found.letters == 0 || !settings.target.keeps_state_by_key() {
+        found.superseded = Some(0);
+        found.unverifiable = Some(0);
+        return Ok(());
+    }
+    let share = node.memory.share(1);
+    let from = redrive.partitions.iter().map(|&partition| (partition, 0)).collect();
+    let selector = Selector { node, definition, settings, client, redrive };
+    if let Ok(window) = timeout(MAX_TIME, selector.load(from, share.bytes() / 2)).await {
+        let window = window?;
+        found.superseded = window.count(Fate::Superseded);
+        found.unverifiable = window.count(Fate::Unverifiable);
+    }
+    Ok(())
+}
