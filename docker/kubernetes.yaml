@@ -131,6 +131,7 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_HOST, value: "$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc"}
+            - {name: TMPDIR, value: "/var/lib/weir"}
             - {name: WEIR_CONTROLLER_LISTENER_NAMES, value: "CONTROLLER"}
             - {name: WEIR_CONTROLLER_QUORUM_VOTERS, value: "1@weir-0.weir-nodes:9093,2@weir-1.weir-nodes:9093,3@weir-2.weir-nodes:9093"}
             - {name: WEIR_INTER_BROKER_LISTENER_NAME, value: "PLAINTEXT"}
@@ -225,6 +226,7 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_HOST, value: "$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc"}
+            - {name: TMPDIR, value: "/var/lib/weir"}
             - {name: WEIR_CONTROLLER_LISTENER_NAMES, value: "CONTROLLER"}
             - {name: WEIR_CONTROLLER_QUORUM_VOTERS, value: "1@weir-0.weir-nodes:9093,2@weir-1.weir-nodes:9093,3@weir-2.weir-nodes:9093"}
             - {name: WEIR_INTER_BROKER_LISTENER_NAME, value: "PLAINTEXT"}

@@ -116,6 +116,7 @@ Settings stand in the pod itself: a change then restarts it, and cannot reach it
 - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
 {{- end }}
 - {name: POD_HOST, value: "$(POD_NAME).{{ include "weir.name" . }}-nodes.$(POD_NAMESPACE).svc"}
+- {name: TMPDIR, value: "/var/lib/weir"}
 {{- if and .Values.external.type .Values.external.domain }}
 - {name: EXTERNAL_HOST, value: "$(POD_NAME).{{ .Values.external.domain }}"}
 {{- else if .Values.external.type }}

@@ -10,14 +10,18 @@
 //! | `entry` | a record with its schemas |
 //! | `columns` | values in memory, with Parquet's levels |
 //! | `rows` | from records to columns. The mapping of types is a format |
-//! | `parquet` | data files: writing and merging |
+//! | `change` | the effect of a record on a mirror: tombstones, and Debezium's change events |
+//! | `parquet` | data files and delete files: writing, merging and reading by column |
+//! | `mirror` | the rows that a commit to a mirror replaces or deletes; its index, in a scratch file |
 //! | `iceberg` | metadata, manifests and snapshots of format 2; the choice of files to merge and to remove |
 
+pub mod change;
 pub mod columns;
 pub mod connect;
 pub mod entry;
 pub mod iceberg;
 pub mod mask;
+pub mod mirror;
 pub mod parquet;
 pub mod rows;
 pub mod types;

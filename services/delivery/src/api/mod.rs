@@ -19,4 +19,4 @@ pub use command::{Alter, Changed, Create};
 pub(crate) use command::{Asked, Command};
 pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};
 pub use redrive::{FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveState, RedriveStatus};
-pub use tables::{TableListing, TableVersion};
+pub use tables::{FileWithDeletes, TableListing, TableVersion};

@@ -101,6 +101,11 @@ impl Definition {
         self.round_ms = now_ms.max(self.round_ms + 1);
     }
 
+    /// Whether it writes a mirror, for which one job reads all partitions.
+    pub(crate) fn is_mirror(&self) -> bool {
+        self.options.has("upsert")
+    }
+
     pub(crate) fn group(&self) -> String {
         format!("{DELIVERY_GROUP_PREFIX}{}", self.name)
     }

@@ -105,7 +105,7 @@ impl Runner {
         while !is_over {
             self.show(definition, &BTreeSet::new());
             let partitions = tokio::select! {
-                partitions = member.assignment() => partitions,
+                assigned = member.assignment() => share_of(definition, assigned, count),
                 () = &mut over => break,
             };
             self.show(definition, &partitions);
@@ -208,4 +208,12 @@ impl Runner {
             self.slot.tally.lock().keep_news(&news);
         }
     }
+}
+
+/// The partitions that this node reads. The node that is assigned partition 0 of a mirror reads all `count` of them.
+fn share_of(definition: &Definition, assigned: BTreeSet<i32>, count: Option<usize>) -> BTreeSet<i32> {
+    if !definition.is_mirror() {
+        return assigned;
+    }
+    (0..count.filter(|_| assigned.contains(&0)).unwrap_or(0) as i32).into_set()
 }

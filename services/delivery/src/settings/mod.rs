@@ -123,7 +123,8 @@ impl Target {
     /// Whether a record that arrives late would replace a newer one of its key. A redrive then skips such a record.
     pub fn keeps_state_by_key(&self) -> bool {
         match self {
-            Self::Table(_) | Self::Files(_) => false,
+            Self::Table(table) => table.is_mirror,
+            Self::Files(_) => false,
             Self::Http(_) | Self::Lambda(_) => true,
             Self::Search(search) => search.is_keyed(),
         }

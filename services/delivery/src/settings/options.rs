@@ -147,10 +147,10 @@ impl Options {
         Ok(())
     }
 
-    fn effective(&self, flag: &Flag) -> Vec<&str> {
+    fn effective(&self, flag: &Flag) -> Option<Vec<&str>> {
         match self.0.get(flag.name) {
-            Some(values) => values.iter().map(String::as_str).collect(),
-            None => flag.default.into_iter().collect(),
+            Some(values) => Some(values.iter().map(String::as_str).collect()),
+            None => flag.default.map(|default| vec![default]),
         }
     }
 }

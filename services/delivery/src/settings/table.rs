@@ -20,6 +20,7 @@ pub(super) const SECTION: Section = Section {
             "The table; by default the delivery's name, with _ for . and -",
         )
         .fixed(),
+        Flag::new("upsert", Takes::Nothing, TABLE, "Keep only the current row of each key, and apply deletes").fixed(),
         Flag::new("partition-by", Takes::Choice(&["hour", "day", "month"]), TABLE, "The time that a partition spans")
             .or("day")
             .fixed(),
@@ -44,6 +45,8 @@ pub struct TableSettings {
     pub namespace: String,
     /// The table's name, of the same signs and in lower case.
     pub name: String,
+    /// Whether it keeps only the current row of each key.
+    pub is_mirror: bool,
     /// The time between commits.
     pub interval: Duration,
     /// The time that a partition spans.
@@ -134,10 +137,19 @@ impl TableSettings {
         if catalog.is_none() {
             values.need(&["endpoint", "region", "access-key-id"], "to")?;
         }
+        values.at_most_one(&["upsert", "partition-by"])?;
+        let is_mirror = values.0.has("upsert");
+        let is_of_key = |path: &&String| matches!(path.split('.').next(), Some("key" | "_key"));
+        if let Some(path) = values.all("omit").iter().find(is_of_key).filter(|_| is_mirror) {
+            return Err(format!(
+                "--omit {path} would merge the rows of different keys: with --upsert, use --hash {path}"
+            ));
+        }
         Ok(Self {
             namespace,
             // SQL engines ignore case, and some find no table with a capital.
             name: name.to_ascii_lowercase(),
+            is_mirror,
             interval: access::interval(values)?,
             partition_by: values.choice("partition-by", &[PartitionBy::Hour, PartitionBy::Day, PartitionBy::Month])?,
             columns: values.choice("columns", &[Columns::Auto, Columns::Json, Columns::Schema, Columns::Bytes])?,

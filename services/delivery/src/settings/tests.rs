@@ -42,6 +42,8 @@ fn a_refusal_names_the_option_and_the_remedy() {
         ("table table-name=a/b", "--table-name: write"),
         ("table dead-letters=orders", "its own dead letters"),
         ("table warehouse=w", "--warehouse needs --catalog"),
+        ("table upsert omit=key.id", "would merge the rows"),
+        ("table upsert partition-by=day", "do not go together"),
         ("table to=lake", "absolute path"),
         ("files to=s3://b endpoint=http://a", "--endpoint needs --access-key-id"),
         ("files prefix=a/../b", "--prefix: write"),

@@ -19,6 +19,8 @@ pub(crate) struct Chunk {
     pub(crate) entries: Vec<Entry>,
     /// The records that are already known to be bad. The target sends them.
     pub(crate) letters: Vec<Letter>,
+    /// Records that were filtered out or have become letters; all of them for a mirror, where they still remove rows.
+    pub(crate) dropped: Vec<Entry>,
     /// The number of records that matched no filter.
     pub(crate) filtered: u64,
     /// The number of offsets that were deleted before they were read.
@@ -39,6 +41,7 @@ impl Chunk {
             next: at,
             entries,
             letters,
+            dropped: Vec::new(),
             filtered: 0,
             gap: 0,
             size_bytes: 0,

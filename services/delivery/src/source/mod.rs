@@ -151,6 +151,12 @@ impl Source {
         self.cursors.values().all(|cursor| cursor.is_at_end || cursor.position.offset >= end)
     }
 
+    /// The partitions that may have more committed records.
+    pub(crate) fn behind(&self) -> impl Iterator<Item = i32> {
+        let behind = self.cursors.iter().filter(|(_, cursor)| !cursor.is_at_end || cursor.failing_since.is_some());
+        behind.map(|(partition, _)| *partition)
+    }
+
     fn takes(&mut self, partition: i32, offset: i64) -> bool {
         let takes = self.cursor(partition).takes(offset);
         self.is_changed |= !takes;

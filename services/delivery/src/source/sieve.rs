@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use weir_json::Json;
 use weir_protocol::records::RecordError;
+use weir_table::change::is_null;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Mask;
 
@@ -87,12 +88,14 @@ impl Sieve {
 
     fn sift(&self, mut chunk: Chunk, mut framers: Vec<Framer>) -> Chunk {
         let count = chunk.entries.len();
+        let is_mirror = self.job.definition.is_mirror();
         chunk.entries.retain_mut(|entry| {
             match framers.iter_mut().try_for_each(|framer| framer.attach(entry)).and_then(|()| self.passes(entry)) {
                 Ok(true) => return true,
                 Ok(false) => chunk.filtered += 1,
                 Err(cause) => chunk.letters.push(Letter::new(chunk.partition, &entry.record, cause)),
             }
+            chunk.dropped.extend(is_mirror.then(|| entry.clone()));
             false
         });
         if chunk.entries.len() < count {
@@ -113,7 +116,10 @@ impl Sieve {
         let text = |part, is_read| if is_read { entry.text(part, &Mask::default()) } else { Ok(None) };
         let (key, value) = (text(Part::Key, self.filters_keys)?, text(Part::Value, self.filters_values)?);
         // Without its tombstone, a deleted key would stay in an index, or in the view of the newest rows.
-        let deletes = entry.record.value.is_none() && matches!(target, Target::Table(_) | Target::Search(_));
+        let deletes = match &entry.record.value {
+            None => matches!(target, Target::Table(_) | Target::Search(_)),
+            Some(value) => matches!(target, Target::Table(_)) && entry.record.key.is_some() && is_null(value),
+        };
         let value = if deletes { Content::Opaque } else { content(entry, Part::Value, value.as_ref()) };
         Ok(filters.passes(content(entry, Part::Key, key.as_ref()), value))
     }
@@ -127,7 +133,7 @@ fn content<'a>(entry: &Entry, part: Part, text: Option<&'a Bytes>) -> Content<'a
 /// Whether anything looks inside this part of a record.
 fn needs_schema(settings: &Settings, part: Part) -> bool {
     let takes_bytes = match &settings.target {
-        Target::Table(table) => matches!(table.columns, Columns::Bytes),
+        Target::Table(table) => matches!(table.columns, Columns::Bytes) && !table.is_mirror,
         Target::Http(HttpSettings { calls, .. }) | Target::Lambda(LambdaSettings { calls, .. }) => {
             matches!((&calls.event, &calls.schema_format), (EventShape::Lambda, SchemaFormat::Raw))
         }

@@ -67,7 +67,7 @@ impl Written {
         if in_chunk.is_empty() || self.0.range(in_chunk.clone()).next().is_none() {
             return;
         }
-        chunk.entries.retain(|entry| !self.0.contains(&(input, entry.record.offset)));
+        chunk.dropped.extend(chunk.entries.extract_if(.., |entry| self.0.contains(&(input, entry.record.offset))));
         chunk.letters.retain(|letter| !self.0.contains(&(input, letter.offset())));
         chunk.letters.extend(self.0.range(in_chunk).map(|&(input, offset)| Letter::written(input, offset)));
     }

@@ -6,10 +6,14 @@
 use std::mem::take;
 use std::ops::Range;
 
+use weir_table::change::is_null;
+use weir_table::entry::{BadRecord, Entry};
 use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
+use weir_table::mirror::without_stamps;
 use weir_table::rows::{Mode, Rows};
 use weir_table::types::{Period, Schema, timestamp_micros};
 
+use super::mirror::Intake;
 use super::register::table_of;
 use crate::job::Counts;
 use crate::letters::Letter;
@@ -29,6 +33,10 @@ const MAX_BYTES: usize = 512 << 20;
 
 pub(super) struct Buffer {
     pub(super) rows: Rows,
+    /// The changes of a mirror.
+    pub(super) intake: Option<Intake>,
+    /// Whether values are stored unparsed, so that the text `null` is no tombstone.
+    takes_bytes: bool,
     /// The spec of the rows that have a period.
     pub(super) spec: Option<PartitionSpec>,
     /// The table's schema when the buffer was begun.
@@ -45,6 +53,8 @@ impl Buffer {
     pub(super) fn new(table: &Metadata, settings: &Settings) -> Self {
         Self {
             rows: new_rows(table.schema(), settings),
+            intake: table_of(settings).is_mirror.then(|| Intake::new(&settings.mask)),
+            takes_bytes: table_of(settings).columns == Columns::Bytes,
             spec: table.spec_by_time().cloned(),
             schema_id: table.current_schema_id,
             letters: Vec::new(),
@@ -63,20 +73,21 @@ impl Buffer {
         self.counts.skipped += take(&mut chunk.gap);
         chunk.letters.drain(..).for_each(|letter| self.set_aside(letter));
 
-        for (index, entry) in chunk.entries.iter().enumerate() {
-            let record = &entry.record;
+        for index in 0..chunk.entries.len() {
+            let record = &chunk.entries[index].record;
             if index > 0 && self.is_full(limit_bytes) {
-                let split = chunk.position_at(record.offset);
+                let offset = record.offset;
+                self.take_dropped(&mut chunk, offset);
+                let split = chunk.position_at(offset);
                 chunk.from = split.offset;
                 self.next.insert(partition, split);
                 chunk.entries.drain(..index);
                 return Some(chunk);
             }
-            match self.rows.push_in(
-                period.and_then(|it| self.file_for(it, record.timestamp, now_ms)),
-                chunk.origin(),
-                entry,
-            ) {
+            let file = period.and_then(|it| self.file_for(it, record.timestamp, now_ms));
+            let pushed = self.push(file, chunk.origin(), &mut chunk.entries[index]);
+            let record = &chunk.entries[index].record;
+            match pushed {
                 Ok(()) => {
                     self.counts.records += 1;
                     self.counts.bytes +=
@@ -85,8 +96,31 @@ impl Buffer {
                 Err(cause) => self.set_aside(Letter::new(partition, record, cause)),
             }
         }
+        self.take_dropped(&mut chunk, i64::MAX);
         self.next.insert(partition, chunk.next);
         None
+    }
+
+    fn push(&mut self, file: Option<i32>, partition: i32, entry: &mut Entry) -> Result<(), BadRecord> {
+        if let Some(intake) = &mut self.intake {
+            return intake.push(Some(&mut self.rows), partition, entry);
+        }
+        if entry.record.key.is_some() && !self.takes_bytes && entry.record.value.as_deref().is_some_and(is_null) {
+            let mut tombstone = entry.clone();
+            tombstone.record.value = None;
+            return self.rows.push_in(file, partition, &tombstone);
+        }
+        self.rows.push_in(file, partition, entry)
+    }
+
+    /// Gives a mirror the dropped records before an offset.
+    fn take_dropped(&mut self, chunk: &mut Chunk, end_offset: i64) {
+        let Some(intake) = &mut self.intake else { return };
+        let partition = chunk.origin();
+        for mut entry in chunk.dropped.extract_if(.., |entry| entry.record.offset < end_offset) {
+            // The record is counted already, whatever else is wrong with it.
+            let _ = intake.push(None, partition, &mut entry);
+        }
     }
 
     fn set_aside(&mut self, letter: Letter) {
@@ -96,7 +130,8 @@ impl Buffer {
 
     pub(super) fn is_full(&self, limit_bytes: usize) -> bool {
         let periods = self.rows.periods();
-        self.rows.size_bytes() + self.letter_bytes >= limit_bytes.min(MAX_BYTES)
+        self.rows.size_bytes() + self.intake.as_ref().map_or(0, Intake::size_bytes) + self.letter_bytes
+            >= limit_bytes.min(MAX_BYTES)
             || periods >= MAX_PERIODS && self.rows.len() >= periods * WORTHWHILE_ROWS && !self.rows.has_period(None)
     }
 
@@ -116,5 +151,8 @@ pub(super) fn new_rows(schema: &Schema, settings: &Settings) -> Rows {
         Columns::Schema => Mode::Schema,
         Columns::Bytes => Mode::Bytes,
     };
+    if table_of(settings).is_mirror {
+        return Rows::new(&without_stamps(schema), &settings.mask, mode).of_mirror();
+    }
     Rows::new(schema, &settings.mask, mode)
 }

@@ -6,6 +6,7 @@ use weir_schema::Format;
 use weir_table::iceberg::metadata::{Metadata, NewTable, PartitionSpec};
 use weir_table::iceberg::snapshot::Change;
 use weir_table::iceberg::update::Commit;
+use weir_table::mirror::with_stamps;
 use weir_table::types::{Period, Schema};
 
 use super::buffer::new_rows;
@@ -115,6 +116,11 @@ fn admit(
     if ledger.topic_id != entry.definition.topic_id && !ledger.is_restarted_by(&entry.definition) {
         return Err(refusal(table, OTHER_TOPIC, OTHER_NAME));
     }
+    if ledger.mirror.is_some() != table.is_mirror {
+        let cause =
+            if table.is_mirror { "appends, and cannot become a mirror" } else { "is a mirror, which needs --upsert" };
+        return Err(refusal(table, cause, OTHER_NAME));
+    }
     Ok(Some(ledger))
 }
 
@@ -146,5 +152,9 @@ fn new_table(job: &Job) -> NewTable {
     };
     let mut properties = Ledger::new(&job.definition).to_properties();
     properties.insert("weir.topic".to_owned(), job.definition.topic.clone());
+    if job.definition.is_mirror() {
+        let partition_spec = PartitionSpec { spec_id: 0, fields: Vec::new() };
+        return NewTable { partition_spec, schema: with_stamps(&schema), properties };
+    }
     NewTable { partition_spec: PartitionSpec::by_time(&schema, period), schema, properties }
 }

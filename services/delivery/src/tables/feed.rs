@@ -9,13 +9,14 @@ use weir_protocol::ordered::Ordered;
 
 use super::buffer::Buffer;
 use super::flush::flush;
+use super::mirror::Mirror;
 use super::pace::Pace;
 use super::table::{Outcome, Table};
 use crate::halt::Halt;
 use crate::job::Counts;
 use crate::letters::Letters;
 use crate::position::Positions;
-use crate::source::Source;
+use crate::source::{Chunk, Source};
 
 /// The job's memory goes in equal parts to the source, to two buffers, and to the files of a flush.
 const MEMORY_PARTS: usize = 4;
@@ -71,6 +72,9 @@ async fn read<'a>(
             biased;
             turn = turn, if buffer.is_some() => {
                 pace.on_flush(Instant::now(), is_at_end);
+                if let Some(intake) = buffer.as_mut().and_then(|buffer| buffer.intake.as_mut()) {
+                    intake.behind = source.behind().chain(rest.as_ref().map(|rest: &Chunk| rest.partition)).collect();
+                }
                 let sent = buffer.take().is_some_and(|buffer| writer.try_send((buffer, turn)).is_ok());
                 assert!(sent, "the writer is idle, and outlives the reader");
             }
@@ -91,17 +95,25 @@ async fn read<'a>(
 
 async fn write(table: &Table, mut positions: Positions, mut reader: mpsc::Receiver<Turn<'_>>) -> Result<(), Halt> {
     let letters = Letters::new(&table.job);
+    let mut mirror = table.settings().is_mirror.then(|| Mirror::open(table)).transpose()?;
     loop {
         let goes_on = match timeout(MAX_IDLE.min(2 * table.settings().interval), reader.recv()).await {
-            Ok(Some((buffer, _turn))) => {
+            Ok(Some((mut buffer, _turn))) => {
+                if mirror.is_some() {
+                    // A mirror's changes depend on the partitions that they do not come from too.
+                    buffer.from.clone_from(&positions);
+                }
                 positions.extend(&buffer.next);
-                flush(table, &letters, buffer).await? == Outcome::Landed
+                flush(table, &letters, mirror.as_mut(), buffer).await? == Outcome::Landed
             }
             Ok(None) => false,
             Err(_idle) => table.head().await?.ledger.ends_at(&positions),
         };
         if !goes_on {
             return Ok(());
+        }
+        if let Some(mirror) = &mut mirror {
+            mirror.compact(&|| !reader.is_empty()).await?;
         }
     }
 }

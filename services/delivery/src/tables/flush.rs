@@ -8,34 +8,44 @@ use weir_table::iceberg::DataFile;
 use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
 use weir_table::iceberg::snapshot::Change;
 use weir_table::iceberg::update::Commit;
-use weir_table::parquet::{self, Codec};
+use weir_table::mirror::with_stamps;
+use weir_table::parquet::{self, Codec, ParquetError};
 
 use super::attempts::Attempts;
 use super::buffer::Buffer;
 use super::ledger::Ledger;
+use super::mirror::Mirror;
 use super::store::MAX_REQUESTS;
 use super::table::{Head, Outcome, Table};
 use crate::halt::Halt;
 use crate::letters::Letters;
 
-pub(super) async fn flush(table: &Table, letters: &Letters, buffer: Buffer) -> Result<Outcome, Halt> {
+pub(super) async fn flush(
+    table: &Table,
+    letters: &Letters,
+    mirror: Option<&mut Mirror<'_>>,
+    buffer: Buffer,
+) -> Result<Outcome, Halt> {
     let job = &table.job;
     let Some(base) = make_room(table, &buffer).await? else { return Ok(Outcome::Overtaken) };
     job.step("table-columns-added");
     letters.send(&buffer.letters).await?;
     job.step("table-letters-sent");
 
-    let Buffer { rows, spec, from, next, counts, .. } = buffer;
-    let writes: Vec<_> = rows.finish().into_iter().map(|batch| write(table, &base, spec.as_ref(), batch)).collect();
-    let added = stream::iter(writes).buffer_unordered(MAX_REQUESTS).try_collect().await?;
-    job.step("table-files-written");
-
+    let Buffer { rows, spec, from, next, counts, intake, .. } = buffer;
     let advance = |ledger: &mut Ledger| {
         let continues = ledger.ends_at(&from);
         ledger.positions.extend(&next);
         continues
     };
-    let outcome = table.commit(&base, Change { added, ..Change::default() }, &advance).await?;
+    let outcome = if let Some((mirror, intake)) = mirror.zip(intake) {
+        mirror.apply(&base, rows, intake, &advance).await?
+    } else {
+        let writes: Vec<_> = rows.finish().into_iter().map(|batch| write(table, &base, spec.as_ref(), batch)).collect();
+        let added = stream::iter(writes).buffer_unordered(MAX_REQUESTS).try_collect().await?;
+        job.step("table-files-written");
+        table.commit(&base, Change { added, ..Change::default() }, &advance).await?
+    };
     if outcome == Outcome::Landed {
         job.step("table-committed");
         job.advance(&next, counts);
@@ -47,6 +57,7 @@ pub(super) async fn flush(table: &Table, letters: &Letters, buffer: Buffer) -> R
 /// `None` if the buffer is overtaken.
 async fn make_room(table: &Table, buffer: &Buffer) -> Result<Option<Arc<Metadata>>, Halt> {
     let (needed, mut attempts) = (buffer.rows.schema(), Attempts::default());
+    let needed = if buffer.intake.is_some() { with_stamps(&needed) } else { needed };
     loop {
         let Head { metadata, ledger, .. } = table.head().await?;
         if !ledger.ends_at(&buffer.from) {
@@ -75,10 +86,12 @@ async fn write(
     let (partition, metadata) = (batch.period(), base.clone());
     let spec = partition.and(by_time).or(base.spec_without_fields()).expect("`make_room` has added it");
     let written = table.job.node.compute(move || parquet::write(metadata.schema(), &batch, Codec::Zstd)).await;
-    let written = written.map_err(|cause| {
-        Halt::wait(format_args!("a file cannot be written ({cause})"), "undo the last change of the table's columns")
-    })?;
+    let written = written.map_err(unwritable)?;
     let file = DataFile::new(table.store.new_data_url(base.last_sequence_number), spec.spec_id, partition, &written);
     table.store.put(&file.url, written.bytes).await?;
     Ok(file)
+}
+
+pub(super) fn unwritable(cause: ParquetError) -> Halt {
+    Halt::wait(format_args!("a file cannot be written ({cause})"), "undo the last change of the table's columns")
 }

@@ -10,11 +10,14 @@ use weir_protocol::ordered::Ordered;
 use weir_table::iceberg::history::ancestors;
 use weir_table::iceberg::metadata::{Metadata, Properties};
 
+use super::mirror::MirrorState;
 use crate::job::Definition;
 use crate::position::{Position, Positions};
 
 const KEY: &str = "weir.ledger";
 const VERSION: u32 = 1;
+/// The version in a mirror. A release that knows no mirrors cannot read it, and so appends nothing.
+const MIRROR_VERSION: u32 = 2;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Ledger {
@@ -28,6 +31,9 @@ pub(super) struct Ledger {
     pub(super) fence: i64,
     #[serde(serialize_with = "to_triples", deserialize_with = "from_triples")]
     pub(super) positions: Positions,
+    /// Absent in a table that appends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) mirror: Option<MirrorState>,
     /// Whether a rollback has made the property wrong. The next snapshot mends it.
     #[serde(skip)]
     pub(super) is_rewound: bool,
@@ -49,7 +55,9 @@ impl Ledger {
     pub(super) fn new(definition: &Definition) -> Self {
         let Definition { id: delivery, round, topic_id, .. } = *definition;
         let positions = definition.start.clone();
-        Self { version: VERSION, delivery, round, topic_id, sequence: 0, fence: 0, positions, is_rewound: false }
+        let mirror = definition.is_mirror().then(MirrorState::default);
+        let version = if mirror.is_some() { MIRROR_VERSION } else { VERSION };
+        Self { version, delivery, round, topic_id, sequence: 0, fence: 0, positions, mirror, is_rewound: false }
     }
 
     /// The ledger whose positions are those of the rows in the current snapshot.
@@ -59,8 +67,8 @@ impl Ledger {
         for snapshot in ancestors(table, table.current_snapshot_id()) {
             match Self::parse(&snapshot.summary) {
                 Err(NoLedger::Absent) => oldest = Some(snapshot),
-                Ok(Self { topic_id, sequence, positions, .. }) if topic_id == latest.topic_id => {
-                    return Ok(Self { positions, is_rewound: sequence != latest.sequence, ..latest });
+                Ok(Self { topic_id, sequence, positions, mirror, .. }) if topic_id == latest.topic_id => {
+                    return Ok(Self { positions, mirror, is_rewound: sequence != latest.sequence, ..latest });
                 }
                 _ => return Err(NoLedger::Detached),
             }
@@ -76,7 +84,14 @@ impl Ledger {
 
     fn parse(properties: &Properties) -> Result<Self, NoLedger> {
         let ledger = serde_json::from_str::<Self>(properties.get(KEY).ok_or(NoLedger::Absent)?);
-        ledger.ok().filter(|ledger| ledger.version == VERSION).ok_or(NoLedger::Unreadable)
+        let is_known = |it: &Self| it.version == if it.mirror.is_some() { MIRROR_VERSION } else { VERSION };
+        ledger.ok().filter(is_known).ok_or(NoLedger::Unreadable)
+    }
+
+    /// The URLs of the files that the ledger in these properties needs.
+    pub(super) fn files_in(properties: &Properties) -> Vec<String> {
+        let mirror = Self::parse(properties).ok().and_then(|ledger| ledger.mirror);
+        mirror.into_iter().flat_map(|state| state.tombstones).map(|file| file.url).collect()
     }
 
     pub(super) fn to_properties(&self) -> Properties {
@@ -94,7 +109,14 @@ impl Ledger {
 
     /// A definition continues where the table ends, unless it starts later, or its new round follows a lost log.
     pub(super) fn hand_to(&mut self, definition: &Definition) {
-        let mut next = Self { fence: self.fence, ..Self::new(definition) };
+        let mut next =
+            Self { fence: self.fence, mirror: self.mirror.clone(), version: self.version, ..Self::new(definition) };
+        if let Some(truncate) = next.mirror.as_mut().and_then(|state| state.truncate.as_mut())
+            && self.is_restarted_by(definition)
+        {
+            // The new round may read other records at the same offsets.
+            truncate.0.offset = 0;
+        }
         if !self.is_restarted_by(definition) {
             next.positions
                 .extend(self.positions.iter().filter(|(at, it)| it.offset >= definition.start_of(**at).offset));
@@ -180,6 +202,17 @@ mod tests {
         for history in ["wr", "wrf", "wfwx2", "wfwx2f"] {
             assert_eq!(offset_after(history), Err(NoLedger::Detached), "{history}");
         }
+    }
+
+    #[test]
+    fn only_a_mirror_has_the_version_that_earlier_releases_refuse() {
+        let mut definition = Definition::sample("a", "b");
+        assert!(Ledger::new(&definition).to_properties()[KEY].starts_with(r#"{"version":1,"#));
+        definition.options.0.insert("upsert".to_owned(), Vec::new());
+        let stored = Ledger::new(&definition).to_properties();
+        assert!(stored[KEY].starts_with(r#"{"version":2,"#));
+        assert!(stored[KEY].ends_with(r#""mirror":{"truncate":null,"tombstones":[]}}"#));
+        assert_eq!(Ledger::parse(&stored), Ok(Ledger::new(&definition)));
     }
 
     #[test]

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use weir_table::iceberg::inventory::Inventory;
 use weir_table::iceberg::metadata::Metadata;
 
 use super::register::{Identity, MayRead, Registered, table_of};
 use super::store::{MAX_REQUESTS, Store};
-use crate::api::{TableListing, TableVersion};
+use crate::api::{FileWithDeletes, TableListing, TableVersion};
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::place;
@@ -57,10 +58,15 @@ async fn version(node: &Arc<Node>, entry: &Registered) -> Result<Option<TableVer
     let is_in_s3 = store.folder.url().starts_with("s3:");
     let (endpoint, region) = is_in_s3.then(|| place::s3_address(node, &table_of(&settings).aws)).unzip();
     let files = if !is_in_s3 { plain_files(&store, &loaded.metadata).await? } else { None };
+    let is_mirror = table_of(&settings).is_mirror;
+    let has_deletes = is_mirror && !is_in_s3 && files.is_none();
+    let files_with_deletes = if has_deletes { files_with_deletes(&store, &loaded.metadata).await? } else { None };
     Ok(Some(TableVersion {
         metadata_url: loaded.url,
         schema: loaded.metadata.schema().clone(),
         files,
+        files_with_deletes,
+        is_mirror,
         endpoint,
         region,
     }))
@@ -76,4 +82,23 @@ async fn plain_files(store: &Store, table: &Metadata) -> Result<Option<Vec<Strin
         urls.extend(store.entries(&manifest).await?.into_iter().filter(|it| it.is_live()).map(|it| it.file.url));
     }
     Ok(urls.iter().all(|url| store.is_ours(url)).then_some(urls))
+}
+
+/// The live files with their position delete files, if a reader of Parquet gets the table's rows from them.
+async fn files_with_deletes(store: &Store, table: &Metadata) -> Result<Option<Vec<FileWithDeletes>>, Halt> {
+    let manifests = store.manifests(table.current_snapshot()).await?;
+    if manifests.iter().map(|manifest| manifest.live_files()).sum::<usize>() > MAX_FILES {
+        return Ok(None);
+    }
+    let mut inventory = Inventory(Vec::new());
+    for manifest in manifests {
+        let entries = store.entries(&manifest).await?;
+        inventory.0.push((manifest, entries.into()));
+    }
+    let files = inventory.files().into_iter().map(|live| {
+        let deletes: Vec<_> = live.deletes.iter().map(|file| file.url.clone()).collect();
+        let is_plain = !live.has_other_deletes && deletes.iter().chain([&live.file.url]).all(|url| store.is_ours(url));
+        is_plain.then(|| FileWithDeletes { url: live.file.url.clone(), deletes })
+    });
+    Ok(files.collect())
 }

@@ -9,6 +9,8 @@
 //! | `buffer`, `pace`, `flush`, `feed` | the rows of a commit, its time, its steps, and the loop around them |
 //! | `claim` | a delivery's right to a table, and the table's creation |
 //! | `positions` | a table's offsets, for a new start |
+//! | `rewrite` | data files as one new file, without some of their rows |
+//! | `mirror` | the commits and rewrites of a table that has the current row of each key |
 //! | `upkeep` | merges, expiry and the deletion of files |
 //! | `purge`, `listing`, `served` | `delete --purge`; the tables for `weir sql`, and for the web listener's catalog |
 
@@ -20,10 +22,12 @@ mod feed;
 mod flush;
 mod ledger;
 mod listing;
+mod mirror;
 mod pace;
 mod positions;
 mod purge;
 mod register;
+mod rewrite;
 pub mod served;
 mod store;
 mod table;

@@ -4,6 +4,8 @@
 //! of an earlier one. BIRTH is the table's last sequence number before the file was written. The metadata files of Weir's
 //! catalog are named `NUMBER-UUID` like those of other catalogs, but that UUID begins with TABLE.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use uuid::Uuid;
 use weir_bucket::Folder;
@@ -40,6 +42,10 @@ impl Store {
         self.new_url("metadata", birth, "avro")
     }
 
+    pub(super) fn new_tombstones_url(&self, birth: i64) -> String {
+        self.new_url("metadata", birth, "tombstones")
+    }
+
     fn new_url(&self, folder: &str, birth: i64, extension: &str) -> String {
         self.folder.url_of(&format!("{folder}/{}{birth}-{}.{extension}", self.mark, Uuid::new_v4().simple()))
     }
@@ -66,6 +72,10 @@ impl Store {
 
     pub(super) async fn get(&self, url: &str, max_bytes: u64) -> Result<Bytes, Halt> {
         Ok(self.folder.get(self.name(url)?, max_bytes).await?)
+    }
+
+    pub(super) async fn get_range(&self, url: &str, range: Range<u64>) -> Result<Bytes, Halt> {
+        Ok(self.folder.get_range(self.name(url)?, range).await?)
     }
 
     pub(super) async fn manifests(&self, snapshot: Option<&Snapshot>) -> Result<Vec<Manifest>, Halt> {

@@ -1,4 +1,4 @@
-//! A data file as manifests describe it.
+//! A data file or a delete file, as manifests describe it.
 
 use super::avro::Datum;
 use super::merging::Size;
@@ -8,12 +8,23 @@ use crate::parquet::{ColumnStats, Written};
 /// The columns that get statistics, as in Java. They are the oldest, and so include time and offset.
 const MAX_COLUMNS_WITH_STATS: usize = 100;
 
-/// A file of rows.
+/// The kind of a file, with Iceberg's number for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Content {
+    Data = 0,
+    PositionDeletes = 1,
+    EqualityDeletes = 2,
+}
+
+/// A file of rows, or of deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataFile {
     /// Its URL.
     pub url: String,
     pub(super) format: String,
+    pub(super) content: Content,
+    /// The URL of the only data file that it names, if it has position deletes in Parquet.
+    pub(super) target: Option<String>,
     /// Its partition spec.
     pub spec_id: i32,
     /// Its period, if that spec is by time.
@@ -45,11 +56,23 @@ impl DataFile {
         Self {
             url,
             format: "PARQUET".to_owned(),
+            content: Content::Data,
+            target: None,
             spec_id,
             partition,
             size: Size { rows: written.rows, bytes: written.bytes.len() as u64 },
             details: details.encode(&FILE_DETAILS).expect("the fields are those of the schema"),
         }
+    }
+
+    /// Describes a file of [position deletes](crate::parquet::write_deletes) for this data file.
+    pub fn deletes(&self, url: String, written: &Written) -> Self {
+        let file = Self::new(url, self.spec_id, self.partition, written);
+        Self { content: Content::PositionDeletes, target: Some(self.url.clone()), ..file }
+    }
+
+    pub(super) fn holds_deletes(&self) -> bool {
+        self.content != Content::Data
     }
 }
 

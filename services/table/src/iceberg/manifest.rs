@@ -1,16 +1,15 @@
 //! A manifest: files of one partition spec, each with the commit that has added it.
 
 use super::avro::{self, Datum, Unreadable, Writer, put_bytes, put_long, put_optional};
-use super::data_file::DataFile;
+use super::data_file::{Content, DataFile};
 use super::manifest_list::Manifest;
 use super::merging::Size;
 use super::metadata::PartitionSpec;
 use super::schemas;
+use crate::parquet::DELETED_FILE_ID;
 use crate::types::Schema;
 
 const MAX_ENTRIES: usize = 500_000;
-/// The `content` of a file with rows.
-const DATA: i64 = 0;
 
 /// A file's state in the snapshot that has written the manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +62,12 @@ pub fn read(file: &[u8], listed: &Manifest) -> Result<Vec<ManifestEntry>, Unread
 
 fn read_file(file: &Datum<'_>, spec_id: i32) -> Result<DataFile, Unreadable> {
     let Datum::Record(partition) = file.field(102) else { return Err(Unreadable::Field(102)) };
+    let contents = [Content::Data, Content::PositionDeletes, Content::EqualityDeletes];
+    let content = *contents.get(file.optional::<usize>(134)?.unwrap_or(0)).ok_or(Unreadable::Field(134))?;
+    let is_readable = content == Content::PositionDeletes && file.text(101)?.eq_ignore_ascii_case("parquet");
     Ok(DataFile {
+        content,
+        target: is_readable.then(|| target(file)).flatten().map(str::to_owned),
         url: file.text(100)?.to_owned(),
         format: file.text(101)?.to_owned(),
         spec_id,
@@ -73,11 +77,21 @@ fn read_file(file: &Datum<'_>, spec_id: i32) -> Result<DataFile, Unreadable> {
     })
 }
 
-/// Writes data files of a writable spec. Added files get no sequence numbers, so the result serves each attempt to commit.
+/// The data file that all rows of a position delete file name, by its `referenced_data_file` or by equal bounds.
+fn target<'a>(file: &Datum<'a>) -> Option<&'a str> {
+    let bound = |map: i32, key: i32| {
+        let Datum::Array(pairs) = file.field(map) else { return None };
+        pairs.iter().find(|pair| pair.number(key) == Ok(DELETED_FILE_ID))?.text(key + 1).ok()
+    };
+    file.text(143).ok().or_else(|| bound(125, 126).filter(|lower| bound(128, 129) == Some(*lower)))
+}
+
+/// Writes the data files, or the delete files, of a writable spec. Added files get no sequence numbers, so the result serves
+/// each attempt to commit.
 pub(super) fn write(schema: &Schema, spec: &PartitionSpec, entries: &[ManifestEntry]) -> Vec<u8> {
     let metadata = [
         ("format-version", "2"),
-        ("content", "data"),
+        ("content", if entries.iter().any(|entry| entry.file.holds_deletes()) { "deletes" } else { "data" }),
         ("schema", &serde_json::to_string(schema).expect("all keys are strings")),
         ("schema-id", &schema.schema_id.to_string()),
         ("partition-spec", &serde_json::to_string(&spec.fields).expect("all keys are strings")),
@@ -90,7 +104,7 @@ pub(super) fn write(schema: &Schema, spec: &PartitionSpec, entries: &[ManifestEn
         put_optional(out, Some(*snapshot_id));
         put_optional(out, (*status != Status::Added).then_some(*sequence));
         put_optional(out, *file_sequence);
-        put_long(out, DATA);
+        put_long(out, file.content as i64);
         put_bytes(out, file.url.as_bytes());
         put_bytes(out, file.format.as_bytes());
         if !spec.fields.is_empty() {

@@ -1,4 +1,4 @@
-//! Chooses the small files that are merged.
+//! Chooses the small files that are merged, and the files of a mirror that are rewritten without their deleted rows.
 //!
 //! While a partition receives files, only many files of similar size are merged. Each merge then puts a row into a file
 //! that is several times as large, so the rewrites of a row grow with the logarithm of the number of commits. Once the
@@ -26,6 +26,12 @@ impl Size {
     /// Whether the file may be merged with another one.
     pub fn is_small(self, target_bytes: u64) -> bool {
         self.bytes <= target_bytes / 2
+    }
+
+    /// An estimate of the size without this many rows.
+    pub fn without(self, removed_rows: u64) -> Self {
+        let rows = self.rows.saturating_sub(removed_rows);
+        Self { rows, bytes: (u128::from(self.bytes) * u128::from(rows) / u128::from(self.rows.max(1))) as u64 }
     }
 
     /// The size of both files. Other writers may state any number.
@@ -60,6 +66,37 @@ pub fn choose(files: &[Size], target_bytes: u64, has_settled: bool) -> Vec<usize
     order.truncate(chosen);
     order.sort_unstable();
     order
+}
+
+/// The state of a mirror's delivery. The busier it is, the more deleted rows may stay in a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// It catches up. A file is rewritten when half of its rows are deleted, which costs one row for each update.
+    Behind,
+    /// It keeps up. A file is rewritten when a quarter is deleted.
+    Current,
+    /// No records arrive. A file is rewritten for any deleted row.
+    Quiet,
+}
+
+/// Returns the ascending indexes of the files of a mirror that become one file next. Each has a size and its deleted rows.
+pub fn choose_with_deletes(files: &[(Size, u64)], target_bytes: u64, activity: Activity) -> Vec<usize> {
+    let live: Vec<_> = files.iter().map(|(size, deleted)| size.without(*deleted)).collect();
+    let is_due = |(size, deleted): (Size, u64)| match activity {
+        Activity::Behind => deleted >= size.rows.div_ceil(2),
+        Activity::Current => deleted >= size.rows.div_ceil(4),
+        Activity::Quiet => deleted > 0,
+    };
+    let mut chosen = Vec::new();
+    let mut sum = Size::default();
+    for index in (0..files.len()).filter(|index| is_due(files[*index])) {
+        if chosen.is_empty() || chosen.len() < MAX_INPUTS && sum.plus(live[index]).bytes <= target_bytes {
+            sum = sum.plus(live[index]);
+            chosen.push(index);
+        }
+    }
+    // Updates shrink every file. With the full target, each would be merged once more before it is due.
+    if chosen.is_empty() { choose(&live, target_bytes / 4, activity == Activity::Quiet) } else { chosen }
 }
 
 #[cfg(test)]
@@ -104,6 +141,16 @@ mod tests {
             assert!(settled <= 50, "{settled} files");
             assert!(rewritten <= 6 * appended, "{rewritten} rewrites of {appended} rows");
         }
+    }
+
+    #[test]
+    fn a_busier_mirror_keeps_more_deleted_rows() {
+        let files = [0, 1, 250_000, 500_000, 1_000_000].map(|deleted| (file(1_000_000), deleted));
+        let chosen = |activity| choose_with_deletes(&files, 2 * TARGET_BYTES, activity);
+        assert_eq!(chosen(Activity::Behind), [3, 4]);
+        assert_eq!(chosen(Activity::Current), [2, 3, 4]);
+        assert_eq!(chosen(Activity::Quiet), [1, 2, 3, 4]);
+        assert_eq!(choose_with_deletes(&files, 1000, Activity::Quiet), [1]);
     }
 
     #[test]

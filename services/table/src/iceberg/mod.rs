@@ -7,13 +7,15 @@
 //! | `merging`, `history` | the choice of files to merge, and of snapshots to expire |
 //! | `avro`, `schemas` | container files, read by field id; the two schemas that Weir writes |
 //! | `data_file`, `manifest_list`, `manifest` | the files of a snapshot |
-//! | `snapshot` | appends and replaces |
+//! | `snapshot` | appends, replaces and overwrites |
+//! | `inventory` | the data files of a snapshot with their delete files |
 //!
 //! The crate `iceberg` cannot replace files, and applies an append to whatever head it finds, which rules out exactly once.
 
 mod avro;
 mod data_file;
 pub mod history;
+pub mod inventory;
 pub mod manifest;
 pub mod manifest_list;
 pub mod merging;

@@ -5,7 +5,7 @@
 
 use std::collections::HashSet;
 
-use super::data_file::DataFile;
+use super::data_file::{Content, DataFile};
 use super::manifest::{self, ManifestEntry, Status};
 use super::manifest_list::{self, Manifest};
 use super::merging::Size;
@@ -16,7 +16,7 @@ pub const MAX_MANIFEST_ENTRIES: usize = 400;
 /// The sequence number of a commit that has not happened.
 const UNASSIGNED: i64 = i64::MAX;
 
-/// An `append` if it rewrites no manifest. Otherwise a `replace`, which must leave the table's rows as they are.
+/// Without a basis it is an `append` if it rewrites no manifest, and otherwise a `replace` that keeps all rows of its inputs.
 #[derive(Default)]
 pub struct Change {
     /// The new files.
@@ -27,6 +27,15 @@ pub struct Change {
     pub entries: Vec<ManifestEntry>,
     /// The URLs of the files among them that it removes.
     pub removed: HashSet<String>,
+    /// The snapshot that it was planned on, if it depends on all files and deletes of the table.
+    pub basis: Option<Basis>,
+}
+
+/// The files that a change was planned on. An [`Inventory`](super::inventory::Inventory) makes it.
+pub struct Basis {
+    /// The URLs of the manifests that have live files.
+    pub(super) manifests: HashSet<String>,
+    pub(super) keeps_rows: bool,
 }
 
 /// A change whose manifests are written.
@@ -37,8 +46,10 @@ pub struct Draft {
     rewritten: HashSet<String>,
     /// The lowest sequence number of a removed file.
     oldest_removed: Option<i64>,
-    added: Tally,
-    removed: Tally,
+    basis: Option<Basis>,
+    /// The files by their [`Content`].
+    added: [Tally; 3],
+    removed: [Tally; 3],
 }
 
 /// A file that must be stored before the commit.
@@ -57,7 +68,7 @@ impl Change {
         snapshot_id: i64,
         new_url: &dyn Fn() -> String,
     ) -> Option<(Draft, Vec<Upload>)> {
-        let Self { added, rewritten, mut entries, removed } = self;
+        let Self { added, rewritten, mut entries, removed, basis } = self;
         entries.retain(ManifestEntry::is_live);
         for entry in &mut entries {
             entry.status = Status::Existing;
@@ -73,20 +84,22 @@ impl Change {
             file,
         };
         entries.extend(added.into_iter().map(new));
+        let kind = |entry: &ManifestEntry| (entry.file.holds_deletes(), entry.file.spec_id);
         // Old partitions gather in full manifests, which are not touched again.
-        entries.sort_by_key(|entry| (entry.file.spec_id, !entry.is_live(), entry.file.partition, entry.sequence));
+        entries.sort_by_key(|entry| (kind(entry), !entry.is_live(), entry.file.partition, entry.sequence));
 
         let (mut manifests, mut uploads) = (Vec::new(), Vec::new());
-        let by_spec = entries.chunk_by(|a, b| a.file.spec_id == b.file.spec_id);
-        for entries in by_spec.flat_map(|entries| entries.chunks(MAX_MANIFEST_ENTRIES)) {
+        let by_kind = entries.chunk_by(|a, b| kind(a) == kind(b));
+        for entries in by_kind.flat_map(|entries| entries.chunks(MAX_MANIFEST_ENTRIES)) {
             let spec = table.spec_by_id(entries[0].file.spec_id)?;
             let upload = Upload { url: new_url(), content: manifest::write(table.schema(), spec, entries) };
-            let tallies = [Status::Added, Status::Existing, Status::Deleted].map(|status| Tally::of(entries, status));
+            let tallies = [Status::Added, Status::Existing, Status::Deleted]
+                .map(|status| Tally::of(entries, |it| it.status == status));
             manifests.push(Manifest {
                 url: upload.url.clone(),
                 bytes: upload.content.len() as u64,
                 spec_id: spec.spec_id,
-                holds_deletes: false,
+                holds_deletes: entries[0].file.holds_deletes(),
                 sequence: UNASSIGNED,
                 min_sequence: oldest(entries, Status::Existing).unwrap_or(UNASSIGNED),
                 snapshot_id,
@@ -96,16 +109,25 @@ impl Change {
             });
             uploads.push(upload);
         }
-        let (added, removed) = (Tally::of(&entries, Status::Added), Tally::of(&entries, Status::Deleted));
-        assert!(rewritten.is_empty() || added.size.rows == removed.size.rows, "a replace keeps the rows");
+        let [added, removed] = [Status::Added, Status::Deleted].map(|status| {
+            let contents = [Content::Data, Content::PositionDeletes, Content::EqualityDeletes];
+            contents.map(|content| Tally::of(&entries, |it| it.status == status && it.file.content == content))
+        });
+        let is_merge = basis.is_none() && !rewritten.is_empty();
+        assert!(!is_merge || added[0].size.rows == removed[0].size.rows, "a replace keeps the rows");
         let oldest_removed = oldest(&entries, Status::Deleted);
-        Some((Draft { snapshot_id, manifests, rewritten, oldest_removed, added, removed }, uploads))
+        Some((Draft { snapshot_id, manifests, rewritten, oldest_removed, basis, added, removed }, uploads))
     }
 }
 
 impl Draft {
     /// Whether the change is valid on a head with these manifests: its inputs are live, and no delete applies to them.
+    /// With a basis, no file may have come or gone.
     pub fn fits(&self, head: &[Manifest]) -> bool {
+        if let Some(Basis { manifests, .. }) = &self.basis {
+            let mut live = head.iter().filter(|manifest| manifest.live_files() > 0);
+            return live.clone().count() == manifests.len() && live.all(|manifest| manifests.contains(&manifest.url));
+        }
         head.iter().filter(|manifest| self.rewritten.contains(&manifest.url)).count() == self.rewritten.len()
             && self.oldest_removed.is_none_or(|oldest| oldest > last_delete(head))
     }
@@ -133,9 +155,20 @@ impl Draft {
         (snapshot, list)
     }
 
+    /// Other engines look for conflicts with their own commits only in snapshots of certain operations.
+    fn operation(&self) -> &'static str {
+        let deletes = self.removed[0].files + self.added[1].files > 0;
+        match &self.basis {
+            None if self.rewritten.is_empty() => "append",
+            None | Some(Basis { keeps_rows: true, .. }) => "replace",
+            Some(_) if !deletes => "append",
+            Some(_) if self.added[0].files == 0 => "delete",
+            Some(_) => "overwrite",
+        }
+    }
+
     fn summary(&self, parent: Option<&Snapshot>) -> Properties {
-        let operation = if self.rewritten.is_empty() { "append" } else { "replace" };
-        let mut summary = Properties::from([("operation".to_owned(), operation.to_owned())]);
+        let mut summary = Properties::from([("operation".to_owned(), self.operation().to_owned())]);
         let mut count = |noun: &str, removal: &str, added: u64, removed: u64| {
             for (verb, number) in [("added", added), (removal, removed)].into_iter().filter(|it| it.1 > 0) {
                 summary.insert(format!("{verb}-{noun}"), number.to_string());
@@ -146,12 +179,15 @@ impl Draft {
             let total = before.and_then(|before| before.checked_add(added)?.checked_sub(removed));
             summary.extend(total.map(|total| (key, total.to_string())));
         };
-        count("data-files", "deleted", self.added.files.into(), self.removed.files.into());
-        count("records", "deleted", self.added.size.rows, self.removed.size.rows);
-        count("files-size", "removed", self.added.size.bytes, self.removed.size.bytes);
-        for noun in ["delete-files", "position-deletes", "equality-deletes"] {
-            count(noun, "removed", 0, 0);
-        }
+        let Self { added, removed, .. } = self;
+        let bytes = |all: &[Tally]| all.iter().fold(Size::default(), |sum, it| sum.plus(it.size)).bytes;
+        let files = |all: &[Tally]| all.iter().map(|it| u64::from(it.files)).sum::<u64>();
+        count("data-files", "deleted", files(&added[..1]), files(&removed[..1]));
+        count("records", "deleted", added[0].size.rows, removed[0].size.rows);
+        count("files-size", "removed", bytes(added), bytes(removed));
+        count("delete-files", "removed", files(&added[1..]), files(&removed[1..]));
+        count("position-deletes", "removed", added[1].size.rows, removed[1].size.rows);
+        count("equality-deletes", "removed", added[2].size.rows, removed[2].size.rows);
         summary
     }
 }
@@ -172,8 +208,8 @@ struct Tally {
 }
 
 impl Tally {
-    fn of(entries: &[ManifestEntry], status: Status) -> Self {
-        let entries = entries.iter().filter(|entry| entry.status == status);
+    fn of(entries: &[ManifestEntry], counts: impl Fn(&ManifestEntry) -> bool) -> Self {
+        let entries = entries.iter().filter(|entry| counts(entry));
         entries.fold(Self::default(), |sum, entry| Self { files: sum.files + 1, size: sum.size.plus(entry.file.size) })
     }
 }

@@ -11,7 +11,8 @@ use parquet::file::reader::FileReader;
 
 use super::input::Input;
 use super::output::{self, Output};
-use super::{Codec, ParquetError, Written, recode};
+use super::recode::{self, Kept};
+use super::{Codec, ParquetError, RowSet, Written};
 use crate::types::Schema;
 
 /// A row group is full with this many rows, or this many bytes before compression. With half of either it is large.
@@ -38,6 +39,7 @@ struct Waiting {
 struct Group {
     input: Arc<Input>,
     index: usize,
+    kept: Kept,
 }
 
 impl Merge {
@@ -48,17 +50,32 @@ impl Merge {
 
     /// Adds the rows of a file. After an error the merge must be dropped.
     pub fn add(&mut self, file: Bytes) -> Result<(), ParquetError> {
+        self.add_without(file, RowSet::default())
+    }
+
+    /// The same without the `removed` rows. Only the row groups that have such a row must be decoded.
+    pub fn add_without(&mut self, file: Bytes, removed: RowSet) -> Result<(), ParquetError> {
         let input = Arc::new(Input::open(file)?);
+        let removed = Arc::new(removed);
+        let mut first_row = 0;
         let mut is_held = false;
         for (index, metadata) in input.reader.metadata().row_groups().iter().enumerate() {
-            let group = Group { input: input.clone(), index };
-            if metadata.num_rows() >= FULL_ROWS / 2 || metadata.total_byte_size() >= FULL_BYTES / 2 {
+            let kept = Kept::of(first_row..first_row + metadata.num_rows() as u64, &removed);
+            first_row += metadata.num_rows() as u64;
+            if kept.count == 0 {
+                continue;
+            }
+            let rows = kept.count as i64;
+            let plain_bytes =
+                (i128::from(metadata.total_byte_size()) * i128::from(rows) / i128::from(metadata.num_rows())) as i64;
+            let group = Group { input: input.clone(), index, kept };
+            if rows >= FULL_ROWS / 2 || plain_bytes >= FULL_BYTES / 2 {
                 self.write_group(&[group])?;
                 continue;
             }
             self.waiting.groups.push(group);
-            self.waiting.rows += metadata.num_rows();
-            self.waiting.plain_bytes += metadata.total_byte_size();
+            self.waiting.rows += rows;
+            self.waiting.plain_bytes += plain_bytes;
             is_held = self.waiting.rows < FULL_ROWS && self.waiting.plain_bytes < FULL_BYTES;
             if !is_held {
                 self.write_waiting()?;
@@ -88,6 +105,7 @@ impl Merge {
         let mut merged = self.output.next_row_group()?;
         for (leaf, wanted) in self.schema.leaves().iter().zip(columns) {
             if let ([group], [reader]) = (groups, &readers[..])
+                && group.kept.is_all()
                 && let Some(origin) = group.input.origin(leaf)?
                 && let chunk = reader.metadata().column(origin.column)
                 && *chunk.column_descr() == *wanted
@@ -97,7 +115,7 @@ impl Merge {
             }
             let mut writer = merged.next_column()?.expect("each leaf has a column");
             for (group, reader) in groups.iter().zip(&readers) {
-                recode::append(&**reader, group.input.origin(leaf)?.as_ref(), &wanted, writer.untyped())?;
+                recode::append(&**reader, group.input.origin(leaf)?.as_ref(), &group.kept, &wanted, writer.untyped())?;
             }
             writer.close()?;
         }

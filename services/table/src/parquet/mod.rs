@@ -1,4 +1,4 @@
-//! Data files: writing and merging.
+//! Data files and delete files: writing, merging and reading by column.
 //!
 //! | file | owns |
 //! |---|---|
@@ -7,25 +7,36 @@
 //! | `stats` | Iceberg's statistics, from those in a footer |
 //! | `output` | a file that is being written, and its encodings |
 //! | `write` | from rows in memory to a file |
+//! | `row_set` | rows of a file, by position |
+//! | `projection` | a few columns of a file of any writer |
+//! | `deletes` | position delete files |
 //! | `input` | a file that is merged, and the place of a column in it |
 //! | `recode` | a column of such a file, in the table's current schema |
-//! | `merge` | the row groups of a merged file |
+//! | `merge` | the row groups of a merged file, without the rows that are removed |
 
 mod checksum;
+mod deletes;
 mod input;
 mod merge;
 mod output;
+mod projection;
 mod recode;
+mod row_set;
 mod schema;
 mod stats;
 #[cfg(test)]
 mod tests;
 mod write;
 
+pub(crate) use self::deletes::DELETED_FILE_ID;
+pub use self::deletes::{DELETED_POSITION_ID, read_deletes, write_deletes};
 pub use self::merge::Merge;
 pub use self::output::{Codec, Written};
+pub use self::projection::{Footer, Projection};
+pub use self::row_set::RowSet;
 pub use self::stats::ColumnStats;
 pub use self::write::write;
+pub(crate) use self::write::write_columns;
 
 /// The reason why a file cannot be written or merged. A repetition fails alike.
 #[derive(Debug, thiserror::Error)]

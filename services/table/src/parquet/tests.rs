@@ -135,6 +135,19 @@ fn lists_of_strings_stay_whole_across_steps_and_pages() {
 }
 
 #[test]
+fn removed_rows_take_their_items_with_them_across_steps_and_row_groups() {
+    let fields = vec![list(1, "a", leaf(2, "element", "int"))];
+    let lists = |rows: i32| {
+        let values = Values::Int((0..rows).flat_map(|row| [row, -row]).collect());
+        file(fields.clone(), vec![column(values, &[3, 2, 3].repeat(rows as usize), &[0, 1, 1].repeat(rows as usize))])
+    };
+    let both = merged(fields.clone(), &[&lists(270_000), &lists(5)]).unwrap();
+    let mut merge = Merge::new(&table([fields, vec![leaf(3, "b", "int")]].concat())).unwrap();
+    merge.add_without(both.bytes, (0..270_005).filter(|row| ![1, 5000, 270_003].contains(row)).collect()).unwrap();
+    assert_eq!(rows(&merge.finish().unwrap()), [1, 5000, 3].map(|n| format!("{{a: [{n}, null, -{n}], b: null}}")));
+}
+
+#[test]
 fn any_flipped_bit_and_any_cut_is_an_error() {
     let value = "weir-1-crc32:00000000";
     let good = single("string", Values::Bytes { data: value.into(), ends: vec![value.len() as u32] }, 1).bytes;

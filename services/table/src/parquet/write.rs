@@ -18,7 +18,7 @@ pub fn write(schema: &Schema, batch: &Batch, codec: Codec) -> Result<Written, Pa
     write_columns(schema, codec, &mut |leaf| batch.column(leaf))
 }
 
-pub(super) fn write_columns(
+pub(crate) fn write_columns(
     schema: &Schema,
     codec: Codec,
     column_of: &mut dyn FnMut(&Leaf<'_>) -> Column,

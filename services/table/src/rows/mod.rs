@@ -46,6 +46,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use self::ours::Ours;
+pub(crate) use self::ours::readable;
 use self::row::{Row, Scratch};
 use self::tree::{Node, ROW, Tree};
 pub use self::value::Mode;

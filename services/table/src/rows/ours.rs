@@ -77,15 +77,19 @@ impl Ours {
         Ok(())
     }
 
-    /// Text as it is, and other bytes in hexadecimal. Different bytes never give the same string, so rows can be grouped by it.
     fn readable<'a>(&'a mut self, bytes: &'a [u8]) -> Value<'a> {
-        let has_control = bytes.iter().any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace());
-        if !has_control && !bytes.starts_with(HEX_PREFIX) && (bytes.is_ascii() || str::from_utf8(bytes).is_ok()) {
-            return Value::Text(bytes);
-        }
-        HEX_PREFIX.clone_into(&mut self.hex);
-        let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-        self.hex.extend(digits.map(|digit| b"0123456789abcdef"[usize::from(digit)]));
-        Value::Text(&self.hex)
+        Value::Text(readable(bytes, &mut self.hex))
     }
+}
+
+/// Text as it is, and other bytes in hexadecimal. Different bytes never give the same string, so rows can be grouped by it.
+pub(crate) fn readable<'a>(bytes: &'a [u8], hex: &'a mut Vec<u8>) -> &'a [u8] {
+    let has_control = bytes.iter().any(|byte| byte.is_ascii_control() && !byte.is_ascii_whitespace());
+    if !has_control && !bytes.starts_with(HEX_PREFIX) && (bytes.is_ascii() || str::from_utf8(bytes).is_ok()) {
+        return bytes;
+    }
+    HEX_PREFIX.clone_into(hex);
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    hex.extend(digits.map(|digit| b"0123456789abcdef"[usize::from(digit)]));
+    hex
 }

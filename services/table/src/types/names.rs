@@ -24,6 +24,13 @@ pub const TOMBSTONE: &str = "_tombstone";
 /// All these columns, in their order. They follow the fields of the value.
 pub const OURS: [&str; 7] = [PARTITION, OFFSET, TIMESTAMP, KEY, HEADERS, VALUE, TOMBSTONE];
 
+/// The time of the last change of a mirror's row: `timestamptz`.
+pub const CHANGE_TIME: &str = "_change_time";
+/// The LSN of that change: `long`.
+pub const CHANGE_LSN: &str = "_change_lsn";
+/// The sources of these two columns, which follow all others. Their names stay free for the fields of values.
+pub(crate) const STAMP_SOURCES: [&str; 2] = ["time of the change event", "LSN of the change event"];
+
 pub(crate) const ELEMENT: &str = "element";
 pub(crate) const MAP_KEY: &str = "key";
 pub(crate) const MAP_VALUE: &str = "value";

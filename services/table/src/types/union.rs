@@ -37,7 +37,9 @@ fn unite_fields(fields: &mut Vec<Field>, needed: &[Field], is_outer: bool, last_
         }
     }
     // The fields of the value have no rank, and so come first.
-    let rank = |field: &Field| names::OURS.iter().position(|ours| is_outer && *ours == field.source());
+    let rank = |field: &Field| {
+        names::OURS.iter().chain(&names::STAMP_SOURCES).position(|ours| is_outer && *ours == field.source())
+    };
     let mut taken: HashSet<_> = fields.iter().map(|field| field.name.to_lowercase()).collect();
     let reserved: Vec<_> = names::reserved().filter(|_| is_outer).collect();
     for needed in needed.iter().filter(|field| missing.contains_key(field.source())) {

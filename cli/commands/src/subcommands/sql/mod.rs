@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `syntax` | texts, paths and Iceberg's types in DuckDB's SQL |
 //! | `scan` | the query that reads one table, and the access to its files |
+//! | `latest` | the query of the newest row of each key |
 //! | `views` | the script that defines all views |
 //! | `duckdb` | the process |
 
 mod duckdb;
+mod latest;
 mod scan;
 mod syntax;
 mod views;

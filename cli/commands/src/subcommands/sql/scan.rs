@@ -1,11 +1,11 @@
 //! The query that reads one table, and the access to its files.
 //!
-//! Listed files are read as plain Parquet, which needs no extension. Any other table goes to `iceberg_scan`.
+//! Listed files are read as plain Parquet, which needs no extension, and so are their position deletes. Any other table goes to `iceberg_scan`.
 
 use std::fs::File;
 use std::io;
 
-use weir_delivery::api::TableVersion;
+use weir_delivery::api::{FileWithDeletes, TableVersion};
 use weir_table::types::Field;
 
 use super::syntax::{self, joined, text, type_of};
@@ -27,7 +27,8 @@ impl Scan {
         let iceberg = |metadata| format!("FROM iceberg_scan({})", text(metadata));
         let (query, secret) = match &table.files {
             Some(files) if files.is_empty() => (no_rows(&table.schema.fields), None),
-            Some(files) => (parquet(files, &table.schema.fields)?, None),
+            Some(files) => (parquet(files.iter(), &table.schema.fields, |column| column.name.clone())?, None),
+            None if let Some(files) = &table.files_with_deletes => (live_rows(files, &table.schema.fields)?, None),
             None if table.metadata_url.starts_with("s3") => {
                 (iceberg(&table.metadata_url), Some(secret(table, s3_endpoint)?))
             }
@@ -47,17 +48,54 @@ fn no_rows(columns: &[Field]) -> String {
 }
 
 /// With `schema`, DuckDB finds each column by its field id, widens it, and fills in nulls for what an old file lacks.
-fn parquet(files: &[String], columns: &[Field]) -> Result<String, String> {
-    let paths = files.iter().map(|url| readable(url).map(syntax::path)).collect::<Result<Vec<_>, _>>()?.join(", ");
+fn parquet<'a>(
+    files: impl Iterator<Item = &'a String>,
+    columns: &[Field],
+    name: fn(&Field) -> String,
+) -> Result<String, String> {
+    let paths = paths(files)?;
     let schema = joined(columns.iter().map(|column| {
         format!(
             "{}: {{name: {}, type: {}, default_value: NULL}}",
             column.id,
-            text(&column.name),
+            text(&name(column)),
             text(&type_of(column))
         )
     }));
     Ok(format!("FROM read_parquet([{paths}], schema = MAP {{{schema}}}, hive_partitioning = false)"))
+}
+
+/// The rows that no delete file names. Until the join is done the columns are named by their ids, so that none hides one of
+/// DuckDB's own.
+fn live_rows(files: &[FileWithDeletes], columns: &[Field]) -> Result<String, String> {
+    let (whole, others): (Vec<_>, Vec<_>) = files.iter().partition(|file| file.deletes.is_empty());
+    let read =
+        |files: &[&FileWithDeletes]| parquet(files.iter().map(|it| &it.url), columns, |it| format!("c{}", it.id));
+    let mut parts = Vec::new();
+    if !whole.is_empty() {
+        parts.push(read(&whole)?);
+    }
+    if !others.is_empty() {
+        let targets =
+            others.iter().enumerate().flat_map(|(index, it)| it.deletes.iter().map(move |_| index.to_string()));
+        parts.push(format!(
+            "SELECT * EXCLUDE (file, pos) FROM (SELECT *, file_index::BIGINT AS file, file_row_number AS pos {}) \
+             ANTI JOIN (SELECT [{}][file_index::BIGINT + 1] AS file, pos \
+             FROM read_parquet([{}], hive_partitioning = false)) USING (file, pos)",
+            read(&others)?,
+            joined(targets),
+            paths(others.iter().flat_map(|file| &file.deletes))?
+        ));
+    }
+    if parts.is_empty() {
+        return Ok(no_rows(columns));
+    }
+    let names = joined(columns.iter().map(|column| format!("c{} AS {}", column.id, identifier(&column.name))));
+    Ok(format!("SELECT {names} FROM ({})", parts.join(" UNION ALL ")))
+}
+
+fn paths<'a>(urls: impl Iterator<Item = &'a String>) -> Result<String, String> {
+    Ok(urls.map(|url| readable(url).map(syntax::path)).collect::<Result<Vec<_>, _>>()?.join(", "))
 }
 
 /// Returns the path of a node's file, if this process can open it too.
@@ -108,7 +146,19 @@ mod tests {
     fn query(column: &str, files: Option<Vec<String>>) -> Result<String, String> {
         let fields = vec![Field::optional(1, column, Type::Primitive(Primitive::Long))];
         let (metadata_url, schema) = ("file:///dev/null".to_owned(), Schema { fields, ..Schema::default() });
-        Scan::of(&TableVersion { metadata_url, schema, files, endpoint: None, region: None }, None).map(|it| it.query)
+        Scan::of(
+            &TableVersion {
+                metadata_url,
+                schema,
+                files,
+                files_with_deletes: None,
+                is_mirror: false,
+                endpoint: None,
+                region: None,
+            },
+            None,
+        )
+        .map(|it| it.query)
     }
 
     #[test]

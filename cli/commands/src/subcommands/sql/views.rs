@@ -1,12 +1,9 @@
 //! The script that defines the views NAME and NAME_latest. Each statement has its own line, so it fails alone.
-//!
-//! Within a partition, the newest row of a key has the highest offset. Between partitions, the later timestamp decides.
-//! So NAME_latest is wrong for a table whose topic was created again, because offsets then repeat.
 
 use weir_delivery::api::TableListing;
 use weir_delivery::settings::NAMESPACE;
-use weir_table::types::names::{KEY, OFFSET, PARTITION, TIMESTAMP, TOMBSTONE};
 
+use super::latest::newest_rows;
 use super::scan::Scan;
 use super::syntax;
 use crate::admin::deliveries::{identifier, sql_name};
@@ -27,16 +24,23 @@ impl Views {
             let count = |name: &str| tables.iter().filter(|it| it.namespace == *namespace && it.name == name).count();
             let scan = match version {
                 _ if count(name) > 1 => Err("two catalogs have a table of this name: attach one in DuckDB".to_owned()),
-                Ok(version) => Scan::of(version, s3_endpoint),
+                Ok(version) => Scan::of(version, s3_endpoint).map(|scan| (scan, version)),
                 Err(cause) => Err(cause.clone()),
             };
             let view = sql_name(namespace, name);
             let (all, newest) = match scan {
-                Ok(Scan { query, secret }) => {
+                Ok((Scan { query, secret }, version)) => {
                     views
                         .script
                         .extend(secret.map(|secret| format!("CREATE OR REPLACE SECRET weir_{index} ({secret});\n")));
-                    (query, newest_rows(&view))
+                    (
+                        query,
+                        if version.is_mirror {
+                            format!("FROM {view}")
+                        } else {
+                            newest_rows(&view, &version.schema.fields)
+                        },
+                    )
                 }
                 Err(cause) => {
                     let problem = format!("cannot read table {name}: {cause}");
@@ -56,16 +60,6 @@ impl Views {
         }
         views
     }
-}
-
-/// Offsets order a partition, whatever the producers' clocks say. Only the time can order a key that has moved.
-fn newest_rows(view: &str) -> String {
-    format!(
-        "FROM (FROM {view} WHERE {KEY} IS NOT NULL \
-         QUALIFY row_number() OVER (PARTITION BY {KEY}, {PARTITION} ORDER BY {OFFSET} DESC) = 1) \
-         QUALIFY row_number() OVER (PARTITION BY {KEY} ORDER BY {TIMESTAMP} DESC NULLS LAST, {PARTITION} DESC) = 1 \
-         AND {TOMBSTONE} IS NOT TRUE"
-    )
 }
 
 /// Whether a view of the table stands in the query as a whole word. A needless yes costs only time.

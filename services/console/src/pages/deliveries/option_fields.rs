@@ -19,7 +19,8 @@ impl OptionFields<'_> {
     /// Shows the target's address, and folds each section that has no value.
     pub(super) fn show(&self) -> Markup {
         let [target, further @ ..] = SECTIONS;
-        let has_input = |flag: &&Flag| self.offers(flag) && flag.takes != Takes::Nothing;
+        let has_input =
+            |flag: &&Flag| self.offers(flag) && (flag.takes != Takes::Nothing || flag.name != self.kind.name());
         let has_value = |flag: &Flag| self.visit.field(flag.name).is_some() || self.is_present(flag);
         html! {
             @for flag in target.flags.iter().filter(has_input) { (self.input(flag)) }
@@ -38,7 +39,7 @@ impl OptionFields<'_> {
     /// The options that get new values.
     pub(super) fn set(&self) -> Options {
         let values = |flag: &Flag| match flag.takes {
-            Takes::Nothing => (flag.name == self.kind.name()).then(Vec::new),
+            Takes::Nothing => (flag.name == self.kind.name() || self.visit.field(flag.name).is_some()).then(Vec::new),
             _ => self.edited(flag).filter(|values| !values.is_empty()),
         };
         Options(
@@ -86,6 +87,7 @@ impl OptionFields<'_> {
         let field = Field::new(self.visit, flag.name, &label).hint(&hint).or(self.first_text(flag));
         let default = flag.default.map_or_else(|| "default".to_owned(), |word| format!("default ({word})"));
         let input = match flag.takes {
+            Takes::Nothing => field.checkbox(),
             Takes::Secret => field.password(),
             Takes::Many(_) | Takes::File => field.area(2),
             Takes::Choice(words) => field.select([("", &*default)].into_iter().chain(words.iter().map(|&it| (it, it)))),

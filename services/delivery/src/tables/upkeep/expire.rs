@@ -11,6 +11,7 @@ use weir_table::iceberg::update::Commit;
 
 use crate::halt::Halt;
 use crate::tables::attempts::Attempts;
+use crate::tables::ledger::Ledger;
 use crate::tables::store::{MAX_REQUESTS, Store};
 use crate::tables::table::{Head, Table};
 
@@ -50,9 +51,10 @@ async fn released(store: &Store, before: &Metadata, expired: HashSet<i64>) -> Ha
     urls
 }
 
-/// The list and the manifests of a snapshot, and the files that it has removed.
+/// The list, the manifests and the tombstone files of a snapshot, and the files that it has removed.
 async fn files_of(store: &Store, snapshot: &Snapshot) -> Result<Vec<String>, Halt> {
     let mut urls = vec![snapshot.manifest_list.clone()];
+    urls.extend(Ledger::files_in(&snapshot.summary));
     for manifest in store.manifests(Some(snapshot)).await? {
         if manifest.snapshot_id == snapshot.snapshot_id && manifest.has_removed_files() {
             urls.extend(store.entries(&manifest).await?.into_iter().filter(|it| !it.is_live()).map(|it| it.file.url));

@@ -10,7 +10,7 @@
 //!
 //! - Small files are merged from 10 files of similar size, and again once a past partition has been quiet for five
 //!   minutes. Merged files reach an eighth of `delivery.memory.bytes`, and 256 MiB at most. Only Weir's own files are
-//!   merged, and none that is older than a delete file.
+//!   merged, and none that is older than a delete file. A mirror's writer merges its files itself.
 //! - At most 200 snapshots stay, or 1 MiB of their offsets and earlier schemas. Tags and branches keep their snapshots.
 //!   A snapshot outside all branches stays for five days.
 //! - The files of an expired snapshot are deleted after a further `--keep-snapshots`, between 3 s and 15 minutes. Files
@@ -53,6 +53,9 @@ pub(super) async fn run(table: &Table) -> Halt {
 }
 
 async fn keep_merging(table: &Table) -> Result<Infallible, Halt> {
+    if table.settings().is_mirror {
+        return std::future::pending().await;
+    }
     let (mut survey, mut failures) = (Survey::default(), Failures(0));
     loop {
         sleep(failures.stretch(table.settings().interval.min(MAX_PAUSE))).await;
@@ -76,7 +79,8 @@ async fn keep_cleaning(table: &Table) -> Result<Infallible, Halt> {
 }
 
 /// The failures of one task in a row.
-struct Failures(u32);
+#[derive(Default)]
+pub(super) struct Failures(u32);
 
 impl Failures {
     fn stretch(&self, pause: Duration) -> Duration {
@@ -84,7 +88,7 @@ impl Failures {
     }
 
     /// Shows lasting failures, and passes on only a final one.
-    fn note<T>(&mut self, table: &Table, effect: &str, result: Result<T, Halt>) -> Result<Option<T>, Halt> {
+    pub(super) fn note<T>(&mut self, table: &Table, effect: &str, result: Result<T, Halt>) -> Result<Option<T>, Halt> {
         match result {
             Ok(done) => {
                 if std::mem::take(&mut self.0) > MAX_SILENT_FAILURES {

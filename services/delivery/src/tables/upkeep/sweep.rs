@@ -115,6 +115,8 @@ async fn remove_used(store: &Store, table: &Metadata, files: &mut Files) -> Resu
     };
     table.metadata_log.iter().for_each(|earlier| keep(&earlier.metadata_file));
     table.snapshots.iter().for_each(|snapshot| keep(&snapshot.manifest_list));
+    let ledgers = table.snapshots.iter().map(|snapshot| &snapshot.summary).chain([&table.properties]);
+    ledgers.flat_map(Ledger::files_in).for_each(|url| keep(&url));
     let mut seen = HashSet::new();
     for some in table.snapshots.chunks(MAX_REQUESTS) {
         let lists = try_join_all(some.iter().map(|snapshot| store.manifests(Some(snapshot)))).await?;

@@ -60,6 +60,7 @@ impl Table {
             rewritten: self.head().into_iter().map(|manifest| manifest.url).collect(),
             entries: self.entries(),
             removed: removed.iter().map(|url| url.to_string()).collect(),
+            basis: None,
         })
     }
 

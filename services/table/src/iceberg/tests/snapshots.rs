@@ -1,8 +1,10 @@
 //! Appends and replaces.
 
+use super::super::inventory::Inventory;
 use super::super::manifest::Status::{Added, Deleted, Existing};
 use super::super::snapshot::MAX_MANIFEST_ENTRIES;
 use super::*;
+use crate::parquet::write_deletes;
 
 fn three_files() -> Table {
     let mut table = Table::new();
@@ -50,6 +52,45 @@ fn a_merge_does_not_fit_once_a_delete_may_hit_its_inputs() {
         merge.fits(&head)
     };
     assert_eq!([1, 2, 4].map(fits), [true, false, false]);
+}
+
+fn inventory(table: &Table) -> Inventory {
+    let entries = |it: &Manifest| manifest::read(&table.objects[&it.url], it).unwrap().into();
+    Inventory(table.head().iter().map(|it| (it.clone(), entries(it))).collect())
+}
+
+#[test]
+fn deletes_find_their_file_and_fit_only_the_files_that_they_were_planned_on() {
+    let mut table = three_files();
+    let deletes = file("b", 7, 10).deletes("d".into(), &write_deletes("b", &[1, 4].into_iter().collect()).unwrap());
+    let plan = |table: &mut Table, added, removed: &[&str], keeps_rows| {
+        let removed = removed.iter().map(|url| url.to_string()).collect();
+        table.draft(inventory(table).change(&table.metadata, added, removed, keeps_rows))
+    };
+    let summary = |table: &Table| {
+        let keys = ["operation", "total-records", "total-delete-files", "total-position-deletes"];
+        keys.map(|key| table.metadata.current_snapshot().unwrap().summary[key].clone())
+    };
+    let overwrite = plan(&mut table, vec![file("e", 7, 1), deletes.clone()], &[], false);
+    let stale = plan(&mut table, vec![file("b2", 7, 10)], &["b"], true);
+    table.append(Vec::new());
+    table.commit(&overwrite);
+    assert!(!stale.fits(&table.head()));
+    assert_eq!(summary(&table), ["overwrite", "31", "1", "2"]);
+    let found = inventory(&table);
+    assert_eq!(Vec::from_iter(found.files().iter().map(|it| it.deleted_rows())), [0, 2, 0, 0]);
+    assert_eq!(found.files()[1].deletes, [&deletes]);
+
+    let foreign = plan(&mut table, vec![file("b2", 7, 8)], &["b"], true);
+    table.commit(&foreign);
+    assert_eq!(inventory(&table).dangling(), [&deletes]);
+    let shared = DataFile { target: None, details: file("", 7, 1).details, url: "shared".into(), ..deletes };
+    let foreign = plan(&mut table, vec![shared], &["d"], false);
+    table.commit(&foreign);
+    assert_eq!(summary(&table), ["delete", "29", "1", "2"]);
+    table.append(vec![file("f", 7, 1)]);
+    let are_affected = Vec::from_iter(inventory(&table).files().iter().map(|it| it.has_other_deletes));
+    assert_eq!(are_affected, [true, true, true, true, false]);
 }
 
 #[test]

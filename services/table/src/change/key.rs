@@ -1,0 +1,69 @@
+//! The one form of a key, which is a mirror's `_key` and the identity of its row. It is a format.
+//!
+//! The key is decoded, and loses Connect's wrapper. An object of JSON loses its spaces and needless escapes, and its members
+//! are sorted by name. So a key stays the same when its schema or its converter changes. The mask is applied last.
+
+use weir_json::{Json, Kind, write_string};
+use weir_protocol::records::Record;
+
+use super::json::unwrapped;
+use crate::entry::{BadRecord, Entry, Part};
+use crate::mask::Mask;
+use crate::rows::readable;
+
+/// Deeper values stay as they are written.
+const MAX_DEPTH: usize = 16;
+
+/// Appends the key of `entry`, as UTF-8. After an error `out` is as it was.
+pub fn write_key(entry: &Entry, mask: &Mask, out: &mut Vec<u8>) -> Result<(), BadRecord> {
+    let missing =
+        || BadRecord("the record has no key, which --upsert needs: give the source table a primary key".to_owned());
+    let text = entry.text(Part::Key, &Mask::default())?.ok_or_else(missing)?;
+    let is_json = entry.framing(Part::Key).is_some() || text.starts_with(b"{");
+    let mut key = match is_json.then(|| unwrapped(&text)).flatten() {
+        None => text.clone(),
+        Some(json) if json.kind() == Kind::Null => return Err(missing()),
+        Some(json) if let Some(string) = json.as_str() => string.into_owned().into(),
+        Some(json) => {
+            let mut canonical = Vec::with_capacity(json.text().len());
+            write_canonical(json, 0, &mut canonical);
+            canonical.into()
+        }
+    };
+    if !mask.key().is_keep() {
+        let record = Record { offset: 0, timestamp: 0, key: Some(key), value: None, headers: Vec::new() };
+        key = Entry::new(record, entry.timestamp_type).text(Part::Key, mask)?.ok_or_else(missing)?;
+    }
+    out.extend_from_slice(readable(&key, &mut Vec::new()));
+    Ok(())
+}
+
+fn write_canonical(json: Json<'_>, depth: usize, out: &mut Vec<u8>) {
+    match json.kind() {
+        Kind::String if json.text().contains('\\') => match json.as_str() {
+            Some(string) => write_string(&string, out),
+            None => json.write(out),
+        },
+        Kind::Object if depth < MAX_DEPTH => {
+            let mut members: Vec<_> = json.members().collect();
+            members.sort_by_key(|(name, _)| name.as_str());
+            out.push(b'{');
+            for (index, (name, value)) in members.into_iter().enumerate() {
+                out.extend((index > 0).then_some(b','));
+                write_canonical(name, depth, out);
+                out.push(b':');
+                write_canonical(value, depth + 1, out);
+            }
+            out.push(b'}');
+        }
+        Kind::Array if depth < MAX_DEPTH => {
+            out.push(b'[');
+            for (index, item) in json.items().enumerate() {
+                out.extend((index > 0).then_some(b','));
+                write_canonical(item, depth + 1, out);
+            }
+            out.push(b']');
+        }
+        _ => json.write(out),
+    }
+}

@@ -1,0 +1,121 @@
+//! The effect of a record on a mirror: tombstones, and the change events of Debezium in all their forms.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `key` | the one form of a key |
+//! | `json`, `typed` | the fields of a change event in JSON; in Avro and Protobuf |
+//! | `toast` | the placeholder for a value that PostgreSQL has not sent |
+//!
+//! Values are classified unmasked. A value that is no change event is the new row of its key.
+
+mod json;
+mod key;
+#[cfg(test)]
+mod tests;
+mod toast;
+mod typed;
+
+use serde::{Deserialize, Serialize};
+use weir_schema::Format;
+
+pub use self::json::is_null;
+pub use self::key::write_key;
+use self::typed::Layouts;
+use crate::entry::{BadRecord, Entry, Part};
+use crate::mask::Mask;
+use crate::types::timestamp_micros;
+
+/// A connector stamps an event before it sends it. A time further ahead of the record's own is not believed.
+const MAX_SKEW_MICROS: i64 = 3_600_000_000;
+
+/// The effect of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// It is the new row of its key.
+    Upsert,
+    /// It removes the row of its key.
+    Delete,
+    /// It removes all earlier rows.
+    Truncate,
+    /// It is a logical decoding message, and concerns no row.
+    Ignore,
+}
+
+/// Orders changes across partitions, as one partition would have ordered them.
+///
+/// The time comes first, because tombstones have no LSN, and a restored database repeats LSNs. So a replay by Debezium is
+/// applied again, in its order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Stamp {
+    /// The time at which the connector has processed the event, or else the record's time.
+    pub micros: i64,
+    /// The event's `source.lsn`.
+    pub lsn: i64,
+}
+
+impl Stamp {
+    /// The value of a part that is not known.
+    pub const UNKNOWN: i64 = i64::MIN;
+}
+
+/// The fields of a value that decide its effect.
+#[derive(Default)]
+struct Fields {
+    /// The `op` of an envelope.
+    op: Option<Action>,
+    has_after: bool,
+    /// Whether the value is null, or `ExtractNewRecordState` has marked it as deleted.
+    is_deleted: bool,
+    ts_ms: Option<i64>,
+    ts_us: Option<i64>,
+    lsn: Option<i64>,
+}
+
+/// Classifies the records of one topic.
+#[derive(Default)]
+pub struct Classifier {
+    layouts: Layouts,
+}
+
+impl Classifier {
+    /// Returns the effect of a record, and its stamp. `mask` only tells which fields need no value. The thread needs
+    /// [`weir_schema::limits::STACK_BYTES`].
+    pub fn classify(&mut self, entry: &Entry, mask: &Mask) -> (Result<Action, BadRecord>, Stamp) {
+        let fields = match (entry.payload(Part::Value), entry.framing(Part::Value)) {
+            (None, _) => Fields { is_deleted: true, ..Fields::default() },
+            (Some(payload), Some(framing)) if framing.schema.format() != Format::Json => {
+                self.layouts.read(framing, payload)
+            }
+            (Some(payload), _) => json::read(payload),
+        };
+        let action = match fields.op {
+            Some(Action::Upsert) if !fields.has_after => {
+                Err(BadRecord("the change event has no `after`: let the connector send whole rows".to_owned()))
+            }
+            None if fields.is_deleted => Ok(Action::Delete),
+            Some(Action::Upsert) | None => toast::check(entry, fields.op.is_some(), mask).map(|()| Action::Upsert),
+            Some(action) => Ok(action),
+        };
+        (action, fields.stamp(entry.record.timestamp))
+    }
+}
+
+impl Fields {
+    fn stamp(&self, timestamp_ms: i64) -> Stamp {
+        let sent = timestamp_micros(timestamp_ms);
+        let processed = self.ts_us.or_else(|| timestamp_micros(self.ts_ms?));
+        let processed =
+            processed.filter(|micros| *micros >= 0 && sent.is_none_or(|it| *micros <= it + MAX_SKEW_MICROS));
+        Stamp { micros: processed.or(sent).unwrap_or(Stamp::UNKNOWN), lsn: self.lsn.unwrap_or(Stamp::UNKNOWN) }
+    }
+}
+
+fn action_of(op: &[u8]) -> Option<Action> {
+    match op {
+        b"r" | b"c" | b"u" => Some(Action::Upsert),
+        b"d" => Some(Action::Delete),
+        b"t" => Some(Action::Truncate),
+        b"m" => Some(Action::Ignore),
+        _ => None,
+    }
+}

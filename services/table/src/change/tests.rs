@@ -1,0 +1,133 @@
+//! Records in each form that Debezium writes.
+
+use std::sync::Arc;
+
+use weir_protocol::records::{Record, TimestampType};
+use weir_schema::frame::{FIRST_MESSAGE, SchemaId};
+use weir_schema::{JsonStyle, Origin, Schema};
+
+use super::Action::{Delete, Ignore, Truncate, Upsert};
+use super::*;
+use crate::entry::Framing;
+
+const AVRO: &str = r#"{"type":"record","name":"Envelope","fields":[
+    {"name":"after","type":["null",{"type":"record","name":"Row","fields":[{"name":"v","type":{"type":"array","items":"int"}}]}]},
+    {"name":"source","type":{"type":"record","name":"Source","fields":[{"name":"lsn","type":["null","long"]}]}},
+    {"name":"op","type":"string"},{"name":"ts_us","type":["null","long"]}]}"#;
+const PROTOBUF: &str = "syntax = 'proto3'; message Envelope { Row after = 1; Source source = 2; string op = 3; \
+    int64 ts_us = 4; message Row { repeated int32 v = 1; } message Source { int64 lsn = 1; } }";
+
+fn plain(text: &[u8]) -> Entry {
+    let part = Some(text.to_vec().into());
+    let record = Record { offset: 0, timestamp: 9, key: part.clone(), value: part, headers: Vec::new() };
+    Entry::new(record, TimestampType::CreateTime)
+}
+
+fn encoded(format: Format, schema: &str, json: &str) -> Entry {
+    let schema = Arc::new(Schema::parse(format, schema, &[], Origin::New).unwrap());
+    let mut payload = Vec::new();
+    schema.encode(FIRST_MESSAGE, json, JsonStyle::Plain, &mut payload).unwrap();
+    let framing =
+        Arc::new(Framing { id: SchemaId::Number(1), schema, message: FIRST_MESSAGE.into(), payload_start: 0 });
+    Entry { key_schema: Some(framing.clone()), value_schema: Some(framing), ..plain(&payload) }
+}
+
+fn wrapped(json: &str) -> Entry {
+    plain(format!(r#"{{"schema":{{"type":"struct"}},"payload":{json}}}"#).as_bytes())
+}
+
+fn forms(json: &str) -> [Entry; 4] {
+    [
+        plain(json.as_bytes()),
+        wrapped(json),
+        encoded(Format::Avro, AVRO, json),
+        encoded(Format::Protobuf, PROTOBUF, json),
+    ]
+}
+
+fn action(entry: &Entry) -> Result<Action, BadRecord> {
+    Classifier::default().classify(entry, &Mask::default()).0
+}
+
+fn key(entry: &Entry, mask: &Mask) -> Result<String, BadRecord> {
+    let mut out = Vec::new();
+    write_key(entry, mask, &mut out).map(|()| String::from_utf8(out).unwrap())
+}
+
+#[test]
+fn an_envelope_means_the_same_in_every_format() {
+    let row = r#"{"v":[1]}"#;
+    let cases =
+        [("r", row, Upsert), ("c", row, Upsert), ("u", row, Upsert), ("d", "null", Delete), ("t", "null", Truncate)];
+    for (op, after, expected) in cases.into_iter().chain([("m", "null", Ignore)]) {
+        for entry in forms(&format!(r#"{{"after":{after},"source":{{"lsn":7}},"op":"{op}","ts_us":5}}"#)) {
+            let found = Classifier::default().classify(&entry, &Mask::default());
+            assert_eq!(found, (Ok(expected), Stamp { micros: 5, lsn: 7 }), "{op}");
+        }
+    }
+    for entry in forms(r#"{"after":null,"source":{"lsn":7},"op":"u","ts_us":5}"#) {
+        assert!(action(&entry).unwrap_err().0.contains("no `after`"));
+    }
+}
+
+#[test]
+fn only_nulls_and_marked_rows_are_deletes_without_an_envelope() {
+    let deletes = ["null", r#"{"id":1,"__deleted":"true"}"#, r#"{"__deleted":true}"#, r#"{"__op":"d"}"#];
+    let rows = [
+        r#"{"__deleted":"false"}"#,
+        r#"{"op":"d"}"#,
+        r#"{"op":"t","source":"web"}"#,
+        r#"{"a":{"op":"d","after":null}}"#,
+    ];
+    for (json, expected) in deletes.map(|it| (it, Delete)).into_iter().chain(rows.map(|it| (it, Upsert))) {
+        for entry in [plain(json.as_bytes()), wrapped(json)] {
+            assert_eq!(action(&entry), Ok(expected), "{json}");
+            assert_eq!(is_null(entry.record.value.as_ref().unwrap()), json == "null");
+        }
+    }
+    let schema = r#"{"type":"record","name":"R","fields":[{"name":"__deleted","type":["null","string"]}]}"#;
+    assert_eq!(action(&encoded(Format::Avro, schema, r#"{"__deleted":"true"}"#)), Ok(Delete));
+}
+
+#[test]
+fn the_time_of_the_record_stands_in_for_a_missing_or_wild_one() {
+    let micros = |times: &str| {
+        let entry = plain(format!(r#"{{"after":{{}},"op":"c"{times}}}"#).as_bytes());
+        Classifier::default().classify(&entry, &Mask::default()).1.micros
+    };
+    assert_eq!(["", r#","ts_ms":3"#, r#","ts_ms":99999999999"#].map(micros), [9000, 3000, 9000]);
+}
+
+#[test]
+fn a_placeholder_is_bad_unless_its_field_is_omitted() {
+    let numbers = serde_json::to_string(b"__debezium_unavailable_value").unwrap();
+    let event = |value: &str| format!(r#"{{"after":{{"v":{value}}},"source":{{"lsn":7}},"op":"u","ts_us":5}}"#);
+    let texts = [r#""__debezium_unavailable_value""#, r#"["X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="]"#];
+    let field = ["after.v".to_owned()];
+    for entry in forms(&event(&numbers)).into_iter().chain(texts.map(|it| wrapped(&event(it)))) {
+        assert!(action(&entry).unwrap_err().0.contains("field v has Debezium's placeholder"));
+    }
+    let entry = plain(event(texts[0]).as_bytes());
+    let under = |mask: Result<Mask, String>| Classifier::default().classify(&entry, &mask.unwrap()).0.ok();
+    assert_eq!([Mask::new(&field, &[], None), Mask::new(&[], &field, None)].map(under), [Some(Upsert), None]);
+    assert_eq!(action(&plain(event(r#""about __debezium_unavailable_value""#).as_bytes())), Ok(Upsert));
+}
+
+#[test]
+fn a_key_is_the_same_under_every_schema_and_converter() {
+    let json = r#"{"id": 1, "a": "\u00e9"}"#;
+    let avro = |kind| {
+        let fields = format!(r#"[{{"name":"id","type":"{kind}"}},{{"name":"a","type":["null","string"]}}]"#);
+        encoded(Format::Avro, &format!(r#"{{"type":"record","name":"K","fields":{fields}}}"#), json)
+    };
+    let protobuf = encoded(Format::Protobuf, "syntax = 'proto3'; message K { int64 id = 1; string a = 2; }", json);
+    let hashing = Mask::new(&[], &["key".to_owned()], None).unwrap();
+    let expected = r#"{"a":"é","id":1}"#;
+    for entry in [plain(json.as_bytes()), wrapped(json), avro("int"), avro("long"), protobuf] {
+        assert_eq!(key(&entry, &Mask::default()).unwrap(), expected);
+        assert_eq!(key(&entry, &hashing).unwrap().as_bytes(), hashing.hash(expected.as_bytes()));
+    }
+    let others = [plain(b"a b"), wrapped(r#""a b""#), plain(b"\0\xff"), plain(b"{a")];
+    assert_eq!(others.map(|it| key(&it, &Mask::default()).unwrap()), ["a b", "a b", r"\x00ff", "{a"]);
+    assert!(key(&wrapped("null"), &Mask::default()).unwrap_err().0.contains("no key"));
+}
