@@ -129,6 +129,43 @@ def test_a_schema_is_decoded_and_a_masked_field_is_in_no_file_and_no_name(laptop
     assert consume(laptop, f"{topic}.dead-letters", 1)
 
 
+def test_exact_csv_has_the_texts_and_no_byte_order_mark(laptop):
+    texts = ["+49 30 1234", "=x", "'=x", "-", 'a,"b"\nc']
+    topic = filled(laptop, [json.dumps({"-t": text}) for text in texts])
+    (name,) = Files(laptop, topic, "--file-format", "csv", "--fields=-t", "--exact", interval="1h").settled(5)
+    with open(name, encoding="utf-8", newline="") as file:
+        assert list(csv.reader(file)) == [[text] for text in ["-t", *texts]]
+
+
+def test_exact_lines_are_produced_back_as_the_same_values(laptop):
+    values = [b"null", None, b'"quoted"', b"quoted", b'{"base64":"YQ=="}', b'{ "a":\n1 }', b"\xff", b""]
+    topic = filled(laptop, [{"key": "k", "value": value} for value in values])
+    (name,) = Files(laptop, topic, "--exact", interval="1h").settled(len(values))
+    copy = laptop.topic("copy", 1)
+    laptop.weir("produce", copy, "--records", input=Path(name).read_text())
+    assert [record.value() for record in consume(laptop, copy, len(values))] == values
+
+
+def test_values_alone_are_masked_and_none_is_lost_in_silence(laptop):
+    values = ['{"n": 1, "card": 7}\n', {"key": "k", "value": None}, '{\n"n": 2\n}']
+    lines = Files(laptop, filled(laptop, values), "--file-format", "values", "--omit", "card", interval="1h")
+    (name,) = lines.settled(3)
+    assert name.endswith(".txt") and Path(name).read_text() == '{"n":1}\n{"n":2}\n'
+    assert consume(laptop, f"{lines.name}.dead-letters", 1)[0].key() == b"k"
+    raw = Files(laptop, filled(laptop, [*values, b"\xff"]), "--file-format", "raw", "--tombstones", "skip", interval="1h")
+    (name,) = raw.settled(4)
+    assert Path(name).read_bytes() == b'{"n": 1, "card": 7}\n{\n"n": 2\n}\xff'
+    described(laptop, raw.name, lambda it: [it["counts"][count] for count in ("records", "filtered", "dead_letters")] == [3, 1, 0])
+
+
+@pytest.mark.parametrize(("options", "day"), [([], "-1"), (["--dates", "iso"], "1969-12-31")])
+def test_an_avro_date_is_a_date_on_request(laptop, options, day):
+    topic, fields = laptop.topic("files", 1), [{"name": "day", "type": {"type": "int", "logicalType": "date"}}]
+    laptop.produce(topic, [register(laptop, f"{topic}-value", {"type": "record", "name": "Visit", "fields": fields}) + b"\x01"])
+    (name,) = Files(laptop, topic, "--file-format", "csv", "--fields", "day", "--prefix", "day={value.day}", *options).settled(1)
+    assert f"/day={day}/" in name and Path(name).read_text().split()[1].strip('"') == day
+
+
 def test_a_column_of_parquet_keeps_its_type_in_later_runs(laptop, db):
     files = Files(laptop, filled(laptop, ['{"n": 1}']), "--file-format", "parquet")
     files.settled(1)

@@ -46,6 +46,11 @@ impl Walker {
         &self.shapes
     }
 
+    /// The decimal places of a second in the numbers that a payload and its JSON have for a time of this shape.
+    pub fn fraction_digits(&self, shape: usize) -> u32 {
+        if let Steps::Avro(steps) = &self.steps { steps[shape].fraction_digits() } else { 6 }
+    }
+
     /// Checks a payload of Avro or Protobuf, and gives its values to `sink`, which may have some of them after an error.
     /// JSON can hold more than its schema names, so the caller reads that itself.
     pub fn walk(&self, payload: &[u8], sink: &mut impl Sink) -> Result<(), BadPayload> {

@@ -1,7 +1,7 @@
-//! A record as a row of CSV (RFC 4180), for spreadsheets.
+//! A record as a row of CSV (RFC 4180).
 //!
-//! A text that a spreadsheet would run as a formula gets an apostrophe before it. Null is an empty cell without quotes, and
-//! bytes that are not UTF-8 are `base64:...`. So only a [line of JSON](super::line) keeps a record exactly.
+//! Null is an empty cell without quotes, and bytes that are not UTF-8 are `base64:...`.
+//! So only a [line of JSON](super::line) keeps a record exactly.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -15,23 +15,33 @@ use crate::text::{base64, timestamp};
 /// The first row. Without the byte order mark, Excel does not take a file for UTF-8.
 pub const HEADING: &str = "\u{feff}topic,partition,offset,timestamp,key,value,headers\r\n";
 
+/// The treatment of texts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cells {
+    /// A text that a spreadsheet would run as a formula gets an apostrophe before it.
+    Safe,
+    /// Every text stays as it is.
+    Exact,
+}
+
 /// Writes one row, with its end.
-pub fn write(out: &mut impl Write, partition: &TopicPartition, record: &Record) -> io::Result<()> {
+pub fn write(out: &mut impl Write, partition: &TopicPartition, record: &Record, cells: Cells) -> io::Result<()> {
     let time = if record.timestamp < 0 { String::new() } else { timestamp::format(record.timestamp) };
-    cell(out, partition.topic.as_bytes())?;
+    cell(out, partition.topic.as_bytes(), cells)?;
     write!(out, ",{},{},{time}", partition.partition, record.offset)?;
     let headers = headers_as_json(&record.headers);
     for bytes in [record.key.as_deref(), record.value.as_deref(), Some(headers.as_bytes())] {
         out.write_all(b",")?;
-        bytes.map_or(Ok(()), |bytes| cell(out, bytes))?;
+        bytes.map_or(Ok(()), |bytes| cell(out, bytes, cells))?;
     }
     out.write_all(b"\r\n")
 }
 
 /// Writes one cell that is not null.
-pub fn cell(out: &mut impl Write, bytes: &[u8]) -> io::Result<()> {
+pub fn cell(out: &mut impl Write, bytes: &[u8], cells: Cells) -> io::Result<()> {
     let text = str::from_utf8(bytes).map_or_else(|_| format!("base64:{}", base64::encode(bytes)).into(), Cow::from);
-    write!(out, "\"{}{}\"", if is_formula(&text) { "'" } else { "" }, text.replace('"', "\"\""))
+    let guard = if cells == Cells::Safe && is_formula(&text) { "'" } else { "" };
+    write!(out, "\"{guard}{}\"", text.replace('"', "\"\""))
 }
 
 fn is_formula(text: &str) -> bool {

@@ -1,4 +1,4 @@
-//! Files of JSON lines, CSV or Parquet: exactly once, in a store without conditional writes.
+//! Files of JSON lines, CSV, Parquet or bare values: exactly once, in a store without conditional writes.
 //!
 //! | step | does | after a failure, the next run |
 //! |---|---|---|
@@ -12,7 +12,8 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `prefix`, `csv` | the folder of a record; its row of CSV |
+//! | `texts`, `prefix` | the masked text of a key or value; the folder of a record |
+//! | `csv`, `exact`, `values` | a record as a row of CSV, as an exact line of JSON, and as its value alone |
 //! | `open_files`, `pending` | the files of the next commit; all else that it covers |
 //! | `bundle`, `ledger` | the staged object; the runs that may commit, and their intents |
 //! | `columns` | the columns of Parquet, on which all nodes agree |
@@ -22,11 +23,14 @@
 mod bundle;
 mod columns;
 mod csv;
+mod exact;
 mod ledger;
 mod open_files;
 mod pending;
 mod prefix;
 mod stage;
+mod texts;
+mod values;
 mod writer;
 
 use std::sync::Arc;

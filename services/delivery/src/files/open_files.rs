@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use flate2::write::GzEncoder;
+use weir_admin::records::csv::Cells;
 use weir_protocol::ids::TopicPartition;
 use weir_table::entry::{BadRecord, Entry};
 use weir_table::mask::Mask;
@@ -14,7 +15,8 @@ use weir_table::rows::{Mode, Rows};
 use weir_table::types::Schema;
 
 use super::bundle::File;
-use super::{csv, prefix};
+use super::texts::Texts;
+use super::{csv, exact, prefix, values};
 use crate::settings::{Compression, FileFormat, FilesSettings};
 
 /// The most files of one commit, as many as Firehose keeps open.
@@ -23,7 +25,8 @@ const ZSTD_LEVEL: i32 = 1;
 
 pub(super) struct OpenFiles {
     settings: Arc<FilesSettings>,
-    mask: Mask,
+    texts: Texts,
+    cells: Cells,
     /// The index in `files` for each folder.
     folders: HashMap<String, usize>,
     files: Vec<OpenFile>,
@@ -47,17 +50,24 @@ impl OpenFiles {
     pub(super) fn new(settings: Arc<FilesSettings>, mask: &Mask, columns: &Schema) -> Self {
         let rows = (settings.format == FileFormat::Parquet).then(|| Rows::new(columns, mask, Mode::Auto));
         let (folders, files, line) = Default::default();
-        Self { settings, mask: mask.clone(), folders, files, rows, line, size_bytes: 0, largest_bytes: 0 }
+        let texts = Texts::new(mask, settings.has_iso_dates);
+        let cells = if settings.is_exact { Cells::Exact } else { Cells::Safe };
+        Self { settings, texts, cells, folders, files, rows, line, size_bytes: 0, largest_bytes: 0 }
+    }
+
+    /// Whether the record is a tombstone that the user wants left out.
+    pub(super) fn skips(&self, entry: &Entry) -> bool {
+        self.settings.skips_tombstones && entry.record.value.is_none()
     }
 
     /// Adds a record. A bad one leaves no trace.
     pub(super) fn push(&mut self, from: &TopicPartition, entry: &Entry) -> Result<(), BadRecord> {
-        let folder = prefix::folder(&self.settings.prefix, &from.topic, from.partition.get(), entry, &self.mask)?;
+        let folder = prefix::folder(&self.settings.prefix, &from.topic, from.partition.get(), entry, &mut self.texts)?;
         let index = self.folders.get(&folder).copied().unwrap_or(self.files.len());
         let added_bytes = self.encode(index, from, entry)?;
         if index == self.files.len() {
             let is_csv = self.settings.format == FileFormat::Csv;
-            let text = if is_csv { csv::heading(&self.settings.fields) } else { Vec::new() };
+            let text = if is_csv { csv::heading(&self.settings.fields, self.cells) } else { Vec::new() };
             self.size_bytes += text.len();
             self.folders.insert(folder.clone(), index);
             self.files.push(OpenFile { folder, text, size_bytes: 0 });
@@ -78,12 +88,18 @@ impl OpenFiles {
             return Ok(rows.size_bytes().saturating_sub(before));
         }
         match (self.settings.format, &self.settings.fields[..]) {
-            (FileFormat::Csv, []) => csv::write_record(from, entry, &self.mask, &mut self.line)?,
+            (FileFormat::Csv, []) => csv::write_record(from, entry, &mut self.texts, self.cells, &mut self.line)?,
             (FileFormat::Csv, fields) => {
-                csv::write_fields(fields, from.partition.get(), entry, &self.mask, &mut self.line)?
+                csv::write_fields(fields, from.partition.get(), entry, &mut self.texts, self.cells, &mut self.line)?
+            }
+            (FileFormat::Values, _) => values::write_line(entry, &mut self.texts, &mut self.line)?,
+            (FileFormat::Raw, _) => values::write_raw(entry, &mut self.texts, &mut self.line)?,
+            _ if self.settings.is_exact => {
+                exact::write_record(from, entry, self.texts.mask(), &mut self.line)?;
+                self.line.push(b'\n');
             }
             _ => {
-                entry.write_record(&from.topic, from.partition.get(), &self.mask, &mut self.line)?;
+                entry.write_record(&from.topic, from.partition.get(), self.texts.mask(), &mut self.line)?;
                 self.line.push(b'\n');
             }
         }
@@ -114,6 +130,8 @@ impl OpenFiles {
             FileFormat::Jsonl => format!("jsonl{compressed}"),
             FileFormat::Csv => format!("csv{compressed}"),
             FileFormat::Parquet => "parquet".to_owned(),
+            FileFormat::Values => format!("txt{compressed}"),
+            FileFormat::Raw => format!("bin{compressed}"),
         };
         let mut batches: HashMap<_, _> =
             self.rows.into_iter().flat_map(Rows::finish).map(|it| (it.period(), it)).collect();

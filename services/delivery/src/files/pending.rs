@@ -39,6 +39,10 @@ impl Pending {
                 chunk.entries.drain(..index);
                 return Some(chunk);
             }
+            if self.files.skips(entry) {
+                self.counts.filtered += 1;
+                continue;
+            }
             match self.files.push(&from, entry) {
                 Ok(()) => {
                     let parts = entry.record.key.iter().chain(&entry.record.value);

@@ -8,8 +8,8 @@ use std::fmt::Write;
 use aws_lc_rs::digest::{SHA256, digest};
 use weir_json::{Json, Kind};
 use weir_table::entry::{BadRecord, Entry, Part};
-use weir_table::mask::Mask;
 
+use super::texts::Texts;
 use crate::settings::{Field, MAX_FOLDER_VALUE_BYTES, Template};
 
 /// Engines read this as null in a folder of the form `name=value`.
@@ -23,7 +23,7 @@ pub(super) fn folder(
     topic: &str,
     partition: i32,
     entry: &Entry,
-    mask: &Mask,
+    source: &mut Texts,
 ) -> Result<String, BadRecord> {
     let mut texts = [None, None];
     let folder = template.render(entry.record.timestamp, &mut |field, name| {
@@ -33,7 +33,7 @@ pub(super) fn folder(
             Field::Key(path) => (Part::Key, path),
             Field::Value(path) => (Part::Value, path),
         };
-        let Ok(text) = texts[part as usize].get_or_insert_with(|| entry.text(part, mask)) else { return };
+        let Ok(text) = texts[part as usize].get_or_insert_with(|| source.of(entry, part)) else { return };
         let text = text.as_deref().unwrap_or_default();
         match Json::parse(text) {
             Some(json) if !path.is_empty() || entry.framing(part).is_some() => {

@@ -75,7 +75,9 @@ impl Session {
             replace(transaction, None, &new)
         })
         .await?;
-        Ok(self.settle(&new, true).await)
+        let mut changed = self.settle(&new, true).await;
+        changed.notes.extend(targets::notes(&new, &settings));
+        Ok(changed)
     }
 
     pub(super) async fn alter(&self, Alter { name, set, unset }: &Alter) -> Result<Changed, Refused> {
@@ -118,6 +120,7 @@ impl Session {
         .await?;
         let mut changed = self.settle(&new, true).await;
         changed.notes.extend(note);
+        changed.notes.extend(targets::notes(&new, &settings));
         Ok(changed)
     }
 

@@ -31,6 +31,11 @@ pub(super) fn check<'a>(
     }
 }
 
+/// The remarks for a user who creates or alters a delivery.
+pub(super) fn notes(definition: &Definition, settings: &Settings) -> Vec<String> {
+    Vec::from_iter(tables::notes::on_snapshots(&definition.options, settings))
+}
+
 /// The ends of the records in the target. The stored progress of a table lags behind its commits.
 pub(super) async fn delivered(
     node: &Arc<Node>,

@@ -19,7 +19,13 @@ const FILES: &[Kind] = &[Kind::Files];
 pub(super) const SECTION: Section = Section {
     heading: "Files",
     flags: &[
-        Flag::new("file-format", Takes::Choice(&["jsonl", "csv", "parquet"]), FILES, "The format").or("jsonl"),
+        Flag::new(
+            "file-format",
+            Takes::Choice(&["jsonl", "csv", "parquet", "values", "raw"]),
+            FILES,
+            "The format; values has one value a line, and raw the values without a delimiter",
+        )
+        .or("jsonl"),
         Flag::new(
             "compression",
             Takes::Choice(&["none", "gzip", "zstd"]),
@@ -41,6 +47,26 @@ pub(super) const SECTION: Section = Section {
         )
         .or("32MiB"),
         Flag::new("fields", Takes::One("A,B"), FILES, "The fields of the value that become the columns of CSV"),
+        Flag::new(
+            "exact",
+            Takes::Nothing,
+            FILES,
+            "Keep every text as it is: CSV for programs, JSON lines for `weir produce --records`",
+        ),
+        Flag::new(
+            "dates",
+            Takes::Choice(&["number", "iso"]),
+            FILES,
+            "The form of Avro's dates and times in folders, CSV and values",
+        )
+        .or("number"),
+        Flag::new(
+            "tombstones",
+            Takes::Choice(&["keep", "skip"]),
+            FILES,
+            "Whether tombstones are kept, which values and raw do as dead letters",
+        )
+        .or("keep"),
     ],
 };
 
@@ -59,6 +85,12 @@ pub struct FilesSettings {
     pub interval: Duration,
     /// The columns of CSV, or none for the default ones.
     pub fields: Vec<String>,
+    /// Whether CSV has no byte order mark and no guards against formulas, and JSON lines can be produced again.
+    pub is_exact: bool,
+    /// Whether Avro's dates and times are written as in ISO 8601.
+    pub has_iso_dates: bool,
+    /// Whether tombstones count as filtered.
+    pub skips_tombstones: bool,
     /// The place, if not the default.
     pub to: Option<String>,
     /// The access to S3.
@@ -74,6 +106,10 @@ pub enum FileFormat {
     Csv,
     /// Parquet with the columns of a table.
     Parquet,
+    /// One value a line.
+    Values,
+    /// The values, one after the other.
+    Raw,
 }
 
 /// The compression of files.
@@ -90,7 +126,8 @@ pub enum Compression {
 impl FilesSettings {
     pub(super) fn read(values: &Values<'_>) -> Result<Self, String> {
         values.need(&["endpoint", "region", "access-key-id"], "to")?;
-        let format = values.choice("file-format", &[FileFormat::Jsonl, FileFormat::Csv, FileFormat::Parquet])?;
+        let formats = [FileFormat::Jsonl, FileFormat::Csv, FileFormat::Parquet, FileFormat::Values, FileFormat::Raw];
+        let format = values.choice("file-format", &formats)?;
         let compression = match (values.text("compression"), format) {
             (None, FileFormat::Parquet) => Compression::Zstd,
             (None, _) => Compression::None,
@@ -100,6 +137,14 @@ impl FilesSettings {
         if !fields.is_empty() && format != FileFormat::Csv {
             return Err("--fields needs --file-format csv: other formats leave fields out with --omit".to_owned());
         }
+        let is_exact = values.0.has("exact");
+        if is_exact && !matches!(format, FileFormat::Jsonl | FileFormat::Csv) {
+            return Err("--exact needs --file-format jsonl or csv: leave it out".to_owned());
+        }
+        let omits_value = values.all("omit").iter().any(|path| matches!(&**path, "value" | "_value"));
+        if omits_value && matches!(format, FileFormat::Values | FileFormat::Raw) {
+            return Err("--omit value leaves nothing to write: choose another --file-format".to_owned());
+        }
         Ok(Self {
             format,
             compression,
@@ -107,6 +152,9 @@ impl FilesSettings {
             file_size_bytes: values.get("file-size", file_size)?,
             interval: access::interval(values)?,
             fields,
+            is_exact,
+            has_iso_dates: values.choice("dates", &[false, true])?,
+            skips_tombstones: values.choice("tombstones", &[false, true])?,
             to: access::to(values)?,
             aws: Aws::read(values)?,
         })

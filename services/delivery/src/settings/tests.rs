@@ -47,6 +47,8 @@ fn a_refusal_names_the_option_and_the_remedy() {
         ("table to=lake", "absolute path"),
         ("files to=s3://b endpoint=http://a", "--endpoint needs --access-key-id"),
         ("files prefix=a/../b", "--prefix: write"),
+        ("files file-format=parquet exact", "--exact needs"),
+        ("files file-format=values omit=value", "nothing to write"),
         ("files prefix=/a", "--prefix: write"),
         ("files prefix={yyyy", "each { needs its }"),
         ("files prefix={mm}", "{mm} is unknown"),

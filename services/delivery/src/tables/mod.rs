@@ -8,6 +8,7 @@
 //! | `attempts`, `table` | the pauses after conflicts and unknown outcomes; the commit |
 //! | `buffer`, `pace`, `flush`, `feed` | the rows of a commit, its time, its steps, and the loop around them |
 //! | `claim` | a delivery's right to a table, and the table's creation |
+//! | `notes` | the remarks of `create` and `alter` |
 //! | `positions` | a table's offsets, for a new start |
 //! | `rewrite` | data files as one new file, without some of their rows |
 //! | `mirror` | the commits and rewrites of a table that has the current row of each key |
@@ -23,6 +24,7 @@ mod flush;
 mod ledger;
 mod listing;
 mod mirror;
+pub(crate) mod notes;
 mod pace;
 mod positions;
 mod purge;

@@ -15,6 +15,16 @@ pub(crate) struct Step {
     pub(super) unit: Unit,
 }
 
+impl Step {
+    pub(crate) fn fraction_digits(&self) -> u32 {
+        match self.unit {
+            Unit::Millis => 3,
+            Unit::Same => 6,
+            Unit::Nanos => 9,
+        }
+    }
+}
+
 /// The unit of an integer in a payload.
 #[derive(Clone, Copy)]
 pub(super) enum Unit {

@@ -6,7 +6,7 @@ use super::metadata::{MAIN, Metadata, Snapshot};
 use crate::types::Field;
 
 /// The most snapshots that the main branch keeps. Each commit writes all of them again.
-pub(super) const MAX_SNAPSHOTS: usize = 200;
+pub const MAX_SNAPSHOTS: usize = 200;
 /// The same for their summaries, which grow with the topic's partitions, and for the earlier schemas that they name.
 const MAX_HISTORY_BYTES: usize = 1 << 20;
 /// The JSON of a field, without its name and its comment.

@@ -143,7 +143,7 @@ impl Export {
             }
         }
         if self.format == Format::Csv {
-            return csv::write(out, &partition, &record);
+            return csv::write(out, &partition, &record, csv::Cells::Safe);
         }
         line::write(out, &partition, &record, decoded)?;
         out.write_all(b"\n")
