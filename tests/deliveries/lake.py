@@ -50,7 +50,7 @@ class Lake:
                 return refusal(409, "AlreadyExistsException")
             case "POST", [_, "tables"]:
                 new = CreateTableRequest.model_validate({"location": self.place, "write-order": None} | call.json())
-                self._store(new_table_metadata(new.table_schema, new.partition_spec, UNSORTED_SORT_ORDER, new.location, new.properties))
+                self.store(new_table_metadata(new.table_schema, new.partition_spec, UNSORTED_SORT_ORDER, new.location, new.properties))
             case _ if not self.metadata:
                 return refusal(404, "NoSuchTableException")
             case "DELETE", _:
@@ -63,10 +63,10 @@ class Lake:
                         requirement.validate(self.metadata)
                 except CommitFailedException:
                     return refusal(409, "CommitFailedException")
-                self._store(update_table_metadata(self.metadata, commit.updates))
+                self.store(update_table_metadata(self.metadata, commit.updates))
         return 200, {"metadata-location": self.file, "metadata": json.loads(self.metadata.model_dump_json())}
 
-    def _store(self, metadata):
+    def store(self, metadata):
         self.version += 1
         self.file = f"{metadata.location}/metadata/v{self.version}.metadata.json"
         ToOutputFile.table_metadata(metadata, PyArrowFileIO(self.s3.properties).new_output(self.file), overwrite=True)

@@ -64,6 +64,7 @@ impl Session {
         let mut new = Definition::new(name, topic.clone(), host.owner(&*self.caller), now_ms());
         self.fix_start(&mut new, settings.from).await?;
         self.complete(&mut new, options, &settings).await?;
+        let on_existing = targets::notes_on_existing(&self.node, &new, &settings).await;
         host.create_state_topic().await.map_err(failed)?;
         let line = format!("created delivery {} of topic {topic} with {options:?}", new.name);
         let checked = writers(&known);
@@ -76,6 +77,7 @@ impl Session {
         })
         .await?;
         let mut changed = self.settle(&new, true).await;
+        changed.notes.extend(on_existing);
         changed.notes.extend(targets::notes(&new, &settings));
         Ok(changed)
     }

@@ -36,6 +36,15 @@ pub(super) fn notes(definition: &Definition, settings: &Settings) -> Vec<String>
     Vec::from_iter(tables::notes::on_snapshots(&definition.options, settings))
 }
 
+/// The remarks on a target that exists already, before a new delivery begins.
+pub(super) fn notes_on_existing<'a>(
+    node: &'a Arc<Node>,
+    definition: &'a Definition,
+    settings: &'a Settings,
+) -> BoxFuture<'a, Vec<String>> {
+    tables::notes::on_existing(node, definition, settings).boxed()
+}
+
 /// The ends of the records in the target. The stored progress of a table lags behind its commits.
 pub(super) async fn delivered(
     node: &Arc<Node>,

@@ -34,7 +34,7 @@ pub use kind::Kind;
 pub use options::{MAX_VALUE_BYTES, Options};
 pub use records::Start;
 pub use search::{DocumentId, SearchLogin, SearchSettings};
-pub use table::{CatalogLogin, CatalogSettings, Columns, NAMESPACE, OAuth, PartitionBy, TableSettings};
+pub use table::{CatalogLogin, CatalogSettings, Columns, NAMESPACE, OAuth, TableSettings};
 pub use template::{Field, Part, Template};
 use values::Values;
 use weir_table::mask::Mask;

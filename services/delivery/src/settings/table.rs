@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use weir_table::iceberg::Term;
+
 use super::records::MAX_NAME_BYTES;
 use super::values::{DAY_SECONDS, Values, seconds, word};
 use super::{Address, Aws, Flag, Kind, Secret, Section, Takes, access};
@@ -21,9 +23,14 @@ pub(super) const SECTION: Section = Section {
         )
         .fixed(),
         Flag::new("upsert", Takes::Nothing, TABLE, "Keep only the current row of each key, and apply deletes").fixed(),
-        Flag::new("partition-by", Takes::Choice(&["hour", "day", "month"]), TABLE, "The time that a partition spans")
-            .or("day")
-            .fixed(),
+        Flag::new(
+            "partition-by",
+            Takes::One("SPEC"),
+            TABLE,
+            "hour, day or month of the record's time, none, or columns such as day(created_at),country",
+        )
+        .or("day")
+        .fixed(),
         Flag::new("columns", Takes::Choice(&["auto", "json", "schema", "bytes"]), TABLE, "The source of the columns")
             .or("auto")
             .fixed(),
@@ -41,7 +48,8 @@ pub(super) const SECTION: Section = Section {
 /// The settings of a table.
 #[derive(Clone)]
 pub struct TableSettings {
-    /// The namespace: letters, digits, `_` and `-`. In Weir's own catalog it is always [`NAMESPACE`].
+    /// The namespace: levels of letters, digits, `_` and `-`, joined by dots.
+    /// In Weir's own catalog it is always [`NAMESPACE`].
     pub namespace: String,
     /// The table's name, of the same signs and in lower case.
     pub name: String,
@@ -49,8 +57,8 @@ pub struct TableSettings {
     pub is_mirror: bool,
     /// The time between commits.
     pub interval: Duration,
-    /// The time that a partition spans.
-    pub partition_by: PartitionBy,
+    /// The partitions, if the user has chosen them.
+    pub partition_by: Option<Vec<Term>>,
     /// The source of the columns.
     pub columns: Columns,
     /// The age at which a snapshot expires.
@@ -61,17 +69,6 @@ pub struct TableSettings {
     pub aws: Aws,
     /// The user's catalog, if not Weir's.
     pub catalog: Option<CatalogSettings>,
-}
-
-/// The time that a partition of a table spans.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PartitionBy {
-    /// An hour.
-    Hour,
-    /// A day in UTC.
-    Day,
-    /// A month in UTC.
-    Month,
 }
 
 /// The source of a table's columns.
@@ -126,12 +123,16 @@ impl TableSettings {
     pub(super) fn read(values: &Values<'_>, delivery: &str) -> Result<Self, String> {
         let catalog = CatalogSettings::read(values)?;
         let given = values.optional("table-name", |text| {
-            let (namespace, name) = text.split_once('.').unwrap_or((NAMESPACE, text));
+            let (namespace, name) = text.rsplit_once('.').unwrap_or((NAMESPACE, text));
             if namespace != NAMESPACE && catalog.is_none() {
                 return Err(format!("Weir's catalog has only the namespace {NAMESPACE}: write a name without a dot"));
             }
             let part = word(MAX_NAME_BYTES, "_-");
-            Ok((part(namespace)?, part(name)?))
+            if namespace.len() > MAX_NAME_BYTES {
+                return Err(format!("keep the namespace within {MAX_NAME_BYTES} bytes"));
+            }
+            namespace.split('.').try_for_each(|level| part(level).map(drop))?;
+            Ok((namespace.to_owned(), part(name)?))
         })?;
         let (namespace, name) = given.unwrap_or_else(|| (NAMESPACE.to_owned(), delivery.replace(['.', '-'], "_")));
         if catalog.is_none() {
@@ -151,7 +152,7 @@ impl TableSettings {
             name: name.to_ascii_lowercase(),
             is_mirror,
             interval: access::interval(values)?,
-            partition_by: values.choice("partition-by", &[PartitionBy::Hour, PartitionBy::Day, PartitionBy::Month])?,
+            partition_by: values.optional("partition-by", Term::parse_all)?.filter(|_| values.0.has("partition-by")),
             columns: values.choice("columns", &[Columns::Auto, Columns::Json, Columns::Schema, Columns::Bytes])?,
             keep_snapshots: values.get("keep-snapshots", seconds(1..=365 * DAY_SECONDS))?,
             to: access::to(values)?,

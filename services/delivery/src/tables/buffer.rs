@@ -1,7 +1,8 @@
 //! The rows and letters of the next commit.
 //!
 //! Each period of time takes a file. Rows whose time is missing or implausible, and those beyond [`MAX_PERIODS`], share one
-//! unpartitioned file. So wild timestamps cost neither a file nor a commit for each record.
+//! unpartitioned file. So wild timestamps cost neither a file nor a commit for each record. With any other partitioning, the
+//! rows stay together until the flush divides them.
 
 use std::mem::take;
 use std::ops::Range;

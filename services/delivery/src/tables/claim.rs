@@ -3,20 +3,21 @@
 use std::sync::Arc;
 
 use weir_schema::Format;
-use weir_table::iceberg::metadata::{Metadata, NewTable, PartitionSpec};
+use weir_table::iceberg::metadata::{Metadata, NewTable};
 use weir_table::iceberg::snapshot::Change;
 use weir_table::iceberg::update::Commit;
 use weir_table::mirror::with_stamps;
-use weir_table::types::{Period, Schema};
+use weir_table::types::Schema;
 
 use super::buffer::new_rows;
+use super::layout;
 use super::ledger::Ledger;
 use super::register::{Identity, OTHER_NAME, OTHER_TOPIC, Registered, catalog_of, key_of, refusal, table_of, taken};
 use super::table::{Outcome, Table, dropped};
 use crate::halt::Halt;
 use crate::job::{DEFINITIONS, Definition, Job, Node};
 use crate::place::{self, Access};
-use crate::settings::{Columns, PartitionBy, Settings, TableSettings, Target};
+use crate::settings::{Columns, Settings, Target};
 
 /// Finds the reasons why [`claim`] would fail, and changes nothing.
 pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<(), Halt> {
@@ -44,7 +45,13 @@ pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &
         place::try_out(&place::open(node, table.to.as_deref(), access, weir_bucket::TABLES_FOLDER)?).await?;
     }
     let loaded = catalog.load().await?;
-    admit(&entry, table, loaded.as_ref().map(|it| &*it.metadata), &living).map(drop)
+    let found = loaded.as_ref().map(|it| &*it.metadata);
+    if let Some((ledger, loaded)) = admit(&entry, settings, found, &living)?.zip(loaded.as_ref())
+        && ledger.is_vacant()
+    {
+        place::try_out(&Identity::of(loaded).store(node, settings)?.folder).await?;
+    }
+    layout::check(found, settings)
 }
 
 /// Opens the job's table. `None` if another node has changed the ledger meanwhile.
@@ -58,7 +65,7 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
     // The definition is confirmed after the ledger was read. So a frozen node cannot take the table from its successor.
     job.node.state.catch_up().await?;
     let (metadata, living) = (loaded.as_ref().map(|it| &*it.metadata), Definition::all(&job.node.state)?);
-    let Some((seen, loaded)) = admit(&entry, table_of(&job.settings), metadata, &living)?.zip(loaded) else {
+    let Some((seen, loaded)) = admit(&entry, &job.settings, metadata, &living)?.zip(loaded) else {
         return Ok(None);
     };
     register(job, Some(Identity::of(&loaded))).await?;
@@ -67,7 +74,7 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
     let table = Table::new(job, catalog, loaded)?;
     let take_over = |ledger: &mut Ledger| {
         let is_as_seen = (ledger.delivery, ledger.round) == (seen.delivery, seen.round);
-        ledger.hand_to(definition);
+        ledger.hand_to(definition, job.settings.from);
         is_as_seen
     };
     let is_ours = seen.is_of(definition)
@@ -93,6 +100,7 @@ async fn declare(table: &Table) -> Result<(), Halt> {
         && let Ok(united) = base.schema().union(&rows.schema(), base.last_column_id)
         && united != *base.schema()
     {
+        layout::due_spec(&base, &united, table.settings())?;
         let _ = table.catalog.commit(&Commit::of_schema(&base, united)).await?;
     }
     Ok(())
@@ -101,15 +109,20 @@ async fn declare(table: &Table) -> Result<(), Halt> {
 /// Returns the ledger of the table that the catalog has, if the delivery of `entry` may continue it.
 fn admit(
     entry: &Registered,
-    table: &TableSettings,
+    settings: &Settings,
     found: Option<&Metadata>,
     living: &[Definition],
 ) -> Result<Option<Ledger>, Halt> {
+    let table = table_of(settings);
     if entry.identity.as_ref().is_some_and(|known| found.is_none_or(|found| found.table_uuid != known.uuid)) {
         return Err(dropped(table));
     }
     let Some(found) = found else { return Ok(None) };
     let ledger = Ledger::of(found).map_err(|cause| refusal(table, &cause.to_string(), OTHER_NAME))?;
+    if ledger.is_vacant() {
+        layout::check_adoption(found, &new_rows(&Schema::default(), settings).schema(), table)?;
+        return Ok(Some(ledger));
+    }
     if let Some(other) = living.iter().find(|other| other.id == ledger.delivery && other.id != entry.definition.id) {
         return Err(taken(table, other));
     }
@@ -145,16 +158,8 @@ async fn register(job: &Job, identity: Option<Identity>) -> Result<Registered, H
 
 fn new_table(job: &Job) -> NewTable {
     let schema = new_rows(&Schema::default(), &job.settings).schema();
-    let period = match table_of(&job.settings).partition_by {
-        PartitionBy::Hour => Period::Hour,
-        PartitionBy::Day => Period::Day,
-        PartitionBy::Month => Period::Month,
-    };
     let mut properties = Ledger::new(&job.definition).to_properties();
     properties.insert("weir.topic".to_owned(), job.definition.topic.clone());
-    if job.definition.is_mirror() {
-        let partition_spec = PartitionSpec { spec_id: 0, fields: Vec::new() };
-        return NewTable { partition_spec, schema: with_stamps(&schema), properties };
-    }
-    NewTable { partition_spec: PartitionSpec::by_time(&schema, period), schema, properties }
+    let schema = if job.definition.is_mirror() { with_stamps(&schema) } else { schema };
+    NewTable { partition_spec: layout::first_spec(&schema, table_of(&job.settings)), schema, properties }
 }

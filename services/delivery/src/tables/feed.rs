@@ -9,6 +9,7 @@ use weir_protocol::ordered::Ordered;
 
 use super::buffer::Buffer;
 use super::flush::flush;
+use super::layout::missing_column;
 use super::mirror::Mirror;
 use super::pace::Pace;
 use super::table::{Outcome, Table};
@@ -96,6 +97,8 @@ async fn read<'a>(
 async fn write(table: &Table, mut positions: Positions, mut reader: mpsc::Receiver<Turn<'_>>) -> Result<(), Halt> {
     let letters = Letters::new(&table.job);
     let mut mirror = table.settings().is_mirror.then(|| Mirror::open(table)).transpose()?;
+    let mut has_rows = false;
+    let mut is_warned = false;
     loop {
         let goes_on = match timeout(MAX_IDLE.min(2 * table.settings().interval), reader.recv()).await {
             Ok(Some((mut buffer, _turn))) => {
@@ -104,6 +107,7 @@ async fn write(table: &Table, mut positions: Positions, mut reader: mpsc::Receiv
                     buffer.from.clone_from(&positions);
                 }
                 positions.extend(&buffer.next);
+                has_rows |= !buffer.rows.is_empty();
                 flush(table, &letters, mirror.as_mut(), buffer).await? == Outcome::Landed
             }
             Ok(None) => false,
@@ -111,6 +115,11 @@ async fn write(table: &Table, mut positions: Positions, mut reader: mpsc::Receiv
         };
         if !goes_on {
             return Ok(());
+        }
+        let warning = missing_column(&table.last_seen(), table.settings()).filter(|_| has_rows);
+        if let Some(&partition) = table.job.partitions.first().filter(|_| is_warned || warning.is_some()) {
+            is_warned = warning.is_some();
+            table.job.trouble(partition, warning);
         }
         if let Some(mirror) = &mut mirror {
             mirror.compact(&|| !reader.is_empty()).await?;

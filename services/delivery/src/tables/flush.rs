@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use weir_table::columns::Batch;
-use weir_table::iceberg::DataFile;
 use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
 use weir_table::iceberg::snapshot::Change;
 use weir_table::iceberg::update::Commit;
+use weir_table::iceberg::{DataFile, Partition};
 use weir_table::mirror::with_stamps;
 use weir_table::parquet::{self, Codec, ParquetError};
+use weir_table::rows::Rows;
 
 use super::attempts::Attempts;
 use super::buffer::Buffer;
+use super::layout::due_spec;
 use super::ledger::Ledger;
 use super::mirror::Mirror;
 use super::store::MAX_REQUESTS;
@@ -41,7 +43,9 @@ pub(super) async fn flush(
     let outcome = if let Some((mirror, intake)) = mirror.zip(intake) {
         mirror.apply(&base, rows, intake, &advance).await?
     } else {
-        let writes: Vec<_> = rows.finish().into_iter().map(|batch| write(table, &base, spec.as_ref(), batch)).collect();
+        let metadata = base.clone();
+        let files = job.node.compute(move || divide(&metadata, spec.as_ref(), rows)).await;
+        let writes: Vec<_> = files.into_iter().map(|file| write(table, &base, file)).collect();
         let added = stream::iter(writes).buffer_unordered(MAX_REQUESTS).try_collect().await?;
         job.step("table-files-written");
         table.commit(&base, Change { added, ..Change::default() }, &advance).await?
@@ -53,7 +57,7 @@ pub(super) async fn flush(
     Ok(outcome)
 }
 
-/// Gives the table the columns and the spec that `buffer` needs, and returns a version with the catalog's ids for them.
+/// Gives the table the columns and the specs that `buffer` needs, and returns a version with the catalog's ids for them.
 /// `None` if the buffer is overtaken.
 async fn make_room(table: &Table, buffer: &Buffer) -> Result<Option<Arc<Metadata>>, Halt> {
     let (needed, mut attempts) = (buffer.rows.schema(), Attempts::default());
@@ -67,7 +71,13 @@ async fn make_room(table: &Table, buffer: &Buffer) -> Result<Option<Arc<Metadata
             // Another flush was first to give a column its type. A second reading sets the unfit records aside.
             Err(_) if metadata.current_schema_id != buffer.schema_id => return Ok(None),
             Err(conflict) => return Err(Halt::wait(conflict, "rename or drop that column")),
-            Ok(united) if united != *metadata.schema() => Commit::of_schema(&metadata, united),
+            Ok(united) if united != *metadata.schema() => {
+                due_spec(&metadata, &united, table.settings())?;
+                Commit::of_schema(&metadata, united)
+            }
+            Ok(united) if let Some(spec) = due_spec(&metadata, &united, table.settings())? => {
+                Commit::of_default_spec(&metadata, spec)
+            }
             Ok(_) if buffer.rows.has_period(None) && metadata.spec_without_fields().is_none() => {
                 Commit::of_spec_without_fields(&metadata)
             }
@@ -77,17 +87,29 @@ async fn make_room(table: &Table, buffer: &Buffer) -> Result<Option<Arc<Metadata
     }
 }
 
+/// Gives each file its spec and its partition. Rows that are not by the records' time are divided only now.
+fn divide(base: &Metadata, by_time: Option<&PartitionSpec>, rows: Rows) -> Vec<(i32, Partition, Batch)> {
+    let spec_id = by_time.map_or(base.default_spec_id, |spec| spec.spec_id);
+    let files = rows.finish().into_iter().flat_map(|batch| match by_time {
+        Some(_) => vec![(batch.period().map(Partition::of_period), batch)],
+        None => base.divide(batch),
+    });
+    let placed = files.map(|(partition, batch)| match partition {
+        Some(partition) => (spec_id, partition, batch),
+        None => (base.spec_without_fields().expect("`make_room` has added it").spec_id, Partition::default(), batch),
+    });
+    placed.collect()
+}
+
 async fn write(
     table: &Table,
     base: &Arc<Metadata>,
-    by_time: Option<&PartitionSpec>,
-    batch: Batch,
+    (spec_id, partition, batch): (i32, Partition, Batch),
 ) -> Result<DataFile, Halt> {
-    let (partition, metadata) = (batch.period(), base.clone());
-    let spec = partition.and(by_time).or(base.spec_without_fields()).expect("`make_room` has added it");
+    let metadata = base.clone();
     let written = table.job.node.compute(move || parquet::write(metadata.schema(), &batch, Codec::Zstd)).await;
     let written = written.map_err(unwritable)?;
-    let file = DataFile::new(table.store.new_data_url(base.last_sequence_number), spec.spec_id, partition, &written);
+    let file = DataFile::new(table.store.new_data_url(base.last_sequence_number), spec_id, partition, &written);
     table.store.put(&file.url, written.bytes).await?;
     Ok(file)
 }

@@ -13,13 +13,14 @@ use weir_table::iceberg::metadata::{Metadata, Properties};
 use super::mirror::MirrorState;
 use crate::job::Definition;
 use crate::position::{Position, Positions};
+use crate::settings::Start;
 
 const KEY: &str = "weir.ledger";
 const VERSION: u32 = 1;
 /// The version in a mirror. A release that knows no mirrors cannot read it, and so appends nothing.
 const MIRROR_VERSION: u32 = 2;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct Ledger {
     version: u32,
     pub(super) delivery: Uuid,
@@ -42,7 +43,7 @@ pub(super) struct Ledger {
 /// The reason why a table's offsets are not known. It continues "the table NAME".
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub(super) enum NoLedger {
-    #[error("was not made by a delivery, or has lost its property {KEY}")]
+    #[error("was not made by a delivery and has snapshots, or has lost its property {KEY}")]
     Absent,
     #[error("has a property {KEY} that is damaged or from a newer release")]
     Unreadable,
@@ -62,6 +63,9 @@ impl Ledger {
 
     /// The ledger whose positions are those of the rows in the current snapshot.
     pub(super) fn of(table: &Metadata) -> Result<Self, NoLedger> {
+        if !table.properties.contains_key(KEY) && table.snapshots.is_empty() && table.last_sequence_number == 0 {
+            return Ok(Self { version: VERSION, ..Self::default() });
+        }
         let latest = Self::parse(&table.properties)?;
         let mut oldest = None;
         for snapshot in ancestors(table, table.current_snapshot_id()) {
@@ -98,6 +102,11 @@ impl Ledger {
         [(KEY.to_owned(), serde_json::to_string(self).expect("it has no map"))].into()
     }
 
+    /// Whether it stands for a table that a user has made, and nothing has written yet. Any delivery may take that table.
+    pub(super) fn is_vacant(&self) -> bool {
+        self.delivery.is_nil()
+    }
+
     pub(super) fn is_of(&self, definition: &Definition) -> bool {
         (self.delivery, self.round) == (definition.id, definition.round)
     }
@@ -108,7 +117,11 @@ impl Ledger {
     }
 
     /// A definition continues where the table ends, unless it starts later, or its new round follows a lost log.
-    pub(super) fn hand_to(&mut self, definition: &Definition) {
+    pub(super) fn hand_to(&mut self, definition: &Definition, from: Start) {
+        if self.is_vacant() {
+            *self = Self::new(definition);
+            return;
+        }
         let mut next =
             Self { fence: self.fence, mirror: self.mirror.clone(), version: self.version, ..Self::new(definition) };
         if let Some(truncate) = next.mirror.as_mut().and_then(|state| state.truncate.as_mut())
@@ -117,7 +130,10 @@ impl Ledger {
             // The new round may read other records at the same offsets.
             truncate.0.offset = 0;
         }
-        if !self.is_restarted_by(definition) {
+        if self.delivery != definition.id && from == Start::Beginning {
+            // The log may begin later by now. The source then finds the gap, and a commit counts it.
+            next.positions.clone_from(&self.positions);
+        } else if !self.is_restarted_by(definition) {
             next.positions
                 .extend(self.positions.iter().filter(|(at, it)| it.offset >= definition.start_of(**at).offset));
         } else if self.topic_id == definition.topic_id || Some(self.topic_id) == definition.former_topic_id {
@@ -213,6 +229,23 @@ mod tests {
         assert!(stored[KEY].starts_with(r#"{"version":2,"#));
         assert!(stored[KEY].ends_with(r#""mirror":{"truncate":null,"tombstones":[]}}"#));
         assert_eq!(Ledger::parse(&stored), Ok(Ledger::new(&definition)));
+    }
+
+    #[test]
+    fn a_new_delivery_from_the_beginning_keeps_the_gap_for_its_source_to_count() {
+        let starting = |offsets: [i64; 2]| {
+            let start = (0..).zip(offsets.map(|offset| Position { offset, epoch: None })).collect();
+            Definition { start, ..Definition::sample("a", "b") }
+        };
+        for (from, expected) in [(Start::Beginning, [10, 10]), (Start::End, [20, 10])] {
+            let mut ledger = Ledger::new(&starting([10, 10]));
+            ledger.hand_to(&starting([20, 5]), from);
+            assert_eq!([0, 1].map(|partition| ledger.position(partition).offset), expected);
+        }
+        let mut vacant = Ledger::default();
+        let definition = starting([20, 5]);
+        vacant.hand_to(&definition, Start::Beginning);
+        assert_eq!(vacant, Ledger::new(&definition));
     }
 
     #[test]

@@ -8,6 +8,7 @@
 //! | `attempts`, `table` | the pauses after conflicts and unknown outcomes; the commit |
 //! | `buffer`, `pace`, `flush`, `feed` | the rows of a commit, its time, its steps, and the loop around them |
 //! | `claim` | a delivery's right to a table, and the table's creation |
+//! | `layout` | a table's partitions, and the checks of a table that a user has made |
 //! | `notes` | the remarks of `create` and `alter` |
 //! | `positions` | a table's offsets, for a new start |
 //! | `rewrite` | data files as one new file, without some of their rows |
@@ -21,6 +22,7 @@ mod catalog;
 mod claim;
 mod feed;
 mod flush;
+mod layout;
 mod ledger;
 mod listing;
 mod mirror;

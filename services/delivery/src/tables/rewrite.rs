@@ -3,9 +3,9 @@
 //! It holds its output and at most as much input, or one input if that is larger. The caller commits the result.
 
 use futures_util::future::try_join_all;
-use weir_table::iceberg::DataFile;
 use weir_table::iceberg::merging::Size;
 use weir_table::iceberg::metadata::Metadata;
+use weir_table::iceberg::{DataFile, Partition};
 use weir_table::parquet::{Merge, ParquetError, RowSet};
 
 use super::store::MAX_REQUESTS;
@@ -27,7 +27,7 @@ pub(super) struct Input<'a> {
 /// The inputs of one new file, which share a partition.
 pub(super) struct Rewrite<'a> {
     pub(super) spec_id: i32,
-    pub(super) partition: Option<i32>,
+    pub(super) partition: Partition,
     pub(super) inputs: Vec<Input<'a>>,
 }
 

@@ -8,7 +8,7 @@ use super::levels::Levels;
 use super::{Cells, Column, Values};
 use crate::types::{Leaf, Physical, Primitive};
 
-/// Rows of one period of time. They know their columns by source, and get ids from the schema that they are written with.
+/// The rows of one file. They know their columns by source, and get ids from the schema that they are written with.
 pub struct Batch {
     period: Option<i32>,
     root: Filled,
@@ -21,6 +21,13 @@ pub(crate) struct Filled {
     /// The bytes of `cells`, which columns share.
     data: Bytes,
     children: HashMap<String, Filled>,
+}
+
+/// The destination of a slot in a split.
+#[derive(Clone, Copy)]
+struct Place {
+    part: u16,
+    slot: u32,
 }
 
 impl Batch {
@@ -36,6 +43,18 @@ impl Batch {
     /// The number of rows.
     pub fn rows(&self) -> usize {
         self.root.cells.count() as usize
+    }
+
+    /// Divides the rows into `parts` batches, some of which may be empty. `owners` has the part of each row. The values
+    /// are copied and freed one column at a time.
+    pub(crate) fn split(self, owners: &[u16], parts: usize) -> Vec<Self> {
+        let mut counts = vec![0; parts];
+        let place = |part: &u16| {
+            counts[usize::from(*part)] += 1;
+            Place { part: *part, slot: counts[usize::from(*part)] - 1 }
+        };
+        let places: Vec<_> = owners.iter().map(place).collect();
+        self.root.split(&places, parts).into_iter().map(|root| Self { period: self.period, root }).collect()
     }
 
     /// The values of a leaf of a schema that [holds](crate::types::Schema::union) these rows. Leaves that the rows do
@@ -64,6 +83,43 @@ impl Batch {
 impl Filled {
     pub(crate) fn new(mut cells: Cells, children: HashMap<String, Self>) -> Self {
         Self { data: std::mem::take(&mut cells.data).into(), cells, children }
+    }
+
+    /// `places` has the destination of each of its slots.
+    fn split(self, places: &[Place], parts: usize) -> Vec<Self> {
+        let Self { cells, data, children } = self;
+        let mut split: Vec<_> = (0..parts).map(|_| Cells::default()).collect();
+        let mut inner = Vec::new();
+        for (index, slot) in (0..).zip(cells.runs().flatten()) {
+            let Place { part, slot } = places[slot];
+            let to = &mut split[usize::from(part)];
+            if let Some(word) = cells.words.get(index as usize) {
+                to.fill_word(slot, *word);
+            } else if cells.ends.is_empty() {
+                inner.push(Place { part, slot: to.count() });
+                to.fill(slot);
+            } else if data.is_empty() {
+                // Strings that are all empty are stored like lists without items.
+                to.fill_list(slot);
+                for _ in cells.span(index) {
+                    inner.push(Place { part, slot: to.inner_slots() });
+                    to.add_item();
+                }
+            } else {
+                let span = cells.span(index);
+                to.fill_bytes(slot, &data[span.start as usize..span.end as usize]);
+            }
+        }
+        drop((cells, data));
+        let mut split: Vec<_> = split.into_iter().map(|cells| Self::new(cells, HashMap::new())).collect();
+        for (source, child) in children {
+            for (parent, child) in split.iter_mut().zip(child.split(&inner, parts)) {
+                if child.cells.count() > 0 {
+                    parent.children.insert(source.clone(), child);
+                }
+            }
+        }
+        split
     }
 
     fn values(&self, primitive: Primitive) -> Values {

@@ -2,6 +2,7 @@
 
 use super::avro::Datum;
 use super::merging::Size;
+use super::partition::Partition;
 use super::schemas::FILE_DETAILS;
 use crate::parquet::{ColumnStats, Written};
 
@@ -27,8 +28,8 @@ pub struct DataFile {
     pub(super) target: Option<String>,
     /// Its partition spec.
     pub spec_id: i32,
-    /// Its period, if that spec is by time.
-    pub partition: Option<i32>,
+    /// Its partition in that spec.
+    pub partition: Partition,
     /// Its rows and bytes.
     pub size: Size,
     /// Encoded as [`FILE_DETAILS`].
@@ -37,7 +38,7 @@ pub struct DataFile {
 
 impl DataFile {
     /// Describes a file that Weir has written.
-    pub fn new(url: String, spec_id: i32, partition: Option<i32>, written: &Written) -> Self {
+    pub fn new(url: String, spec_id: i32, partition: Partition, written: &Written) -> Self {
         let map = |key_id: i32, value: fn(&ColumnStats) -> Option<Datum<'_>>| {
             let pairs = written.columns.iter().take(MAX_COLUMNS_WITH_STATS).filter_map(|(&column, stats)| {
                 Some(Datum::Record(vec![(key_id, Datum::Number(column.into())), (key_id + 1, value(stats)?)]))
@@ -67,7 +68,7 @@ impl DataFile {
 
     /// Describes a file of [position deletes](crate::parquet::write_deletes) for this data file.
     pub fn deletes(&self, url: String, written: &Written) -> Self {
-        let file = Self::new(url, self.spec_id, self.partition, written);
+        let file = Self::new(url, self.spec_id, self.partition.clone(), written);
         Self { content: Content::PositionDeletes, target: Some(self.url.clone()), ..file }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::data_file::{Content, DataFile};
 use super::manifest::ManifestEntry;
 use super::manifest_list::Manifest;
-use super::metadata::{Metadata, PartitionSpec};
+use super::metadata::Metadata;
 use super::snapshot::{Basis, Change, MAX_MANIFEST_ENTRIES};
 
 /// The number of small manifests from which a change joins them.
@@ -66,7 +66,7 @@ impl Inventory {
     pub fn change(&self, table: &Metadata, added: Vec<DataFile>, removed: HashSet<String>, keeps_rows: bool) -> Change {
         let listed = self.0.iter().filter(|(manifest, _)| manifest.live_files() > 0);
         let basis = Basis { manifests: listed.clone().map(|(manifest, _)| manifest.url.clone()).collect(), keeps_rows };
-        let writable = listed.filter(|(it, _)| table.spec_by_id(it.spec_id).is_some_and(PartitionSpec::is_writable));
+        let writable = listed.filter(|(it, _)| table.is_writable(it.spec_id));
         let is_small = |manifest: &Manifest| manifest.live_files() < MAX_MANIFEST_ENTRIES / 2;
         let joins = writable.clone().filter(|(manifest, _)| is_small(manifest)).count() >= MAX_SMALL_MANIFESTS;
         let mut change = Change { added, basis: Some(basis), ..Change::default() };

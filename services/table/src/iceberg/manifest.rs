@@ -5,9 +5,11 @@ use super::data_file::{Content, DataFile};
 use super::manifest_list::Manifest;
 use super::merging::Size;
 use super::metadata::PartitionSpec;
+use super::partition::Partition;
 use super::schemas;
+use super::transform::Scalar;
 use crate::parquet::DELETED_FILE_ID;
-use crate::types::Schema;
+use crate::types::{Primitive, Schema};
 
 const MAX_ENTRIES: usize = 500_000;
 
@@ -71,7 +73,7 @@ fn read_file(file: &Datum<'_>, spec_id: i32) -> Result<DataFile, Unreadable> {
         url: file.text(100)?.to_owned(),
         format: file.text(101)?.to_owned(),
         spec_id,
-        partition: if let [(_, Datum::Number(value))] = partition[..] { value.try_into().ok() } else { None },
+        partition: Partition::read(partition),
         size: Size { rows: file.number(103)?, bytes: file.number(104)? },
         details: file.encode(&schemas::FILE_DETAILS)?,
     })
@@ -87,8 +89,13 @@ fn target<'a>(file: &Datum<'a>) -> Option<&'a str> {
 }
 
 /// Writes the data files, or the delete files, of a writable spec. Added files get no sequence numbers, so the result serves
-/// each attempt to commit.
-pub(super) fn write(schema: &Schema, spec: &PartitionSpec, entries: &[ManifestEntry]) -> Vec<u8> {
+/// each attempt to commit. `None` if a file's partition does not have the `types` of the spec.
+pub(super) fn write(
+    schema: &Schema,
+    spec: &PartitionSpec,
+    types: &[Primitive],
+    entries: &[ManifestEntry],
+) -> Option<Vec<u8>> {
     let metadata = [
         ("format-version", "2"),
         ("content", if entries.iter().any(|entry| entry.file.holds_deletes()) { "deletes" } else { "data" }),
@@ -97,7 +104,7 @@ pub(super) fn write(schema: &Schema, spec: &PartitionSpec, entries: &[ManifestEn
         ("partition-spec", &serde_json::to_string(&spec.fields).expect("all keys are strings")),
         ("partition-spec-id", &spec.spec_id.to_string()),
     ];
-    let mut writer = Writer::new(&schemas::manifest(spec), &metadata);
+    let mut writer = Writer::new(&schemas::manifest(spec, types), &metadata);
     for ManifestEntry { status, snapshot_id, sequence, file_sequence, file } in entries {
         let out = writer.record();
         put_long(out, *status as i64);
@@ -107,25 +114,31 @@ pub(super) fn write(schema: &Schema, spec: &PartitionSpec, entries: &[ManifestEn
         put_long(out, file.content as i64);
         put_bytes(out, file.url.as_bytes());
         put_bytes(out, file.format.as_bytes());
-        if !spec.fields.is_empty() {
-            put_optional(out, file.partition.map(i64::from));
-        }
+        file.partition.write(types, out)?;
         put_long(out, file.size.rows as i64);
         put_long(out, file.size.bytes as i64);
         out.extend(&file.details);
     }
-    writer.finish()
+    Some(writer.finish())
 }
 
 /// Encodes the range of the partitions of `entries` for the list. Readers skip manifests by it.
-pub(super) fn details(spec: &PartitionSpec, entries: &[ManifestEntry]) -> Vec<u8> {
-    let partitions = || entries.iter().map(|entry| entry.file.partition);
-    let has_null = [u8::from(partitions().any(|partition| partition.is_none()))];
-    let bounds = [partitions().flatten().min(), partitions().flatten().max()].map(|it| it.map(i32::to_le_bytes));
-    let bound = |index: usize| bounds[index].as_ref().map_or(Datum::Null, |bytes| Datum::Bytes(bytes));
-    let summary = |_| {
-        Datum::Record(vec![(509, Datum::Bytes(&has_null)), (518, Datum::Bytes(&[0])), (510, bound(0)), (511, bound(1))])
+pub(super) fn details(types: &[Primitive], entries: &[ManifestEntry]) -> Vec<u8> {
+    let range = |(index, primitive): (usize, &Primitive)| {
+        let values = || entries.iter().map(|entry| entry.file.partition.0.get(index).and_then(Option::as_ref));
+        let encode = |value: &Scalar<'_>| match value {
+            Scalar::Number(number) if *primitive == Primitive::Long => number.to_le_bytes().to_vec(),
+            Scalar::Number(number) => (*number as i32).to_le_bytes().to_vec(),
+            Scalar::Bytes(bytes) => bytes.to_vec(),
+        };
+        let has_null = values().any(|value| value.is_none());
+        [Some(vec![has_null.into()]), values().flatten().min().map(encode), values().flatten().max().map(encode)]
     };
-    let details = Datum::Record(vec![(507, Datum::Array(spec.fields.iter().map(summary).collect()))]);
+    let ranges: Vec<_> = types.iter().enumerate().map(range).collect();
+    let summaries = ranges.iter().map(|range| {
+        let [has_null, lower, upper] = range.each_ref().map(|it| it.as_deref().map_or(Datum::Null, Datum::Bytes));
+        Datum::Record(vec![(509, has_null), (518, Datum::Bytes(&[0])), (510, lower), (511, upper)])
+    });
+    let details = Datum::Record(vec![(507, Datum::Array(summaries.collect()))]);
     details.encode(&schemas::MANIFEST_DETAILS).expect("the fields are those of the schema")
 }

@@ -45,7 +45,7 @@ pub struct Metadata {
     pub partition_specs: Vec<PartitionSpec>,
     /// The id of the one for new files.
     pub default_spec_id: i32,
-    last_partition_id: i32,
+    pub(super) last_partition_id: i32,
     /// Its settings.
     #[serde(default)]
     pub properties: Properties,

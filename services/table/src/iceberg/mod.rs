@@ -3,7 +3,8 @@
 //! | file | owns |
 //! |---|---|
 //! | `metadata`, `update` | a version of a table; a commit with its requirements |
-//! | `partition` | the partition specs that Weir writes |
+//! | `transform`, `terms` | the functions from columns to partitions; the partitioning that a user asks for |
+//! | `partition`, `division` | the specs that Weir writes; the rows of a commit by partition |
 //! | `merging`, `history` | the choice of files to merge, and of snapshots to expire |
 //! | `avro`, `schemas` | container files, read by field id; the two schemas that Weir writes |
 //! | `data_file`, `manifest_list`, `manifest` | the files of a snapshot |
@@ -14,6 +15,7 @@
 
 mod avro;
 mod data_file;
+mod division;
 pub mod history;
 pub mod inventory;
 pub mod manifest;
@@ -23,9 +25,14 @@ pub mod metadata;
 mod partition;
 mod schemas;
 pub mod snapshot;
+mod terms;
 #[cfg(test)]
 mod tests;
+mod transform;
 pub mod update;
 
 pub use avro::Unreadable;
 pub use data_file::DataFile;
+pub use partition::Partition;
+pub use terms::{Term, Unbound};
+pub use transform::Transform;

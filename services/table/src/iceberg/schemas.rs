@@ -5,9 +5,8 @@
 use std::sync::LazyLock;
 
 use super::avro::Shape;
-use super::metadata::PartitionSpec;
-use super::partition::field_name;
-use crate::types::Period;
+use super::metadata::{PartitionField, PartitionSpec};
+use crate::types::Primitive;
 
 const BOOLEAN: &str = r#""boolean""#;
 const INT: &str = r#""int""#;
@@ -21,16 +20,28 @@ pub(super) static FILE_DETAILS: LazyLock<Shape> = LazyLock::new(|| shape(file_de
 /// The fields of a manifest after its counts.
 pub(super) static MANIFEST_DETAILS: LazyLock<Shape> = LazyLock::new(|| shape(manifest_details()));
 
-pub(super) fn manifest(spec: &PartitionSpec) -> String {
-    // Another writer may have given the field a name that Avro does not allow.
-    let partition = spec.period().map(|period| {
-        optional(spec.fields[0].field_id, &field_name(period), if period == Period::Day { DATE } else { INT })
-    });
+/// `types` are those of the spec's fields.
+pub(super) fn manifest(spec: &PartitionSpec, types: &[Primitive]) -> String {
+    let field = |(field, primitive): (&PartitionField, &Primitive)| {
+        let kind = match primitive {
+            Primitive::Boolean => BOOLEAN,
+            Primitive::Date => DATE,
+            Primitive::Long => LONG,
+            Primitive::String => STRING,
+            _ => INT,
+        };
+        // Readers go by the id, and Avro allows fewer names than Iceberg.
+        let is_plain = field.name.starts_with(|first: char| !first.is_ascii_digit())
+            && field.name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+        let name = if is_plain { field.name.clone() } else { format!("_field_{}", field.field_id) };
+        optional(field.field_id, &name, kind)
+    };
+    let partition: Vec<_> = spec.fields.iter().zip(types).map(field).collect();
     let file = [
         required(134, "content", INT),
         required(100, "file_path", STRING),
         required(101, "file_format", STRING),
-        required(102, "partition", &record("r102", partition.as_slice())),
+        required(102, "partition", &record("r102", &partition)),
         required(103, "record_count", LONG),
         required(104, "file_size_in_bytes", LONG),
         file_details(),

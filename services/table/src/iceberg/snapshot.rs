@@ -61,7 +61,7 @@ pub struct Upload {
 }
 
 impl Change {
-    /// Writes the manifests. `None` if `table` lacks the partition spec of a file.
+    /// Writes the manifests. `None` if a file has no writable partition spec in `table`.
     pub fn draft(
         self,
         table: &Metadata,
@@ -86,13 +86,15 @@ impl Change {
         entries.extend(added.into_iter().map(new));
         let kind = |entry: &ManifestEntry| (entry.file.holds_deletes(), entry.file.spec_id);
         // Old partitions gather in full manifests, which are not touched again.
-        entries.sort_by_key(|entry| (kind(entry), !entry.is_live(), entry.file.partition, entry.sequence));
+        entries
+            .sort_by_cached_key(|entry| (kind(entry), !entry.is_live(), entry.file.partition.clone(), entry.sequence));
 
         let (mut manifests, mut uploads) = (Vec::new(), Vec::new());
         let by_kind = entries.chunk_by(|a, b| kind(a) == kind(b));
         for entries in by_kind.flat_map(|entries| entries.chunks(MAX_MANIFEST_ENTRIES)) {
             let spec = table.spec_by_id(entries[0].file.spec_id)?;
-            let upload = Upload { url: new_url(), content: manifest::write(table.schema(), spec, entries) };
+            let types = table.partition_types(spec)?;
+            let upload = Upload { url: new_url(), content: manifest::write(table.schema(), spec, &types, entries)? };
             let tallies = [Status::Added, Status::Existing, Status::Deleted]
                 .map(|status| Tally::of(entries, |it| it.status == status));
             manifests.push(Manifest {
@@ -105,7 +107,7 @@ impl Change {
                 snapshot_id,
                 files: tallies.map(|tally| tally.files),
                 rows: tallies.map(|tally| tally.size.rows),
-                details: manifest::details(spec, entries),
+                details: manifest::details(&types, entries),
             });
             uploads.push(upload);
         }

@@ -12,7 +12,7 @@ use crate::types::Schema;
 
 /// The most earlier metadata files that a table names.
 pub const MAX_METADATA_LOG: usize = 100;
-/// Stands for the id that the catalog gives the schema of the same commit.
+/// Stands for the id that the catalog gives the schema or the spec of the same commit.
 const LAST_ADDED: i32 = -1;
 
 /// A change of a table, which happens whole or not at all.
@@ -33,6 +33,10 @@ enum Requirement {
     Schema { current_schema_id: i32 },
     #[serde(rename = "assert-last-assigned-field-id")]
     LastField { last_assigned_field_id: i32 },
+    #[serde(rename = "assert-default-spec-id")]
+    Spec { default_spec_id: i32 },
+    #[serde(rename = "assert-last-assigned-partition-id")]
+    LastPartitionField { last_assigned_partition_id: i32 },
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -50,6 +54,9 @@ enum Update {
     },
     AddSpec {
         spec: PartitionSpec,
+    },
+    SetDefaultSpec {
+        spec_id: i32,
     },
     AddSnapshot {
         snapshot: Snapshot,
@@ -87,9 +94,22 @@ impl Commit {
 
     /// Adds the spec without fields, unless the table has it by then. The default spec stays.
     pub fn of_spec_without_fields(base: &Metadata) -> Self {
-        let spec_id = base.partition_specs.iter().map(|known| known.spec_id.saturating_add(1)).max().unwrap_or(0);
+        let spec_id = base.next_spec_id();
         let updates = vec![Update::AddSpec { spec: PartitionSpec { spec_id, fields: Vec::new() } }];
         Self { requirements: vec![Requirement::Table { uuid: base.table_uuid }], updates }
+    }
+
+    /// Adds `spec` as the default, if the columns and the partitions are still those of `base`.
+    pub fn of_default_spec(base: &Metadata, spec: PartitionSpec) -> Self {
+        Self {
+            requirements: vec![
+                Requirement::Table { uuid: base.table_uuid },
+                Requirement::Schema { current_schema_id: base.current_schema_id },
+                Requirement::Spec { default_spec_id: base.default_spec_id },
+                Requirement::LastPartitionField { last_assigned_partition_id: base.last_partition_id },
+            ],
+            updates: vec![Update::AddSpec { spec }, Update::SetDefaultSpec { spec_id: LAST_ADDED }],
+        }
     }
 
     /// Makes `snapshot` the head and sets `properties`, if the head is still that of `base`. No requirement can name a
@@ -151,6 +171,8 @@ impl Requirement {
             Self::Head { r#ref, snapshot_id } => table.refs.get(r#ref).map(|it| it.snapshot_id) == *snapshot_id,
             Self::Schema { current_schema_id } => table.current_schema_id == *current_schema_id,
             Self::LastField { last_assigned_field_id } => table.last_column_id == *last_assigned_field_id,
+            Self::Spec { default_spec_id } => table.default_spec_id == *default_spec_id,
+            Self::LastPartitionField { last_assigned_partition_id: id } => table.last_partition_id == *id,
         }
     }
 }
@@ -165,7 +187,14 @@ impl Update {
             Self::SetCurrentSchema { .. } => table.current_schema_id = table.schemas[table.schemas.len() - 1].schema_id,
             Self::RemoveSchemas { schema_ids } => table.schemas.retain(|it| !schema_ids.contains(&it.schema_id)),
             Self::AddSpec { spec } if table.partition_specs.contains(&spec) => {}
-            Self::AddSpec { spec } => table.partition_specs.push(spec),
+            Self::AddSpec { spec } => {
+                table.last_partition_id =
+                    spec.fields.iter().map(|it| it.field_id).fold(table.last_partition_id, i32::max);
+                table.partition_specs.push(spec);
+            }
+            Self::SetDefaultSpec { .. } => {
+                table.default_spec_id = table.partition_specs[table.partition_specs.len() - 1].spec_id;
+            }
             Self::AddSnapshot { mut snapshot } => {
                 // The schema that its writer saw may have been replaced and removed since.
                 snapshot.schema_id = Some(table.current_schema_id);

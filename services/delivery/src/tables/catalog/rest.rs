@@ -16,6 +16,9 @@ use crate::halt::Halt;
 use crate::job::Node;
 use crate::settings::{CatalogSettings, TableSettings};
 
+/// Joins the levels of a namespace in a path: the unit separator.
+const LEVEL_SEPARATOR: &str = "%1F";
+
 pub(super) struct Rest {
     session: Session,
     warehouse: Option<String>,
@@ -79,17 +82,34 @@ impl Rest {
     }
 
     pub(super) async fn create(&self, mut table: NewTable) -> Result<(), Halt> {
-        // The user may have the right to make tables and not namespaces.
-        let namespace = self.session.send(Method::GET, self.url(&[&self.namespace]).await?, None).await?;
-        if namespace.status == StatusCode::NOT_FOUND {
-            let body = json!({"namespace": [self.namespace], "properties": {}});
-            self.make("make the namespace", &[], to_json(&body)).await?;
-        }
+        self.create_namespace().await?;
         table.properties.insert("format-version".to_owned(), FORMAT_VERSION.to_string());
         // The catalog writes the metadata files, and would keep them all.
         table.properties.insert("write.metadata.delete-after-commit.enabled".to_owned(), "true".to_owned());
         let creation = Creation { name: &self.name, location: self.location.as_deref(), stage_create: false, table };
-        self.make("make the table", &[&self.namespace, "tables"], to_json(&creation)).await
+        self.make("make the table", &[&self.namespace_path(), "tables"], to_json(&creation)).await
+    }
+
+    /// Makes only the missing levels, since the user may have the right to make tables and not namespaces.
+    async fn create_namespace(&self) -> Result<(), Halt> {
+        let levels: Vec<_> = self.namespace.split('.').collect();
+        let mut existing = levels.len();
+        while existing > 0 {
+            let url = self.url(&[&levels[..existing].join(LEVEL_SEPARATOR)]).await?;
+            if self.session.send(Method::GET, url, None).await?.status != StatusCode::NOT_FOUND {
+                break;
+            }
+            existing -= 1;
+        }
+        for depth in existing + 1..=levels.len() {
+            let body = json!({"namespace": levels[..depth], "properties": {}});
+            self.make("make the namespace", &[], to_json(&body)).await?;
+        }
+        Ok(())
+    }
+
+    fn namespace_path(&self) -> String {
+        self.namespace.replace('.', LEVEL_SEPARATOR)
     }
 
     pub(super) async fn commit(&self, commit: &Commit) -> Result<Committed, Halt> {
@@ -123,7 +143,7 @@ impl Rest {
     }
 
     async fn table_url(&self) -> Result<Url, Halt> {
-        self.url(&[&self.namespace, "tables", &self.name]).await
+        self.url(&[&self.namespace_path(), "tables", &self.name]).await
     }
 
     /// The address of `path` below the namespaces. The settings allow only names that need no escape.

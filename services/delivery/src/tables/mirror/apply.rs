@@ -6,10 +6,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use tokio::time::Instant;
-use weir_table::iceberg::DataFile;
 use weir_table::iceberg::inventory::LiveFile;
-use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
+use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::Change;
+use weir_table::iceberg::{DataFile, Partition};
 use weir_table::mirror::{Changes, Join};
 use weir_table::parquet::{RowSet, write_deletes};
 use weir_table::rows::Rows;
@@ -83,7 +83,8 @@ impl Mirror<'_> {
         let changes = changes.clone();
         let written = self.table.job.node.compute(move || changes.write(metadata.schema(), &batch)).await;
         let written = written.map_err(unwritable)?;
-        let file = DataFile::new(store.new_data_url(base.last_sequence_number), spec.spec_id, None, &written);
+        let file =
+            DataFile::new(store.new_data_url(base.last_sequence_number), spec.spec_id, Partition::default(), &written);
         store.put(&file.url, written.bytes).await?;
         Ok(Some(file))
     }
@@ -176,7 +177,7 @@ impl Edit {
 
 /// A delete file must be in the partition of its data file.
 fn check_writable(table: &Metadata, file: &DataFile) -> Result<(), Halt> {
-    if table.spec_by_id(file.spec_id).is_some_and(PartitionSpec::is_writable) {
+    if table.is_writable(file.spec_id) {
         return Ok(());
     }
     Err(Halt::wait(

@@ -3,8 +3,8 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use weir_table::iceberg::Partition;
 use weir_table::iceberg::merging::{Activity, choose_with_deletes};
-use weir_table::iceberg::metadata::PartitionSpec;
 
 use super::Mirror;
 use crate::halt::Halt;
@@ -58,7 +58,7 @@ impl Mirror<'_> {
         let sizes: Vec<_> = files.iter().map(|it| (it.file.size, it.deleted_rows())).collect();
 
         let mut dangling = inventory.dangling();
-        dangling.retain(|it| base.spec_by_id(it.spec_id).is_some_and(PartitionSpec::is_writable));
+        dangling.retain(|it| base.is_writable(it.spec_id));
         let mut removed: HashSet<_> =
             dangling.iter().map(|it| &it.url).filter(|url| table.store.is_ours(url)).cloned().collect();
         let mut inputs = Vec::new();
@@ -71,7 +71,7 @@ impl Mirror<'_> {
             self.settled = base.current_snapshot_id().filter(|_| activity == Activity::Quiet);
             return Ok(false);
         }
-        let rewrite = Rewrite { spec_id: spec_id.unwrap_or_default(), partition: None, inputs };
+        let rewrite = Rewrite { spec_id: spec_id.unwrap_or_default(), partition: Partition::default(), inputs };
         let added = rewrite.run(table, base, &mut |url| self.refused.extend([url.to_owned()])).await?;
         table.job.step("table-merge-written");
         let outcome =

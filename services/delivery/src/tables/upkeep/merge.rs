@@ -3,7 +3,6 @@
 use futures_util::future::try_join_all;
 use weir_protocol::clock::now_ms;
 use weir_table::iceberg::manifest_list::Manifest;
-use weir_table::iceberg::metadata::PartitionSpec;
 use weir_table::iceberg::snapshot::{Change, MAX_MANIFEST_ENTRIES};
 use weir_table::parquet::RowSet;
 
@@ -23,8 +22,7 @@ pub(super) async fn once(table: &Table, survey: &mut Survey) -> Result<bool, Hal
     let (job, store, base) = (&table.job, &table.store, table.head().await?.metadata);
     let target_bytes = target_bytes(table);
     let manifests = store.manifests(base.current_snapshot()).await?;
-    let is_writable =
-        |it: &&Manifest| !it.holds_deletes && base.spec_by_id(it.spec_id).is_some_and(PartitionSpec::is_writable);
+    let is_writable = |it: &&Manifest| !it.holds_deletes && base.is_writable(it.spec_id);
     let mut writable: Vec<_> = manifests.iter().filter(is_writable).collect();
     survey.update(store, &writable, target_bytes).await?;
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use futures_util::future::try_join_all;
+use weir_table::iceberg::Partition;
 use weir_table::iceberg::manifest_list::Manifest;
 use weir_table::iceberg::merging::{self, Size};
 use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
@@ -11,7 +12,7 @@ use weir_table::iceberg::snapshot::last_delete;
 use crate::halt::Halt;
 use crate::tables::store::{MAX_REQUESTS, Store};
 
-/// The time without a new file after which a partition of the past has settled.
+/// The time without a new file after which a partition has settled, unless it is the present period.
 const SETTLING_MS: i64 = 5 * 60_000;
 /// Older manifests are read once merges have made room. New ones come first, since old files may never be merged.
 const MAX_KNOWN_FILES: usize = 50_000;
@@ -30,14 +31,14 @@ pub(super) struct Survey {
 pub(super) struct Small {
     pub(super) url: String,
     pub(super) size: Size,
-    partition: Option<i32>,
+    partition: Partition,
     sequence: i64,
 }
 
 /// The inputs of one merged file.
 pub(super) struct Group<'a> {
     pub(super) spec_id: i32,
-    pub(super) partition: Option<i32>,
+    pub(super) partition: Partition,
     /// Oldest first, each with its manifest.
     pub(super) files: Vec<(Small, &'a Manifest)>,
 }
@@ -82,7 +83,7 @@ impl Survey {
         for manifest in manifests {
             let files = self.known.get(&manifest.url).into_iter().flatten();
             for file in files.filter(|file| file.sequence > last_delete && !self.refused.contains(&file.url)) {
-                partitions.entry((manifest.spec_id, file.partition)).or_default().push((file, manifest));
+                partitions.entry((manifest.spec_id, &file.partition)).or_default().push((file, manifest));
             }
         }
         let recent = table.snapshots.iter().filter(|snapshot| snapshot.timestamp_ms > now_ms - SETTLING_MS);
@@ -90,12 +91,18 @@ impl Survey {
 
         let groups = partitions.into_iter().rev().map(|((spec_id, partition), mut files)| {
             files.sort_by_key(|(file, _)| file.sequence);
-            let present =
-                table.spec_by_id(spec_id).and_then(PartitionSpec::period).map(|period| period.of(now_ms * 1000));
-            let has_settled = partition < present && files.iter().all(|(file, _)| file.sequence < first_recent);
+            let may_settle = match table.spec_by_id(spec_id).and_then(PartitionSpec::period) {
+                Some(period) => partition.period() < Some(period.of(now_ms * 1000)),
+                None => *partition != Partition::default(),
+            };
+            let has_settled = may_settle && files.iter().all(|(file, _)| file.sequence < first_recent);
             let sizes: Vec<_> = files.iter().map(|(file, _)| file.size).collect();
             let chosen = merging::choose(&sizes, target_bytes, has_settled).into_iter().map(|index| files[index]);
-            Group { spec_id, partition, files: chosen.map(|(file, manifest)| (file.clone(), manifest)).collect() }
+            Group {
+                spec_id,
+                partition: partition.clone(),
+                files: chosen.map(|(file, manifest)| (file.clone(), manifest)).collect(),
+            }
         });
         groups.filter(|group| !group.files.is_empty()).take(MAX_GROUPS).collect()
     }

@@ -67,7 +67,10 @@ fn another_writers_manifest_is_read_by_field_id_in_each_codec() {
     for (codec, block) in [("null", FOREIGN_ENTRY), ("snappy", &snappy), ("zstandard", &zstd)] {
         let entries = manifest::read(&container(FOREIGN, codec, 1, block), &one_file().1).unwrap();
         let ManifestEntry { file, sequence, .. } = &entries[0];
-        assert_eq!((&*file.url, file.partition, file.size.rows, file.size.bytes, *sequence), ("a", Some(-1), 3, 9, 1));
+        assert_eq!(
+            (&*file.url, file.partition.period(), file.size.rows, file.size.bytes, *sequence),
+            ("a", Some(-1), 3, 9, 1)
+        );
     }
 }
 

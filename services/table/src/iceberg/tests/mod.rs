@@ -1,5 +1,6 @@
 //! A table in memory.
 
+mod division;
 mod expiry;
 mod files;
 mod snapshots;
@@ -8,14 +9,14 @@ use std::collections::HashMap;
 
 use uuid::Uuid;
 
-use super::DataFile;
 use super::manifest::{self, ManifestEntry};
 use super::manifest_list::{self, Manifest};
 use super::metadata::{Metadata, NewTable, PartitionSpec, Properties};
 use super::snapshot::{Change, Draft};
 use super::update::Commit;
+use super::{DataFile, Partition, Term};
 use crate::parquet::{ColumnStats, Written};
-use crate::types::Period;
+use crate::types::{Period, Schema};
 
 struct Table {
     metadata: Metadata,
@@ -29,7 +30,7 @@ fn file(url: &str, day: i32, rows: u64) -> DataFile {
     DataFile::new(
         url.into(),
         0,
-        Some(day),
+        Partition::of_period(day),
         &Written { bytes: vec![0; 100].into(), rows, columns, split_offsets: vec![4] },
     )
 }
@@ -37,9 +38,12 @@ fn file(url: &str, day: i32, rows: u64) -> DataFile {
 impl Table {
     fn new() -> Self {
         let text = r#"{"type":"struct","fields":[{"id":1,"name":"_timestamp","required":false,"type":"timestamptz"}]}"#;
-        let schema = serde_json::from_str(text).unwrap();
+        Self::with(serde_json::from_str(text).unwrap(), &[Term::by_time(Period::Day)])
+    }
+
+    fn with(schema: Schema, terms: &[Term]) -> Self {
         let new = NewTable {
-            partition_spec: PartitionSpec::by_time(&schema, Period::Day),
+            partition_spec: PartitionSpec::of_terms(terms, &schema, 1000).unwrap(),
             schema,
             properties: Properties::new(),
         };

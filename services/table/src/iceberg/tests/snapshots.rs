@@ -97,7 +97,7 @@ fn deletes_find_their_file_and_fit_only_the_files_that_they_were_planned_on() {
 fn a_manifest_has_one_spec_and_a_bounded_size() {
     let mut table = Table::new();
     table.apply(&Commit::of_spec_without_fields(&table.metadata));
-    let stray = DataFile { spec_id: 1, partition: None, ..file("stray", 0, 1) };
+    let stray = DataFile { spec_id: 1, partition: Partition::default(), ..file("stray", 0, 1) };
     table.append((0..=MAX_MANIFEST_ENTRIES).map(|n| file(&n.to_string(), 1, 1)).chain([stray.clone()]).collect());
     let listed: Vec<_> = table.head().iter().map(|it| (it.spec_id, it.live_files())).collect();
     assert_eq!(listed, [(0, MAX_MANIFEST_ENTRIES), (0, 1), (1, 1)]);

@@ -1,0 +1,101 @@
+//! The partitions of a table, and the tables that a user has made. Pure.
+//!
+//! A table's own spec governs. `--partition-by` gives a spec only to a table that has never had one with fields, as soon
+//! as all of its columns exist.
+
+use weir_table::iceberg::metadata::{FIRST_PARTITION_FIELD_ID, Metadata, PartitionSpec};
+use weir_table::iceberg::{Term, Transform, Unbound};
+use weir_table::mask::Rule;
+use weir_table::types::{Period, Schema, names};
+
+use super::register::{OTHER_NAME, refusal, table_of};
+use crate::halt::Halt;
+use crate::settings::{Settings, TableSettings};
+
+/// The spec of a new table. It has no fields while a column is missing.
+pub(super) fn first_spec(schema: &Schema, settings: &TableSettings) -> PartitionSpec {
+    let by_day = [Term::by_time(Period::Day)];
+    let terms = settings.partition_by.as_deref().unwrap_or(if settings.is_mirror { &[] } else { &by_day });
+    let spec = PartitionSpec::of_terms(terms, schema, FIRST_PARTITION_FIELD_ID);
+    spec.unwrap_or(PartitionSpec { spec_id: 0, fields: Vec::new() })
+}
+
+/// The terms that the table still lacks.
+pub(super) fn pending<'a>(table: Option<&Metadata>, settings: &'a TableSettings) -> &'a [Term] {
+    let has_spec = table.is_some_and(|it| it.partition_specs.iter().any(|spec| !spec.fields.is_empty()));
+    settings.partition_by.as_deref().filter(|_| !has_spec).unwrap_or_default()
+}
+
+/// The spec that is due once the table has `schema`. An unfit column stops the delivery before it gets that type.
+pub(super) fn due_spec(
+    table: &Metadata,
+    schema: &Schema,
+    settings: &TableSettings,
+) -> Result<Option<PartitionSpec>, Halt> {
+    match table.next_spec(pending(Some(table), settings), schema) {
+        Ok(spec) => Ok(Some(spec).filter(|spec| !spec.fields.is_empty())),
+        Err(Unbound::Missing(_)) => Ok(None),
+        Err(unfit) => {
+            let next = "declare the type with --column PATH=TYPE, or create the delivery with another --partition-by";
+            Err(refusal(settings, &unfit.to_string(), next))
+        }
+    }
+}
+
+/// The warning for a table whose rows have not brought a column of `--partition-by`.
+pub(super) fn missing_column(table: &Metadata, settings: &TableSettings) -> Option<Halt> {
+    let missing = table.next_spec(pending(Some(table), settings), table.schema()).err()?;
+    Some(Halt::wait(
+        format_args!("rows are written without partitions, since the table {missing}"),
+        "wait for a record with that field, or create the delivery again with another --partition-by",
+    ))
+}
+
+/// Refuses a `--partition-by` that can never apply.
+pub(super) fn check(found: Option<&Metadata>, settings: &Settings) -> Result<(), Halt> {
+    let table = table_of(settings);
+    for term in pending(found, table).iter().filter(|term| !names::OURS.contains(&term.path.as_str())) {
+        let option = match (term.names().fold(settings.mask.value(), Rule::field), term.transform) {
+            (Rule::Omit, _) => "--omit",
+            (Rule::Hash, Transform::Time(_)) => "--hash",
+            _ => continue,
+        };
+        let cause = format!("cannot be partitioned by {}, which {option} masks", term.path);
+        return Err(refusal(table, &cause, "partition by another field"));
+    }
+    found.map_or(Ok(()), |found| due_spec(found, found.schema(), table).map(drop))
+}
+
+/// Refuses an empty table of a user's, if Weir cannot write its partitions or add the columns `ours`.
+pub(super) fn check_adoption(found: &Metadata, ours: &Schema, settings: &TableSettings) -> Result<(), Halt> {
+    if let Err(conflict) = found.schema().union(ours, found.last_column_id) {
+        let cause = format!("does not fit Weir's columns ({conflict})");
+        return Err(refusal(settings, &cause, "rename or drop that column"));
+    }
+    if settings.is_mirror && !found.spec().fields.is_empty() {
+        let next = format!("remove its partitions, or {OTHER_NAME}");
+        return Err(refusal(settings, "has partitions, which a mirror cannot have", &next));
+    }
+    if !found.is_writable(found.default_spec_id) {
+        let cause = format!("has partitions that Weir cannot write ({:.200})", described(found.spec()));
+        let next = "partition by strings, integers, dates or booleans, or by the hour, day, month or year of a time";
+        return Err(refusal(settings, &cause, next));
+    }
+    Ok(())
+}
+
+/// The remark for a `--partition-by` that differs from the table's spec.
+pub(super) fn overruled(found: &Metadata, settings: &TableSettings) -> Option<String> {
+    let terms = settings.partition_by.as_deref().filter(|_| pending(Some(found), settings).is_empty())?;
+    let essence =
+        |spec: &PartitionSpec| Vec::from_iter(spec.fields.iter().map(|it| (it.source_id, it.transform.clone())));
+    let is_same = found.next_spec(terms, found.schema()).is_ok_and(|spec| essence(&spec) == essence(found.spec()));
+    (!is_same).then(|| {
+        format!("--partition-by has no effect: the table keeps its partitions ({:.200})", described(found.spec()))
+    })
+}
+
+fn described(spec: &PartitionSpec) -> String {
+    let fields = Vec::from_iter(spec.fields.iter().map(|field| format!("{}: {}", field.name, field.transform)));
+    if fields.is_empty() { "none".to_owned() } else { fields.join(", ") }
+}
