@@ -12,6 +12,7 @@ part() { tools[$1]=$2 descriptions[$1]=${3:-}; }
 has() { local command; for command in "$@"; do command -v "$command" >/dev/null || return 1; done; }
 
 is_root() { [ "$(id -u)" -eq 0 ]; }
+has_postgres() { compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null; }
 may_use_apt() { has apt-get && is_root; }
 
 # missing_for PART... : names the tools of these parts that this machine lacks.
@@ -22,6 +23,7 @@ missing_for() {
       case $tool in
         root) is_root || echo root ;;
         chromium) has chromium || may_use_apt || echo chromium ;;
+        postgresql) has_postgres || may_use_apt || echo "postgresql (Debian's package)" ;;
         micromamba) has micromamba || echo "micromamba (https://mamba.readthedocs.io tells how to install it)" ;;
         *) has "$tool" || echo "$tool" ;;
       esac
@@ -181,12 +183,23 @@ install_chromium() { has chromium || from_debian chromium fonts-dejavu-core; }
 part deliveries python3 "pytest, DuckDB and PyIceberg (pip)"
 install_deliveries() { from_pip tests/deliveries deliveries; }
 
+part spark_sql "python3 java mvn" "PySpark with Iceberg (pip, Maven)"
+install_spark_sql() { from_pip tests/deliveries/engines engines && from_maven tests/deliveries/engines/pom.xml iceberg; }
+
 part engines "python3 java mvn go micromamba" "Spark, Trino, Iceberg's catalog, OpenSearch and AWS's emulator of Lambda (3 GB)"
 install_engines() {
   local emulator=github.com/aws/aws-lambda-runtime-interface-emulator/cmd/aws-lambda-rie@v0.0.0-20261030222936-bef5c4ba774d
-  from_pip tests/deliveries/engines engines && from_maven tests/deliveries/engines/pom.xml iceberg &&
-    from_conda opensearch opensearch=3.5.0 && from_conda trino trino-server=434 || return 1
+  install_spark_sql && from_conda opensearch opensearch=3.5.0 && from_conda trino trino-server=434 || return 1
   [ -x "$cache/lambda/aws-lambda-rie" ] || GOTOOLCHAIN=local GOBIN="$cache/lambda" go install "$emulator"
+}
+
+part postgres postgresql "PostgreSQL (on the machine, with apt-get)"
+install_postgres() { has_postgres || from_debian postgresql; }
+
+part debezium "java javac mvn" "Debezium, and Kafka Connect to run it (Maven)"
+install_debezium() {
+  install_java && from_maven tests/deliveries/debezium/pom.xml debezium &&
+    compile_java debezium .classes tests/deliveries/debezium/*.java
 }
 
 part links python3 "pytest and a client, for links (pip)"

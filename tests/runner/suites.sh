@@ -99,6 +99,9 @@ run_deliveries() { run_pytest deliveries deliveries "${2:-}"; }
 suite engines run_engines "deliveries seaweedfs engines"
 run_engines() { run_pytest engines deliveries "${2:-}" -m engines; }
 
+suite debezium run_debezium "deliveries seaweedfs spark_sql postgres debezium"
+run_debezium() { run_pytest debezium deliveries "${2:-}" -m debezium; }
+
 suite links run_links "links java"
 run_links() { run_pytest links links "${2:-}"; }
 
@@ -121,7 +124,7 @@ run_release() {
   run_clients clients
   say "release: schemas and deliveries"
   begin release-deliveries run_pytest deliveries deliveries "test_columns.py or test_commands.py or test_source.py" \
-    -m "not debug_build and not engines"
+    -m "not debug_build and not engines and not debezium"
   run_rust schemas
   finish release-deliveries
 }
