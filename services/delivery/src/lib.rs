@@ -1,4 +1,4 @@
-//! Deliveries: from a topic to a table, files, an endpoint or an index. They are Kafka clients of their node.
+//! Deliveries: from a topic to a table, files, a topic, an endpoint or an index. They are Kafka clients of their node.
 //!
 //! A room imports only rooms above it in this table.
 //!
@@ -12,7 +12,7 @@
 //! | `job` | one node's share of one delivery |
 //! | `outbound`, `place` | the addresses that a delivery may call; the folders that it may write |
 //! | `letters`, `source` | records that are set aside; committed records, filtered and with their schemas |
-//! | `tables`, `files`, `push` | the targets |
+//! | `tables`, `files`, `topics`, `push` | the targets |
 //! | `service` | takes commands, and runs this node's jobs |
 //!
 //! # Invariants
@@ -27,6 +27,8 @@
 //!   (`tables/upkeep`).
 //! - Files are staged, then committed in the state together with their positions, then published. Any node can repeat
 //!   the last step.
+//! - A transaction to a topic begins with an intent in the state, and commits a receipt. Any node can fence its producer,
+//!   and then read the outcome.
 //! - A position passes a record only when the record is delivered, filtered out, stored as a dead letter, or counted as
 //!   lost to retention.
 //! - A record has one dead letter. Once that is written, only a redrive delivers the record, and only one (`job/redrive`).
@@ -49,3 +51,4 @@ pub mod settings;
 mod source;
 mod state;
 pub mod tables;
+mod topics;

@@ -31,7 +31,7 @@ impl Endpoint {
             }
             Target::Lambda(lambda) => (of_lambda(node, lambda)?, &lambda.calls),
             Target::Search(search) => (of_search(node, search)?, &search.calls),
-            Target::Table(_) | Target::Files(_) => unreachable!("tables and files are not called"),
+            Target::Table(_) | Target::Files(_) | Target::Topic(_) => unreachable!("this target is not called"),
         };
         let limits = Limits { max_body_bytes: MAX_ANSWER_BYTES, timeout: calls.call_timeout };
         let client = Outbound::new(node, settings.ca_pem.as_deref(), login, limits)?;

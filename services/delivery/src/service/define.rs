@@ -113,8 +113,8 @@ impl Session {
         let line = format!("altered delivery {name}: set {set:?}, unset {unset:?}");
         self.change(&line, &|transaction| {
             let mut new = new.clone();
-            // The earlier round may commit files until this update. A table makes the same check when it is claimed.
-            if must_not_repeat && options.kind() == Ok(Kind::Files) {
+            // The earlier round may commit until this update. A table makes the same check when it is claimed.
+            if must_not_repeat && matches!(options.kind(), Ok(Kind::Files | Kind::Topic)) {
                 new.start = new.start_after(&Progress::read(transaction, &old)?.positions);
             }
             replace(transaction, Some(&old), &new)
@@ -184,11 +184,11 @@ impl Session {
 }
 
 fn writes_once(definition: &Definition) -> bool {
-    matches!(definition.options.kind(), Ok(Kind::Table | Kind::Files))
+    matches!(definition.options.kind(), Ok(Kind::Table | Kind::Files | Kind::Topic))
 }
 
 fn owns_place(definition: &Definition) -> bool {
-    writes_once(definition) || definition.options.kind() == Ok(Kind::Search)
+    matches!(definition.options.kind(), Ok(Kind::Table | Kind::Files | Kind::Search))
 }
 
 /// The ids of the deliveries to tables, files and indexes.

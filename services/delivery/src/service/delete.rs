@@ -12,7 +12,7 @@ use super::{identity, survey, topic};
 use crate::api::Changed;
 use crate::job::Definition;
 use crate::settings::Kind;
-use crate::{files, tables};
+use crate::{files, tables, topics};
 
 impl Session {
     pub(super) async fn delete(&self, name: &str, purge: bool) -> Result<Changed, Refused> {
@@ -61,8 +61,10 @@ impl Session {
         .await?;
         notes.extend(survey::settle(&*self.caller, &|reports| reports.iter().all(|it| it.id != definition.id)).await);
         // A group that stays, because a dead node is still its member, expires as any other.
-        let _ =
-            Admin::new(topic::quick_client(self.node.host.own_client())).delete_groups(&[&definition.group()]).await;
+        let mut groups = vec![definition.group()];
+        groups.extend((definition.options.kind() == Ok(Kind::Topic)).then(|| topics::receipt_group(definition)));
+        let groups: Vec<_> = groups.iter().map(String::as_str).collect();
+        let _ = Admin::new(topic::quick_client(self.node.host.own_client())).delete_groups(&groups).await;
         Ok(notes)
     }
 

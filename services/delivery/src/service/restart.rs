@@ -1,4 +1,4 @@
-//! The new start of a table or of files in the same topic, and of any target in a topic that was restored from the former one.
+//! The new start of an exactly-once target in the same topic, and of any target in a topic that was restored from the former one.
 //! It never lies before a record that the target has.
 //!
 //! A partition that was cut has other records at the same offsets. It may go back to the cut, as a consumer does (KIP-320).

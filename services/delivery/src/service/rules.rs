@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::job::Definition;
+use crate::settings::Kind;
 
 /// The most deliveries of a cluster. Each has a group, connections and a share of memory on every node.
 const MAX_DELIVERIES: usize = 200;
@@ -14,19 +15,34 @@ pub(super) fn check_among(new: &Definition, others: &[Definition]) -> Result<(),
     if others.len() >= MAX_DELIVERIES {
         return Err(format!("the cluster has {MAX_DELIVERIES} deliveries, which is the limit: delete one"));
     }
-    let (mut reached, mut open) = (BTreeSet::new(), vec![&new.dead_letters]);
-    while let Some(topic) = open.pop() {
-        if *topic == new.topic {
-            return Err(format!(
-                "dead letters would form a cycle, from {} back to {topic}: name another topic with --dead-letters",
-                new.dead_letters
-            ));
-        }
-        if reached.insert(topic) {
-            open.extend(others.iter().filter(|other| other.topic == *topic).map(|other| &other.dead_letters));
-        }
+    if leads_to(&new.dead_letters, &new.topic, others) {
+        return Err(format!(
+            "dead letters would form a cycle, from {} back to {}: name another topic with --dead-letters",
+            new.dead_letters, new.topic
+        ));
+    }
+    if let Some(target) = target_topic(new).filter(|target| leads_to(target, &new.topic, others)) {
+        let topic = &new.topic;
+        return Err(format!("records would form a cycle, from {target} back to {topic}: give another --to-topic"));
     }
     Ok(())
+}
+
+/// Whether `deliveries` carry records or dead letters from one topic to another.
+fn leads_to(from: &str, to: &str, deliveries: &[Definition]) -> bool {
+    let mut reached = BTreeSet::new();
+    let mut open = vec![from];
+    while let Some(topic) = open.pop() {
+        if reached.insert(topic) {
+            let readers = deliveries.iter().filter(|delivery| delivery.topic == topic);
+            open.extend(readers.flat_map(|reader| target_topic(reader).into_iter().chain([&*reader.dead_letters])));
+        }
+    }
+    reached.contains(to)
+}
+
+fn target_topic(definition: &Definition) -> Option<&str> {
+    definition.options.get(Kind::Topic.name())
 }
 
 #[cfg(test)]
@@ -38,6 +54,19 @@ mod tests {
         let others = [Definition::sample("a", "b"), Definition::sample("b", "x"), Definition::sample("b", "c")];
         assert_eq!(check_among(&Definition::sample("c", "x"), &others), Ok(()));
         assert!(check_among(&Definition::sample("c", "a"), &others).unwrap_err().contains("cycle"));
+    }
+
+    #[test]
+    fn no_cycle_leads_through_target_topics() {
+        let copy = |from, to: &str, letters| {
+            let mut definition = Definition::sample(from, letters);
+            definition.options.0.insert("to-topic".to_owned(), vec![to.to_owned()]);
+            definition
+        };
+        let others = [copy("a", "b", "x"), Definition::sample("b", "c")];
+        assert_eq!(check_among(&copy("a", "c", "x"), &others), Ok(()));
+        assert!(check_among(&copy("c", "a", "y"), &others).unwrap_err().contains("--to-topic"));
+        assert!(check_among(&Definition::sample("b", "a"), &others).unwrap_err().contains("--dead-letters"));
     }
 
     #[test]

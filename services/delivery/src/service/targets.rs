@@ -8,12 +8,13 @@ use crate::halt::Halt;
 use crate::job::{Definition, Job, Node, Progress};
 use crate::position::Positions;
 use crate::settings::{Settings, Target};
-use crate::{files, push, tables};
+use crate::{files, push, tables, topics};
 
 pub(super) fn run(job: &Arc<Job>) -> BoxFuture<'_, Result<(), Halt>> {
-    match job.settings.target {
+    match &job.settings.target {
         Target::Table(_) => tables::run(job).boxed(),
         Target::Files(_) => files::run(job).boxed(),
+        Target::Topic(target) => topics::run(job, target).boxed(),
         Target::Http(_) | Target::Lambda(_) | Target::Search(_) => push::run(job).boxed(),
     }
 }
@@ -24,9 +25,10 @@ pub(super) fn check<'a>(
     definition: &'a Definition,
     settings: &'a Settings,
 ) -> BoxFuture<'a, Result<(), String>> {
-    match settings.target {
+    match &settings.target {
         Target::Table(_) => tables::check(node, definition, settings).boxed(),
         Target::Files(_) => files::check(node, definition, settings).boxed(),
+        Target::Topic(target) => topics::check(node, definition, target).boxed(),
         Target::Http(_) | Target::Lambda(_) | Target::Search(_) => push::check(node, definition, settings).boxed(),
     }
 }
@@ -63,6 +65,6 @@ pub(super) fn place(node: &Node, definition: &Definition) -> Option<String> {
     match &settings.target {
         Target::Table(table) => tables::location(&node.state, table),
         Target::Files(_) => files::place(node, definition, &settings),
-        Target::Http(_) | Target::Lambda(_) | Target::Search(_) => None,
+        Target::Topic(_) | Target::Http(_) | Target::Lambda(_) | Target::Search(_) => None,
     }
 }

@@ -26,7 +26,13 @@ pub(super) const PLACE_SECTION: Section = Section {
 pub(super) const SECTION: Section = Section {
     heading: "Access to the target",
     flags: &[
-        Flag::new("ca-file", Takes::File, Kind::ALL, "Trust the private CAs of this PEM file").steering(),
+        Flag::new(
+            "ca-file",
+            Takes::File,
+            &[Table, Files, Http, Lambda, Search],
+            "Trust the private CAs of this PEM file",
+        )
+        .steering(),
         Flag::new("bearer-token-file", Takes::Secret, &[Table, Http], "The token for the endpoint or the catalog"),
         Flag::new(
             "sigv4",

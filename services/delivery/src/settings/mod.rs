@@ -85,6 +85,8 @@ pub enum Target {
     Table(TableSettings),
     /// Files in a bucket or a folder.
     Files(FilesSettings),
+    /// The topic of this name.
+    Topic(String),
     /// An HTTP endpoint.
     Http(HttpSettings),
     /// A function behind Lambda's Invoke API.
@@ -111,6 +113,7 @@ impl Settings {
             target: match kind {
                 Kind::Table => Target::Table(TableSettings::read(values, name)?),
                 Kind::Files => Target::Files(FilesSettings::read(values)?),
+                Kind::Topic => Target::Topic(records::target_topic(values, name, topic)?),
                 Kind::Http => Target::Http(HttpSettings::read(values)?),
                 Kind::Lambda => Target::Lambda(LambdaSettings::read(values)?),
                 Kind::Search => Target::Search(SearchSettings::read(values, topic)?),
@@ -125,7 +128,7 @@ impl Target {
         match self {
             Self::Table(table) => table.is_mirror,
             Self::Files(_) => false,
-            Self::Http(_) | Self::Lambda(_) => true,
+            Self::Topic(_) | Self::Http(_) | Self::Lambda(_) => true,
             Self::Search(search) => search.is_keyed(),
         }
     }
@@ -135,6 +138,7 @@ impl Target {
         match self {
             Self::Table(_) => Kind::Table,
             Self::Files(_) => Kind::Files,
+            Self::Topic(_) => Kind::Topic,
             Self::Http(_) => Kind::Http,
             Self::Lambda(_) => Kind::Lambda,
             Self::Search(_) => Kind::Search,

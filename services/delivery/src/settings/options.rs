@@ -44,9 +44,10 @@ impl Options {
                 one.name(),
                 other.name()
             )),
-            (None, _) => {
-                Err("name a target: --table, --files, --http URL, --lambda FUNCTION or --opensearch URL".to_owned())
-            }
+            (None, _) => Err(
+                "name a target: --table, --files, --to-topic TOPIC, --http URL, --lambda FUNCTION or --opensearch URL"
+                    .to_owned(),
+            ),
         }
     }
 

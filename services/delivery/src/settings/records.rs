@@ -1,6 +1,7 @@
 //! The options of every delivery: the records and fields that it takes, and the topic for the bad ones.
 
 use weir_admin::log_position::LogPosition;
+use weir_client::host::SCHEMAS_TOPIC;
 use weir_table::mask::Mask;
 
 use super::values::{Values, word};
@@ -75,6 +76,24 @@ pub(super) fn mask(values: &Values<'_>) -> Result<Mask, String> {
     values.need(&[HASH_KEY], "hash")?;
     let key = values.secret(HASH_KEY)?;
     Mask::new(values.all("omit"), values.all("hash"), key.as_ref().map(|key| key.expose().as_bytes()))
+}
+
+pub(super) fn target_topic(values: &Values<'_>, name: &str, topic: &str) -> Result<String, String> {
+    let target = values.get("to-topic", word(MAX_TOPIC_BYTES, "._-"))?;
+    let obstacle = if target == topic {
+        "the topic that the delivery reads"
+    } else if target == dead_letters(values, name, topic)? {
+        "the topic of its dead letters, which are not masked"
+    } else if is_internal(&target) {
+        "the name of an internal topic"
+    } else {
+        return Ok(target);
+    };
+    Err(format!("{target} is {obstacle}: give another --to-topic"))
+}
+
+pub(super) fn is_internal(topic: &str) -> bool {
+    topic.starts_with("__") || topic == SCHEMAS_TOPIC
 }
 
 pub(super) fn dead_letters(values: &Values<'_>, name: &str, topic: &str) -> Result<String, String> {

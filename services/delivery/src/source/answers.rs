@@ -47,7 +47,7 @@ impl Source {
                     "the log of {topic}-{partition} was truncated before offset {offset}, up to which it was read"
                 );
                 let next = match self.job.settings.target {
-                    Target::Table(_) | Target::Files(_) => {
+                    Target::Table(_) | Target::Files(_) | Target::Topic(_) => {
                         format!(
                             "continue at the truncation point with {}, which repeats no record",
                             self.restart_command("beginning")

@@ -115,9 +115,9 @@ impl Sieve {
         }
         let text = |part, is_read| if is_read { entry.text(part, &Mask::default()) } else { Ok(None) };
         let (key, value) = (text(Part::Key, self.filters_keys)?, text(Part::Value, self.filters_values)?);
-        // Without its tombstone, a deleted key would stay in an index, or in the view of the newest rows.
+        // Without its tombstone, a deleted key would stay in an index, in a compacted topic, or in the view of the newest rows.
         let deletes = match &entry.record.value {
-            None => matches!(target, Target::Table(_) | Target::Search(_)),
+            None => matches!(target, Target::Table(_) | Target::Topic(_) | Target::Search(_)),
             Some(value) => matches!(target, Target::Table(_)) && entry.record.key.is_some() && is_null(value),
         };
         let value = if deletes { Content::Opaque } else { content(entry, Part::Value, value.as_ref()) };
@@ -137,6 +137,7 @@ fn needs_schema(settings: &Settings, part: Part) -> bool {
         Target::Http(HttpSettings { calls, .. }) | Target::Lambda(LambdaSettings { calls, .. }) => {
             matches!((&calls.event, &calls.schema_format), (EventShape::Lambda, SchemaFormat::Raw))
         }
+        Target::Topic(_) => true,
         Target::Files(_) | Target::Search(_) => false,
     };
     !takes_bytes || settings.filters.reads(part) || !part.rule(&settings.mask).is_keep()

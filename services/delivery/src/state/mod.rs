@@ -14,7 +14,7 @@
 //! |---|---|
 //! | `delivery/NAME` | the definition; `revision` rises with each command, and `round` with each new start |
 //! | `job/ID/progress` | the round, each partition's offset and leader epoch, and the totals |
-//! | other keys below `job/ID/` | the exact positions of files, and the files that are being written |
+//! | other keys below `job/ID/` | the files and the transactions that are being written; the partitions of a target topic |
 //! | `table/…` | a table, and the last delivery that has fed it |
 //! | `pointer/NAME` | the current metadata file of a table in Weir's catalog |
 //! | `writer/NODE` | a random receipt of the node's last batch, which tells the outcome after a lost response |

@@ -73,6 +73,14 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
         let (view, interval) = (sql_name(&table.namespace, &table.name), quantity::rough_duration(table.interval));
         tell(&format!("`weir sql 'from {view} limit 10'` reads the table, which gets new records within {interval}"))?;
     }
+    if let Target::Topic(target) = &settings.target {
+        tell(&format!(
+            "`weir consume {target} --read-committed` reads each record once, as any consumer of committed records"
+        ))?;
+        if options.has("omit") || options.has("hash") {
+            tell("a masked key or value is written as JSON without a schema id, also if it was Avro or Protobuf")?;
+        }
+    }
     tell(&format!("`weir delivery describe {}` shows its progress", created.name))
 }
 

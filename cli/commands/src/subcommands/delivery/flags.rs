@@ -77,7 +77,7 @@ fn argument(flag: &Flag) -> Arg {
     match flag.name {
         "opensearch" => argument.alias("elasticsearch"),
         "from" => argument.add(candidates::words(&["beginning", "end"])),
-        "dead-letters" => argument.add(candidates::topics()),
+        "dead-letters" | "to-topic" => argument.add(candidates::topics()),
         _ => argument,
     }
 }

@@ -79,6 +79,7 @@ pub(super) fn destination(Description { options, place, .. }: &Description) -> S
         (Kind::Table, Some(place)) => format!("a table in {place}"),
         (Kind::Table, None) => "a table".to_owned(),
         (Kind::Files, Some(place)) => format!("files in {place}"),
+        (Kind::Topic, Some(topic)) => format!("topic {topic}"),
         (Kind::Lambda, Some(function)) => format!("function {function}"),
         (_, place) => place.unwrap_or(kind.name()).to_owned(),
     }

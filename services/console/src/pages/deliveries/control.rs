@@ -34,8 +34,8 @@ pub(crate) async fn redrive(visit: &Visit) -> Result<Reply, Problem> {
         @if state == RedriveState::Finished {
             p {
                 "This sends up to " (figures::counted(delivery.letters_to_redrive, "dead letter"))
-                " to the target, with the present options. Nothing is written to the topic. "
-                "An endpoint or a keyed index gets no record whose key has a later one."
+                " to the target, with the present options. Nothing is written to the source topic. "
+                "A topic, an endpoint or a keyed index gets no record whose key has a later one."
             }
         } @else {
             p { "This continues the unfinished redrive. New records wait while it runs." }

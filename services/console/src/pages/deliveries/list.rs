@@ -26,7 +26,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(|it| [&it.name, &it.topic, target(it), it.status.name()].join(" "))
         .empty(parts::empty(
             "No deliveries yet",
-            "A delivery sends the records of a topic to a table, files, an endpoint, a function or an index.",
+            "A delivery sends the records of a topic to a table, files, another topic, an endpoint, a function or an index.",
             Command::new("delivery create").word("TOPIC").flag("table"),
         ));
     let page = Page::new("Deliveries").button(can_change(visit), "Create a delivery", visit.link("new-delivery"));

@@ -73,6 +73,7 @@ fn label(kind: Kind) -> &'static str {
     match kind {
         Kind::Table => "Table",
         Kind::Files => "Files",
+        Kind::Topic => "Topic",
         Kind::Http => "HTTP",
         Kind::Lambda => "Lambda",
         Kind::Search => "OpenSearch",

@@ -29,7 +29,9 @@ impl Readers {
     pub(super) async fn ask(visit: &Visit, topics: Option<Vec<String>>) -> Self {
         let groups = visit.optional("groups", lookup::all(visit, topics).await);
         let mut by_topic = HashMap::<_, Vec<_>>::new();
-        for group in groups.unwrap_or_default() {
+        // A delivery to a topic has a second group, for the receipts of its transactions.
+        let holds_receipts = |name: &str| name.starts_with(DELIVERY_GROUP_PREFIX) && name.contains('/');
+        for group in groups.unwrap_or_default().into_iter().filter(|group| !holds_receipts(&group.name)) {
             let (is_queue, members) = (group.is_queue(), group.members);
             for read in group.topics {
                 let (name, lag, age_ms) = (group.name.clone(), read.records, read.age_ms);
