@@ -73,7 +73,8 @@ KINDS = {
     "large": Column("bigint", [2**53 + 1, -(2**63), 2**63 - 1, 0], int),
     "price": Column("numeric(10, 2)", ["99.99", "-0.01", "99999999.99", "0"], Decimal),
     "whole": Column("numeric(38)", [10**38 - 1, 1 - 10**38, 128, 0], Decimal),
-    "unscaled": Column("numeric", ["1.50", "-0.000000000000000000001", f"{10**45}.5", "0", "1000"]),
+    # Debezium itself drops the zeros at the end of such a fraction.
+    "unscaled": Column("numeric", ["1.50", "-0.000000000000000000001", f"{10**45}.5", "0", "1000"], selected="trim_scale({})"),
     "single": Column("real", quoted("0.1", "-3.4028235e38", "NaN", "Infinity", "-Infinity"), single),
     "precise": Column("double precision", quoted("0.1", "5e-324", "NaN", "Infinity", "-0"), float),
     "words": Column("text", quoted('é 🌊 "a" \\ \n', "", "null", "2024-01-01", "__debezium")),
