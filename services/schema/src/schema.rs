@@ -141,7 +141,8 @@ impl Schema {
     }
 
     /// Like [`Self::decode`] in the plain style, and alike for all formats: the fields of Protobuf have their declared
-    /// names, its defaults are written, and all its integers are numbers.
+    /// names, its defaults are written, and all its integers are numbers. An `Any` that the schema cannot decode is
+    /// written as its `type_url` and its `value` in base64.
     pub fn decode_fields(&self, message: &[u32], payload: &[u8], json: &mut Vec<u8>) -> Result<(), BadPayload> {
         match &self.0 {
             Parsed::Protobuf(schema) => schema.decode_fields(message, payload, json),

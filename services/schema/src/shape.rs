@@ -22,6 +22,12 @@ pub struct Shape {
     pub form: Form,
     /// The indexes of the shapes directly inside it.
     pub children: Vec<usize>,
+    /// The other names of a field: its aliases in Avro, its `json_name` in Protobuf.
+    pub aliases: Vec<String>,
+    /// The number of a Protobuf field.
+    pub number: Option<u32>,
+    /// The enclosing shape with the same type, if a recursion has given it the form [`Form::Json`].
+    pub repeats: Option<usize>,
 }
 
 /// The type of a [`Shape`].
@@ -130,7 +136,14 @@ pub(crate) fn add(shapes: &mut Vec<Shape>, parent: Option<usize>, name: &str) ->
     if name.len() > MAX_NAME_BYTES {
         return Err(InvalidSchema(format!("the name {name:.40}... has more than {MAX_NAME_BYTES} bytes")));
     }
-    shapes.push(Shape { name: name.to_owned(), form: Form::Null, children: Vec::new() });
+    shapes.push(Shape {
+        name: name.to_owned(),
+        form: Form::Null,
+        children: Vec::new(),
+        aliases: Vec::new(),
+        number: None,
+        repeats: None,
+    });
     if let Some(parent) = parent {
         shapes[parent].children.push(index);
     }

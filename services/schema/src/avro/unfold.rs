@@ -44,8 +44,8 @@ struct Unfolding<'a> {
     types: &'a Types,
     shapes: &'a mut Vec<Shape>,
     steps: Vec<Step>,
-    /// The types around the current one.
-    path: Vec<TypeId>,
+    /// The types around the current one, with their shapes.
+    path: Vec<(TypeId, usize)>,
 }
 
 impl Unfolding<'_> {
@@ -55,15 +55,21 @@ impl Unfolding<'_> {
         let (form, unit) = logical(&types[content]).unwrap_or((plain(&types[content].kind), Unit::Same));
         self.steps.push(Step { type_id, unit });
         let is_nested = matches!(form, Form::Record | Form::Union | Form::List | Form::Map);
-        if is_nested && (self.path.len() >= MAX_DEPTH || self.path.contains(&content)) {
+        let repeats = self.path.iter().find(|(outer, _)| *outer == content).map(|(_, shape)| *shape);
+        if is_nested && (self.path.len() >= MAX_DEPTH || repeats.is_some()) {
+            self.shapes[index].repeats = repeats;
             self.shapes[index].form = Form::Json;
             return Ok(());
         }
         self.shapes[index].form = form;
-        self.path.push(content);
+        self.path.push((content, index));
         match &types[content].kind {
             Kind::Record(record) => {
-                record.fields.iter().try_for_each(|it| self.add(Some(index), &it.name, it.type_id))?
+                for field in &record.fields {
+                    let shape = self.shapes.len();
+                    self.add(Some(index), &field.name, field.type_id)?;
+                    self.shapes[shape].aliases.clone_from(&field.aliases);
+                }
             }
             Kind::Union(branches) => self.add_branches(index, branches)?,
             Kind::Array(item) => self.add(Some(index), "", *item)?,

@@ -1,10 +1,11 @@
 //! Protobuf's JSON mapping. `prost-reflect` converts; this file bounds its trees, and words its errors without values.
 
 use std::io;
+use std::sync::LazyLock;
 
 use prost_reflect::prost::Message;
-use prost_reflect::prost_types::Any;
-use prost_reflect::{DynamicMessage, ReflectMessage, SerializeOptions, Value};
+use prost_reflect::prost_types::{Any, FileDescriptorProto};
+use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, ReflectMessage, SerializeOptions, Value};
 
 use super::limits::{MAX_ANY_DEPTH, MAX_JSON_VALUES, at_most, shorten};
 use super::tables::{Table, Tables};
@@ -14,23 +15,49 @@ use crate::terms::BadPayload;
 
 const ANY: &str = "google.protobuf.Any";
 
+/// One way to write messages as JSON.
+pub(super) struct Mapping {
+    options: SerializeOptions,
+    /// Whether an `Any` that cannot be decoded is written as its two fields. Otherwise it is an error.
+    keeps_raw_any: bool,
+}
+
 /// The mapping that Protobuf specifies.
-pub(super) const STANDARD: SerializeOptions = SerializeOptions::new();
+pub(super) const STANDARD: Mapping = Mapping { options: SerializeOptions::new(), keeps_raw_any: false };
 /// The mapping that shows fields as the schema declares them.
-pub(super) const DECLARED: SerializeOptions =
-    SerializeOptions::new().use_proto_field_name(true).skip_default_fields(false).stringify_64_bit_integers(false);
+pub(super) const DECLARED: Mapping = Mapping {
+    options: SerializeOptions::new()
+        .use_proto_field_name(true)
+        .skip_default_fields(false)
+        .stringify_64_bit_integers(false),
+    keeps_raw_any: true,
+};
+
+/// `Any` in another package, so that the library writes it as an ordinary message.
+static RAW_ANY: LazyLock<MessageDescriptor> = LazyLock::new(|| {
+    let file = FileDescriptorProto {
+        name: Some("raw.proto".to_owned()),
+        syntax: Some("proto3".to_owned()),
+        message_type: vec![Any::default().descriptor().descriptor_proto().clone()],
+        ..FileDescriptorProto::default()
+    };
+    let mut pool = DescriptorPool::new();
+    pool.add_file_descriptor_proto(file).expect("the fields of Any need no import");
+    pool.get_message_by_name("Any").expect("the file has this message")
+});
 
 /// Appends `payload` to `json`.
 pub(super) fn decode(
     tables: &Tables,
     table: &Table,
     payload: &[u8],
-    options: &SerializeOptions,
+    mapping: &Mapping,
     json: &mut Vec<u8>,
 ) -> Result<(), BadPayload> {
-    let message = Reader { tables, values: 0, any_depth: 0 }.read(table, payload, 1)?;
+    let mut reader = Reader { tables, values: 0, any_depth: 0, keeps_raw_any: mapping.keeps_raw_any };
+    let message = reader.read(table, payload, 1)?;
     let mut writer = serde_json::Serializer::new(Bounded { json, left_bytes: MAX_JSON_BYTES });
-    message.serialize_with_options(&mut writer, options).map_err(|error| {
+    message.serialize_with_options(&mut writer, &mapping.options).map_err(|error| {
         let name = table.descriptor.full_name();
         BadPayload(if error.is_io() {
             format!("{name}: its JSON has more than {MAX_JSON_BYTES} bytes")
@@ -67,6 +94,7 @@ struct Reader<'a> {
     tables: &'a Tables,
     values: usize,
     any_depth: usize,
+    keeps_raw_any: bool,
 }
 
 impl Reader<'_> {
@@ -74,35 +102,47 @@ impl Reader<'_> {
         let name = table.descriptor.full_name();
         self.values += validate::count_values(self.tables, table, payload, depth)?;
         at_most(MAX_JSON_VALUES, self.values, "the payload", "values, too many for JSON").map_err(BadPayload)?;
-        let message = DynamicMessage::decode(table.descriptor.clone(), payload)
+        let mut message = DynamicMessage::decode(table.descriptor.clone(), payload)
             .map_err(|error| BadPayload(format!("{name}: {error}")))?;
         if self.tables.named(ANY).is_some() {
-            self.search_message(name, &message, depth)?;
+            self.search_message(name, &mut message, depth)?;
         }
         Ok(message)
     }
 
-    fn search_message(&mut self, field: &str, message: &DynamicMessage, depth: usize) -> Result<(), BadPayload> {
+    fn search_message(&mut self, field: &str, message: &mut DynamicMessage, depth: usize) -> Result<(), BadPayload> {
         if message.descriptor().full_name() != ANY {
-            message.fields().try_for_each(|(field, value)| self.search(field.full_name(), value, depth))?;
-            return message.extensions().try_for_each(|(field, value)| self.search(field.full_name(), value, depth));
+            message.fields_mut().try_for_each(|(field, value)| self.search(field.full_name(), value, depth))?;
+            return message
+                .extensions_mut()
+                .try_for_each(|(field, value)| self.search(field.full_name(), value, depth));
         }
         let any: Any = message.transcode_to().unwrap_or_default();
+        let opened = self.open(field, &any, depth);
+        // The library decodes the content of an `Any` again, so only an outermost one can be replaced.
+        if opened.is_ok() || !self.keeps_raw_any || self.any_depth > 0 {
+            return opened;
+        }
+        *message = DynamicMessage::new(RAW_ANY.clone());
+        message.transcode_from(&any).map_err(|error| BadPayload(format!("{field}: {error}")))
+    }
+
+    fn open(&mut self, field: &str, any: &Any, depth: usize) -> Result<(), BadPayload> {
         let table = any.type_url.rsplit_once('/').and_then(|(_, name)| self.tables.named(name.trim_start_matches('.')));
         let table =
             table.ok_or_else(|| BadPayload(format!("{field}: the schema does not import the type in this Any")))?;
+        at_most(MAX_ANY_DEPTH, self.any_depth + 1, "the payload", "levels of Any").map_err(BadPayload)?;
         self.any_depth += 1;
-        at_most(MAX_ANY_DEPTH, self.any_depth, "the payload", "levels of Any").map_err(BadPayload)?;
-        self.read(table, &any.value, depth + 1)?;
+        let content = self.read(table, &any.value, depth + 1);
         self.any_depth -= 1;
-        Ok(())
+        content.map(drop)
     }
 
-    fn search(&mut self, field: &str, value: &Value, depth: usize) -> Result<(), BadPayload> {
+    fn search(&mut self, field: &str, value: &mut Value, depth: usize) -> Result<(), BadPayload> {
         match value {
             Value::Message(message) => self.search_message(field, message, depth + 1),
-            Value::List(items) => items.iter().try_for_each(|it| self.search(field, it, depth)),
-            Value::Map(entries) => entries.values().try_for_each(|it| self.search(field, it, depth + 1)),
+            Value::List(items) => items.iter_mut().try_for_each(|it| self.search(field, it, depth)),
+            Value::Map(entries) => entries.values_mut().try_for_each(|it| self.search(field, it, depth + 1)),
             _ => Ok(()),
         }
     }

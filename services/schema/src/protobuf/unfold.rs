@@ -53,13 +53,15 @@ impl Unfolding<'_> {
         let index = shape::add(self.shapes, parent, name)?;
         let message = kind.as_message();
         let wrapped = message.and_then(wrapped);
+        let repeats = self.enclosing(&kind).filter(|_| !is_list);
         let form = match form(wrapped.as_ref().unwrap_or(&kind)) {
             _ if is_list => Form::List,
             // A repeated field of the message takes two levels.
-            Form::Record | Form::Envelope if self.path.len() + 2 > MAX_DEPTH || self.is_inside(&kind) => Form::Json,
+            Form::Record | Form::Envelope if self.path.len() + 2 > MAX_DEPTH || repeats.is_some() => Form::Json,
             form => form,
         };
         self.shapes[index].form = form;
+        self.shapes[index].repeats = repeats;
         let table = message.map_or(0, |message| self.tables.index_of(message));
         self.steps.push(Step { kind: kind.clone(), table, wrapped, members: Vec::new() });
         self.path.push(index);
@@ -76,6 +78,8 @@ impl Unfolding<'_> {
         let mut members = Vec::new();
         for field in message.fields() {
             let shape = self.add(Some(parent), field.name(), field.kind(), field.is_list())?;
+            self.shapes[shape].aliases.push(field.json_name().to_owned());
+            self.shapes[shape].number = Some(field.number());
             let oneof = field.containing_oneof().filter(|oneof| oneof.fields().len() > 1);
             let oneof = oneof.and_then(|oneof| oneof.fields().next()).map(|first| first.number());
             members.push(Member { number: field.number(), shape, has_default: !field.supports_presence(), oneof });
@@ -88,8 +92,11 @@ impl Unfolding<'_> {
         Ok(members)
     }
 
-    fn is_inside(&self, kind: &Kind) -> bool {
-        self.path.iter().any(|outer| self.shapes[*outer].form == Form::Record && self.steps[*outer].kind == *kind)
+    fn enclosing(&self, kind: &Kind) -> Option<usize> {
+        self.path
+            .iter()
+            .copied()
+            .find(|outer| self.shapes[*outer].form == Form::Record && self.steps[*outer].kind == *kind)
     }
 }
 

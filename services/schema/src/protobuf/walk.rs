@@ -35,7 +35,7 @@ struct Walk<'a, S> {
 
 impl<S: Sink> Walk<'_, S> {
     fn shape(&mut self, index: usize, raw: Raw<'_>) -> Result<(), BadPayload> {
-        let (Shape { name, form, children }, step) = (&self.shapes[index], &self.steps[index]);
+        let (Shape { name, form, children, .. }, step) = (&self.shapes[index], &self.steps[index]);
         match (self.sink.wanted(index), form, &step.kind) {
             (Wanted::Nothing, ..) => Ok(()),
             (_, Form::List, kind) => {
