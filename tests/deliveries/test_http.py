@@ -85,7 +85,7 @@ def test_records_with_schemas_take_the_chosen_form(laptop, endpoint, form):
     avro = register(laptop, "pushed-avro", ORDER)
     proto = register(laptop, "pushed-proto", 'syntax = "proto3"; message A {} message B { int32 n = 1; }', "PROTOBUF")
     key = b"\x02\x02\x08\x05"
-    deliver(laptop, [{"key": proto + key, "value": avro + ORDER_BYTES}], "--http", endpoint.url, "--schema-format", form)
+    deliver(laptop, [{"key": proto + key, "value": avro + ORDER_BYTES}], "--http", endpoint.url, "--schema-format", form, "--schema-subject=*")
     (record,) = received(endpoint, 1)
     expected = {
         "raw": [(proto + key, None), (avro + ORDER_BYTES, None)],
@@ -101,7 +101,8 @@ def test_records_with_schemas_take_the_chosen_form(laptop, endpoint, form):
 def test_masks_hold_in_every_shape(laptop, endpoint, shape):
     contents = ["card: hunter2", register(laptop, "pushed-avro", ORDER) + ORDER_BYTES, '{"id": 7, "card": "hunter2"}']
     sent = [{"key": "hunter2", "value": value, "headers": {"card": "hunter2"}} for value in contents]
-    name = deliver(laptop, sent, "--http", endpoint.url, shape, "--omit=value.card", "--omit=key", "--omit=headers.card")
+    masks = ["--omit=value.card", "--omit=key", "--omit=headers.card"]
+    name = deliver(laptop, sent, "--http", endpoint.url, shape, "--schema-subject=pushed-avro", *masks)
     for record in received(endpoint, 2):
         value = record["value"] if shape == "--event=json" else json.loads(b64decode(record["value"]))
         assert (value, record.get("key"), record["headers"]) == ({"id": 7}, None, [])

@@ -157,7 +157,7 @@ def test_a_keyed_index_has_one_delivery_and_another_writers_version_is_reported(
 def test_schemas_are_decoded_and_masks_hold_for_documents_and_ids(laptop, server):
     schema = {"type": "record", "name": "R", "fields": [{"name": "n", "type": "long"}, {"name": "card", "type": "string"}]}
     key, value = register(laptop, "indexed-key", '"string"') + b"\x02a", register(laptop, "indexed-value", schema) + b"\x0e\x02x"
-    sent, target = [{"key": key, "value": value}], ["--opensearch", server.url]
+    sent, target = [{"key": key, "value": value}], ["--opensearch", server.url, "--schema-subject=*"]
     holds(server, deliver(laptop, sent, *target), {"a": 7})
     name = deliver(laptop, sent, *target, "--omit=value.card", "--hash=key", "--hash-key-file", secret_file(laptop, "k" * 32))
     assert [(len(key), document) for key, document in eventually(lambda: server.documents(name)).items()] == [(64, {"n": 7})]

@@ -28,9 +28,9 @@ def order(phone):
     return {"e_mail": "secret@a", "phone": phone, "items": [{"sku": "s", "card": "secret"}]}
 
 
-def in_all_formats(cluster, *phones):
+def in_all_formats(cluster, topic, *phones):
     """Returns each order as JSON, as Avro, as Avro with the id in a header, and as Protobuf."""
-    avro_id, protobuf_id = register(cluster, unique(), AVRO), register(cluster, unique(), PROTOBUF, "PROTOBUF")
+    avro_id, protobuf_id = register(cluster, f"{topic}-value", AVRO), register(cluster, f"{topic}-Order", PROTOBUF, "PROTOBUF")
     records = []
     for phone in phones:
         fastavro.schemaless_writer(avro := io.BytesIO(), AVRO, order(phone))
@@ -83,7 +83,8 @@ def test_only_committed_records_are_delivered_and_the_position_passes_markers_an
 
 
 def test_a_filter_reads_every_format_and_a_bad_record_is_set_aside_with_its_bytes(laptop, endpoint):
-    topic, records = laptop.topic(), in_all_formats(laptop, 5, 50)
+    topic = laptop.topic()
+    records = in_all_formats(laptop, topic, 5, 50)
     cut = {"key": b"\xff", "value": records[1]["value"][:9], "headers": [("a", b"1"), ("a", None)], "timestamp": 1234}
     laptop.produce(topic, [*records, cut, UNKNOWN_ID + b"\xff", "text", {"key": "tombstone"}])
     pattern = {"value": {"phone": [{"numeric": [">", 10]}], "e_mail": [{"suffix": "@a"}], "items": {"sku": ["s"]}}}
@@ -110,7 +111,7 @@ def test_a_mask_gives_the_same_in_every_target_and_format_and_lets_nothing_throu
 
     topic, function, plain, index = laptop.topic(), new_endpoint(), new_endpoint(), new_endpoint(bulk)
     escaped = {"value": json.dumps(order(7)).replace('"card"', '"card": "secret", "c\\u0061rd"')}
-    records = [*in_all_formats(laptop, 7), escaped, {"value": "secret"}, {"value": '{"items": "secret"}'}]
+    records = [*in_all_formats(laptop, topic, 7), escaped, {"value": "secret"}, {"value": '{"items": "secret"}'}]
     laptop.produce(topic, [it | {"key": "secret", "headers": [*it.get("headers", []), ("token", "secret")]} for it in records])
     mask = ["--omit=items.card", "--omit=headers.token", "--hash=e_mail", "--hash=phone", "--hash=key"]
     mask += ["--hash-key-file", secret_file(laptop, "pepper and salt!")]

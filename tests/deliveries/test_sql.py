@@ -103,7 +103,7 @@ def test_old_files_are_read_under_added_widened_and_nested_columns(cluster, shel
         fastavro.schemaless_writer(body := io.BytesIO(), schema, value | {"s": value, "l": [value], "m": {"k": value}})
         return register(cluster, unique("subject"), schema) + body.getvalue()
 
-    name = deliver([encoded("int", {}, {"n": 1})])
+    name = deliver([encoded("int", {}, {"n": 1})], "--schema-subject=*")
     shell.wait_for(name, 1)
     cluster.produce(name, [encoded("long", {"order": "string"}, {"n": 2**40, "order": "x"})])
     shell.wait_for(name, 2)
@@ -132,7 +132,7 @@ def test_each_type_keeps_its_value(cluster, shell, deliver):
     kinds, values, texts = zip(*cases)
     schema = {"type": "record", "name": "All", "fields": [{"name": f"c{n}", "type": kind} for n, kind in enumerate(kinds)]}
     fastavro.schemaless_writer(body := io.BytesIO(), schema, {f"c{n}": value for n, value in enumerate(values)})
-    name = deliver([register(cluster, unique("subject"), schema) + body.getvalue()])
+    name = deliver([register(cluster, unique("subject"), schema) + body.getvalue()], "--schema-subject=*")
     shell.wait_for(name, 1)
     assert shell.rows(f"set TimeZone = 'Asia/Tokyo'; select columns('^c')::varchar from {name}") == [texts]
 

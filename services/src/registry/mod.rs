@@ -10,7 +10,7 @@
 //! | `rights` | the ACLs that apply to a subject |
 //! | `proposals` | the steps of a registration, a look-up and a test |
 //! | `routes` | HTTP |
-//! | `subjects` | the calls of the console |
+//! | `subjects`, `holders` | the calls of the console; those of deliveries |
 //!
 //! # A registration
 //!
@@ -24,6 +24,7 @@ mod api;
 mod cache;
 mod decide;
 mod errors;
+mod holders;
 mod names;
 mod parser;
 mod proposals;
@@ -203,16 +204,6 @@ impl Registry {
     /// Whether `subject` has a version with `id`, live or soft-deleted, by what this node has applied. Quick, from any thread.
     pub(crate) fn has(&self, subject: &str, id: SchemaId) -> bool {
         self.store.holds(|state| state.holder_in(&state.unalias(subject), id).is_some())
-    }
-
-    /// Whether only the subjects of other topics' keys and values have `id`, by what this node has applied.
-    pub(crate) fn is_of_other_topics(&self, subject: &str, id: SchemaId) -> bool {
-        self.store.holds(|state| {
-            let own = state.unalias(subject);
-            let is_of_topic = |name: &str| name.ends_with("-key") || name.ends_with("-value");
-            let is_foreign = |name: &str| is_of_topic(name) && names::split(name).1 != names::split(&own).1;
-            state.find(id, &own).all(|entry| is_foreign(&entry.subject))
-        })
     }
 
     /// The schema with `id` in the context of `subject`, by what this node has applied.

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `types` | the types of columns, and how a table's columns may change |
 //! | `connect` | the wrapper of Kafka Connect's JSON |
-//! | `mask` | the fields that are left out or hashed |
+//! | `mask` | the fields that are left out or hashed, and their matches |
 //! | `entry` | a record with its schemas |
 //! | `columns` | values in memory, with Parquet's levels |
 //! | `rows` | from records to columns. The mapping of types is a format |

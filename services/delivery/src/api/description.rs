@@ -4,7 +4,7 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
-use super::RedriveStatus;
+use super::{Matching, RedriveStatus};
 use crate::halt::Halt;
 use crate::settings::Options;
 
@@ -42,6 +42,9 @@ pub struct Description {
     pub lag: Option<u64>,
     /// Its totals since its creation.
     pub counts: Counts,
+    /// The counts of its masks and filters.
+    #[serde(flatten)]
+    pub matching: Matching,
     /// The time at which a position last advanced, in milliseconds since 1970.
     pub advanced_ms: Option<i64>,
     /// Its partitions, in order.

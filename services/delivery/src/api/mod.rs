@@ -5,12 +5,14 @@
 //! | `command` | the body of a request |
 //! | `description` | a delivery as users see it |
 //! | `redrive` | the letters that a redrive finds, and their outcome |
+//! | `matching` | the counts of its masks and filters |
 //! | `tables` | the tables as `weir sql` needs them |
 //! | `calls` | the client's side, for `weir delivery` and the console |
 
 mod calls;
 mod command;
 mod description;
+mod matching;
 mod redrive;
 mod tables;
 
@@ -18,5 +20,6 @@ pub use calls::{ApiError, alter, create, delete, describe, list, pause, redrive,
 pub use command::{Alter, Changed, Create};
 pub(crate) use command::{Asked, Command};
 pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};
+pub use matching::{MatchCount, Matching, Warning};
 pub use redrive::{FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveState, RedriveStatus};
 pub use tables::{FileWithDeletes, TableListing, TableVersion};

@@ -10,7 +10,7 @@ use weir_json::{Json, Kind};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Scalar<'a> {
     Text(Cow<'a, str>),
-    /// A number, a boolean or null, as it was written: for Lambda, 300 is not 300.0.
+    /// A number, a boolean or null, as it was written.
     Word(Cow<'a, str>),
 }
 
@@ -68,6 +68,9 @@ impl Comparison {
     pub(super) fn accepts(&self, scalar: Option<&Scalar<'_>>) -> bool {
         match (self, scalar) {
             (Self::Exists(exists), _) => *exists == scalar.is_some(),
+            (Self::Equals(Scalar::Word(wanted)), Some(Scalar::Word(word))) => {
+                wanted == word || is_same_number(wanted, word)
+            }
             (Self::Equals(wanted), Some(scalar)) => wanted == scalar,
             (Self::AnythingBut(refused), Some(_)) => !refused.iter().any(|it| it.accepts(scalar)),
             (Self::Like { pieces, ignores_case: false }, Some(Scalar::Text(text))) => is_like(pieces, text),
@@ -83,6 +86,27 @@ impl Comparison {
             _ => false,
         }
     }
+}
+
+/// Whether two numbers have exactly the same value, as 300 and 3.0e2 do. Doubles would merge long ids.
+fn is_same_number(a: &str, b: &str) -> bool {
+    let has_other_spellings = |text: &str| text.contains(['.', 'e', 'E']) || text == "-0";
+    (has_other_spellings(a) || has_other_spellings(b)) && normalized(a).is_some_and(|a| Some(a) == normalized(b))
+}
+
+/// Whether a number is negative, its digits without outer zeros, and the power of ten of the last digit.
+fn normalized(number: &str) -> Option<(bool, String, i64)> {
+    let unsigned =
+        Some(number.trim_start_matches('-')).filter(|it| it.starts_with(|first: char| first.is_ascii_digit()))?;
+    let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let all = [whole, fraction].concat();
+    let digits = all.trim_end_matches('0');
+    if digits.is_empty() {
+        return Some((false, String::new(), 0));
+    }
+    let power = exponent.parse::<i64>().ok()?.checked_add(whole.len() as i64 - digits.len() as i64)?;
+    Some((number.starts_with('-'), digits.trim_start_matches('0').to_owned(), power))
 }
 
 /// The only member of an object.

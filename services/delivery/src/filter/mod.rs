@@ -4,58 +4,52 @@
 //! |---|---|
 //! | `comparison` | one alternative for a scalar: a literal, or an operator |
 //! | `pattern` | objects of fields, and `$or` |
+//! | `content` | a key, a value or the headers as a rule sees them |
 //!
-//! A rule is ignored if the record has another form than the rule expects. So a filter hides no bad record.
+//! A rule cannot read a record of another form than it expects. The caller decides what becomes of such a record.
 
 mod comparison;
+mod content;
 mod pattern;
 #[cfg(test)]
 mod tests;
 
+use std::cell::Cell;
+
 use weir_json::{Json, Kind};
 use weir_table::entry::Part;
 
-use self::comparison::Scalar;
+pub(crate) use self::content::{Content, headers_as_json};
 use self::pattern::{Pattern, Rule};
 
+const PARTS: [&str; 3] = ["key", "value", "headers"];
 /// Lambda's limits.
 const MAX_PATTERNS: usize = 10;
 const MAX_PATTERN_CHARS: usize = 4096;
 
 /// Patterns of which a record must match one. Without any, every record passes.
 #[derive(Clone, Debug, Default)]
-pub struct Filter(Vec<Pattern>);
-
-/// A key or a value, as a filter sees it.
-#[derive(Clone, Copy)]
-pub(crate) enum Content<'a> {
-    Null,
-    /// Every rule on it is ignored.
-    Opaque,
-    Text(&'a str),
-    Json(Json<'a>),
+pub struct Filter {
+    patterns: Vec<Pattern>,
+    /// Whether a pattern looks at each of [`PARTS`].
+    reads: [bool; 3],
 }
 
-impl<'a> Content<'a> {
-    /// The content of bytes without a schema. Only objects and arrays count as JSON.
-    pub(crate) fn of(bytes: &'a [u8]) -> Self {
-        match Json::parse(bytes).filter(|json| matches!(json.kind(), Kind::Object | Kind::Array)) {
-            Some(json) => Self::Json(json),
-            None => str::from_utf8(bytes).map_or(Self::Opaque, Self::Text),
-        }
-    }
+/// A record as a filter sees it.
+#[derive(Clone, Copy)]
+pub(crate) struct Parts<'a> {
+    pub(crate) key: Content<'a>,
+    pub(crate) value: Content<'a>,
+    pub(crate) headers: Content<'a>,
+}
 
-    fn passes(self, rule: &Rule) -> bool {
-        match (self, rule) {
-            (Self::Null, _) => rule.matches(None, 0) || rule.accepts(Some(&Scalar::Word("null".into()))),
-            (Self::Opaque, _) | (Self::Text(_), Rule::Fields(_)) => true,
-            (Self::Text(text), Rule::OneOf(_)) => rule.accepts(Some(&Scalar::Text(text.into()))),
-            (Self::Json(json), _) => {
-                let has_fields = matches!(json.kind(), Kind::Object | Kind::Array);
-                has_fields != matches!(rule, Rule::Fields(_)) || rule.matches(Some(json), 0)
-            }
-        }
-    }
+/// The outcome for one record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Match,
+    NoMatch,
+    /// No pattern matches, but one would if its rule on this part were ignored.
+    Unreadable(Part),
 }
 
 impl Filter {
@@ -66,22 +60,52 @@ impl Filter {
                 "a delivery takes up to {MAX_PATTERNS} patterns of up to {MAX_PATTERN_CHARS} characters"
             ));
         }
-        patterns.iter().map(|text| parse_one(text)).collect::<Result<_, _>>().map(Self)
+        let patterns: Vec<_> = patterns.iter().map(|text| parse_one(text)).collect::<Result<_, _>>()?;
+        let reads = PARTS.map(|part| patterns.iter().flat_map(Pattern::rules).any(|(name, _)| name == part));
+        Ok(Self { patterns, reads })
     }
 
     /// Whether it has no pattern.
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.patterns.is_empty()
     }
 
     /// Whether a pattern looks at this part.
     pub(crate) fn reads(&self, part: Part) -> bool {
-        self.0.iter().flat_map(Pattern::names).any(|name| name == part.to_string())
+        self.reads[part as usize]
     }
 
-    pub(crate) fn passes(&self, key: Content<'_>, value: Content<'_>) -> bool {
-        let judge = |name: &str, rule: &Rule| if name == "key" { key.passes(rule) } else { value.passes(rule) };
-        self.is_empty() || self.0.iter().any(|pattern| pattern.holds(&judge))
+    pub(crate) fn reads_headers(&self) -> bool {
+        self.reads[2]
+    }
+
+    /// `on_match` gets the index of each pattern that matches.
+    pub(crate) fn judge(&self, parts: Parts<'_>, mut on_match: impl FnMut(usize)) -> Verdict {
+        let unreadable = Cell::new(None);
+        let passes = |name: &str, rule: &Rule, if_unreadable: bool| {
+            let (content, part) = match name {
+                "key" => (parts.key, Some(Part::Key)),
+                "value" => (parts.value, Some(Part::Value)),
+                _ => (parts.headers, None),
+            };
+            content.passes(rule).unwrap_or_else(|| {
+                unreadable.set(part);
+                if_unreadable
+            })
+        };
+        let mut is_match = self.is_empty();
+        for (index, pattern) in self.patterns.iter().enumerate() {
+            if pattern.holds(&|name, rule| passes(name, rule, false)) {
+                is_match = true;
+                on_match(index);
+            }
+        }
+        let could_match = || self.patterns.iter().any(|pattern| pattern.holds(&|name, rule| passes(name, rule, true)));
+        match unreadable.get() {
+            _ if is_match => Verdict::Match,
+            Some(part) if could_match() => Verdict::Unreadable(unreadable.get().unwrap_or(part)),
+            _ => Verdict::NoMatch,
+        }
     }
 }
 
@@ -89,8 +113,15 @@ fn parse_one(text: &str) -> Result<Pattern, String> {
     let json = Json::parse(text.as_bytes()).filter(|json| json.kind() == Kind::Object);
     let json = json.ok_or(r#"the pattern is not an object of JSON: write it like '{"value": {"country": ["DE"]}}'"#)?;
     let pattern = Pattern::parse(json, 0)?;
-    match pattern.names().into_iter().find(|name| !matches!(*name, "key" | "value")) {
-        Some(name) => Err(format!(r#"a pattern begins with "value" or "key": write {{"value": {{{name:?}: ...}}}}"#)),
-        None => Ok(pattern),
+    for (name, rule) in pattern.rules() {
+        if !PARTS.contains(&name) {
+            return Err(format!(
+                r#"a pattern begins with "value", "key" or "headers": write {{"value": {{{name:?}: ...}}}}"#
+            ));
+        }
+        if name == "headers" && matches!(rule, Rule::OneOf(_)) {
+            return Err(r#"a pattern on headers names them: write {"headers": {"tenant": ["a"]}}"#.to_owned());
+        }
     }
+    Ok(pattern)
 }

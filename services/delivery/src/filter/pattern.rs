@@ -1,6 +1,6 @@
 //! The objects of a pattern: all fields must match, and one of the patterns in `$or`.
 
-use weir_json::{Json, Kind};
+use weir_json::{Json, Kind, write_string};
 
 use super::comparison::{Comparison, Scalar};
 
@@ -51,9 +51,10 @@ impl Pattern {
         Ok(pattern)
     }
 
-    /// The names at its top level.
-    pub(super) fn names(&self) -> Vec<&str> {
-        self.fields.iter().map(|(name, _)| &**name).chain(self.alternatives.iter().flat_map(Self::names)).collect()
+    /// The rules at its top level, with their names.
+    pub(super) fn rules(&self) -> Vec<(&str, &Rule)> {
+        let own = self.fields.iter().map(|(name, rule)| (&**name, rule));
+        own.chain(self.alternatives.iter().flat_map(Self::rules)).collect()
     }
 
     /// Whether it matches, if `judge` tells that for each field.
@@ -77,19 +78,51 @@ impl Rule {
     }
 
     /// Judges a field of `outer`. Lambda takes a name with dots for a path too, which passes through arrays.
-    fn matches_field(&self, outer: Option<Json<'_>>, name: &str, depth: usize) -> bool {
+    pub(super) fn matches_field(&self, outer: Option<Json<'_>>, name: &str, depth: usize) -> bool {
         let mut items = outer.into_iter().flat_map(Json::items).peekable();
         if items.peek().is_some() {
             return depth < MAX_DEPTH && items.any(|item| self.matches_field(Some(item), name, depth + 1));
         }
-        let get = |name| outer?.get(name);
-        match (get(name), name.split_once('.')) {
-            (None, Some((first, rest))) => depth < MAX_DEPTH && self.matches_field(get(first), rest, depth + 1),
-            (field, _) => self.matches(field, depth),
+        let field = outer.and_then(|outer| outer.get(name));
+        let (first, rest) = match (field, name.split_once('.'), self) {
+            (None, Some((first, rest)), _) => (first, Some(rest)),
+            (_, _, Self::Fields(_)) => (name, None),
+            (_, _, Self::OneOf(_)) => return self.matches(field, depth),
+        };
+        let inner = if rest.is_some() { outer.and_then(|outer| outer.get(first)) } else { field };
+        let joined = outer.and_then(|outer| with_dotted_members(outer, first, inner));
+        let inner = joined.as_deref().and_then(Json::parse).or(inner);
+        match rest {
+            Some(rest) => depth < MAX_DEPTH && self.matches_field(inner, rest, depth + 1),
+            None => self.matches(inner, depth),
         }
     }
 
     pub(super) fn accepts(&self, scalar: Option<&Scalar<'_>>) -> bool {
         matches!(self, Self::OneOf(comparisons) if comparisons.iter().any(|it| it.accepts(scalar)))
     }
+}
+
+/// The object `inner`, with each member `NAME.rest` of `outer` as its member `rest`. `None` if there is no such member.
+fn with_dotted_members(outer: Json<'_>, name: &str, inner: Option<Json<'_>>) -> Option<Vec<u8>> {
+    let mut joined = Vec::new();
+    let add = |name: &str, value: Json<'_>, joined: &mut Vec<u8>| {
+        joined.push(if joined.is_empty() { b'{' } else { b',' });
+        write_string(name, joined);
+        joined.push(b':');
+        value.write(joined);
+    };
+    for (member, value) in outer.members() {
+        if let Some(rest) = member.as_str().as_deref().and_then(|it| it.strip_prefix(name)?.strip_prefix('.')) {
+            add(rest, value, &mut joined);
+        }
+    }
+    if joined.is_empty() || inner.is_some_and(|inner| inner.kind() == Kind::Array) {
+        return None;
+    }
+    for (member, value) in inner.into_iter().flat_map(Json::members) {
+        add(&member.as_str().unwrap_or_default(), value, &mut joined);
+    }
+    joined.push(b'}');
+    Some(joined)
 }

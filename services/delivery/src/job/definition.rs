@@ -11,11 +11,14 @@ use weir_protocol::ordered::Ordered;
 use crate::api::Obstacle;
 use crate::halt::Halt;
 use crate::position::{Position, Positions};
-use crate::settings::{Options, Settings};
+use crate::settings::{ANY_SUBJECT, Options, Settings};
 use crate::state::{State, Transaction};
 
 /// The prefix of the keys of all definitions.
 pub(crate) const DEFINITIONS: &str = "delivery/";
+/// The key that marks a delivery whose schemas must belong to its topic. It is no field of the definition, because a
+/// node of an earlier release would drop that.
+const OWN_SUBJECTS_KEY: &str = "own-subjects";
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Definition {
@@ -94,6 +97,20 @@ impl Definition {
     /// A key that is deleted with the delivery.
     pub(crate) fn key(&self, rest: &str) -> String {
         format!("job/{}/{rest}", self.id)
+    }
+
+    /// Makes a new delivery decode only with the schemas of its topic.
+    pub(crate) fn keep_to_own_subjects(&self, transaction: &mut Transaction<'_>) {
+        transaction.put(self.key(OWN_SUBJECTS_KEY), &true);
+    }
+
+    /// Whether it decodes with the schemas of all subjects. A delivery of an earlier release goes on doing so, for its
+    /// keys would otherwise change their form.
+    pub(crate) fn takes_any_subject(&self, state: &State) -> Result<bool, Halt> {
+        Ok(match self.options.all("schema-subject") {
+            [] => state.get::<bool>(&self.key(OWN_SUBJECTS_KEY))?.is_none(),
+            subjects => subjects.iter().any(|subject| subject == ANY_SUBJECT),
+        })
     }
 
     /// Raises `round_ms`, also if the clock has gone back.

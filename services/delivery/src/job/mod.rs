@@ -6,10 +6,13 @@
 //! | `definition` | a delivery as it is stored, with its sealed secrets |
 //! | `progress` | its stored positions and totals |
 //! | `redrive`, `fates` | the dead letters that are delivered again; their outcome, and the recent rejections |
+//! | `named_counts`, `matches` | its stored counts with names; those of masks and filters |
 //! | `tally` | this node's positions, counts and halts |
 
 mod definition;
 mod fates;
+mod matches;
+mod named_counts;
 mod node;
 mod progress;
 mod redrive;
@@ -28,10 +31,13 @@ use weir_protocol::ordered::Ordered;
 
 pub(crate) use definition::{DEFINITIONS, Definition};
 pub(crate) use fates::{Fate, Fates};
+use matches::PendingMatches;
+pub(crate) use matches::{Event, matching};
+pub(crate) use named_counts::NamedCounts;
 pub use node::Node;
 pub(crate) use progress::Progress;
 pub(crate) use redrive::{Offsets, Redrive, Selection, Stamp};
-pub use schemas::{SchemaError, Schemas};
+pub use schemas::{Found, SchemaError, Schemas, Subjects, Tie};
 pub(crate) use tally::Tally;
 
 pub(crate) use crate::api::Counts;
@@ -61,6 +67,9 @@ pub(crate) struct Job {
     pub(crate) redrive: Option<Arc<Redrive>>,
     is_redriven: watch::Sender<bool>,
     pub(crate) memory: Share,
+    pub(crate) matches: PendingMatches,
+    /// See [`Definition::takes_any_subject`].
+    pub(crate) takes_any_subject: bool,
     tally: Arc<Mutex<Tally>>,
     is_ending: watch::Receiver<bool>,
 }
@@ -89,6 +98,10 @@ impl Job {
         let client = Client::new(caller.client());
         let fills_files = matches!(settings.target, Target::Table(_) | Target::Files(_));
         let memory = node.memory.share(if fills_files { FILE_WEIGHT } else { 1 });
+        // A redrive tries records that were counted before.
+        let matches =
+            PendingMatches::new(&definition.options, partitions.iter().copied().filter(|_| redrive.is_none()));
+        let takes_any_subject = definition.takes_any_subject(&node.state)?;
         Ok(Self {
             node,
             definition,
@@ -100,6 +113,8 @@ impl Job {
             redrive,
             is_redriven,
             memory,
+            matches,
+            takes_any_subject,
             tally,
             is_ending,
         })
@@ -123,6 +138,7 @@ impl Job {
 
     /// Notes that all records before `positions` are delivered. No position goes back.
     pub(crate) fn advance(&self, positions: &Positions, counts: Counts) {
+        self.count_named(&self.matches.take_before(positions));
         let mut tally = self.tally.lock();
         let counts = tally.count_fates(now_ms(), positions, counts, self.redrive.as_deref());
         tally.advance(now_ms(), positions, counts);
@@ -131,6 +147,11 @@ impl Job {
         {
             self.is_redriven.send_replace(true);
         }
+    }
+
+    /// Adds to the counts with names.
+    pub(crate) fn count_named(&self, counts: &NamedCounts) {
+        self.tally.lock().count_named(counts);
     }
 
     /// Notes the end of the record at `offset`. It is counted when the position of `input` passes it, and so only once.

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Definition, Fates};
+use super::{Definition, Fates, NamedCounts};
 use crate::api::Counts;
 use crate::halt::Halt;
 use crate::position::{Position, Positions};
@@ -18,6 +18,9 @@ pub(crate) struct Progress {
     pub(crate) round: u32,
     pub(crate) positions: Positions,
     pub(crate) counts: Counts,
+    /// Only in a node's news. They are stored under a key of their own.
+    #[serde(skip)]
+    pub(crate) named: NamedCounts,
     /// The times of the last advance, dead letter and gap.
     pub(crate) advanced_ms: Option<i64>,
     pub(crate) letter_ms: Option<i64>,
@@ -46,7 +49,7 @@ impl Progress {
         self.fates.store(self.counts, stored.counts, transaction, &current)?;
         stored.merge(self);
         transaction.put(current.key(KEY), &stored);
-        Ok(())
+        self.named.store(transaction, &current)
     }
 
     pub(crate) fn position(&self, partition: i32) -> Position {

@@ -5,7 +5,7 @@ use std::mem::take;
 
 use weir_protocol::ordered::Ordered;
 
-use super::{Fate, Fates, Progress, Redrive};
+use super::{Fate, Fates, NamedCounts, Progress, Redrive};
 use crate::api::{Counts, Obstacle};
 use crate::halt::Halt;
 use crate::position::{Positions, partition_of};
@@ -114,11 +114,17 @@ impl Tally {
         self.totals += counts;
     }
 
+    pub(super) fn count_named(&mut self, counts: &NamedCounts) {
+        self.has_news |= !counts.is_empty();
+        self.progress.named.merge(counts);
+    }
+
     /// Hands out the progress that is to be stored, if there is any.
     pub(crate) fn take_news(&mut self) -> Option<Progress> {
         take(&mut self.has_news).then(|| Progress {
             counts: take(&mut self.progress.counts),
             fates: take(&mut self.progress.fates),
+            named: take(&mut self.progress.named),
             ..self.progress.clone()
         })
     }
@@ -127,6 +133,7 @@ impl Tally {
     pub(crate) fn keep_news(&mut self, news: &Progress) {
         self.progress.counts += news.counts;
         self.progress.fates.merge(&news.fates);
+        self.progress.named.merge(&news.named);
         self.has_news = true;
     }
 

@@ -65,6 +65,7 @@ impl Session {
         self.fix_start(&mut new, settings.from).await?;
         self.complete(&mut new, options, &settings).await?;
         let on_existing = targets::notes_on_existing(&self.node, &new, &settings).await;
+        let mask_notes = self.check_masks(None, &new, &settings).await?;
         host.create_state_topic().await.map_err(failed)?;
         let line = format!("created delivery {} of topic {topic} with {options:?}", new.name);
         let checked = writers(&known);
@@ -73,12 +74,15 @@ impl Session {
             if owns_place(&new) && !writers(&transaction.scan(DEFINITIONS)?).is_subset(&checked) {
                 return Err(overtaken());
             }
-            replace(transaction, None, &new)
+            replace(transaction, None, &new)?;
+            new.keep_to_own_subjects(transaction);
+            Ok(())
         })
         .await?;
         let mut changed = self.settle(&new, true).await;
         changed.notes.extend(on_existing);
         changed.notes.extend(targets::notes(&new, &settings));
+        changed.notes.extend(mask_notes);
         Ok(changed)
     }
 
@@ -100,6 +104,7 @@ impl Session {
             self.fix_start(&mut new, settings.from).await?;
         }
         self.complete(&mut new, &options, &settings).await?;
+        let mask_notes = self.check_masks(Some(&old), &new, &settings).await?;
         let is_restored = old.topic_id != new.topic_id && host.is_restored_from(new.topic_id, old.topic_id);
         if old.topic_id != new.topic_id {
             new.former_topic_id = is_restored.then_some(old.topic_id);
@@ -123,6 +128,7 @@ impl Session {
         let mut changed = self.settle(&new, true).await;
         changed.notes.extend(note);
         changed.notes.extend(targets::notes(&new, &settings));
+        changed.notes.extend(mask_notes);
         Ok(changed)
     }
 

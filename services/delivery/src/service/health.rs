@@ -8,7 +8,7 @@ use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::board::{Board, Slot};
 use crate::api::Obstacle;
-use crate::job::{Definition, Fates, Progress};
+use crate::job::{Definition, Fates, NamedCounts, Progress, matching};
 
 /// A shorter wait is only a note: a target that restarts is no reason for an alarm.
 const MAX_WAIT: Duration = Duration::from_secs(60);
@@ -70,6 +70,19 @@ pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &F
              delivery redrive {name}`"
         ),
     })
+}
+
+/// The masks that have never matched, and the schemas that were not used. They are notes: a field may be rare.
+pub(super) fn of_matches(definition: &Definition, counts: &NamedCounts) -> Vec<Trouble> {
+    let matching = matching(&definition.options, counts);
+    let troubles = matching.warnings().map(|warning| Trouble {
+        facts: Facts::default(),
+        severity: Severity::Note,
+        what: format!("delivery {}: {}", definition.name, warning.what),
+        effect: warning.effect.to_owned(),
+        next: warning.next,
+    });
+    troubles.collect()
 }
 
 fn of_share(slot: &Slot, now_ms: i64) -> Option<Trouble> {

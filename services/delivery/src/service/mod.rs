@@ -13,6 +13,7 @@
 //! | `health` | troubles and metrics |
 //! | `survey` | asks all nodes: for descriptions, and whether they follow a change |
 //! | `rules`, `restart` | the definitions that are refused; a new start that repeats no record |
+//! | `mask_rules`, `mask_check` | the masks that are refused or warned of; their trial on schemas and records |
 //! | `commands`, `define`, `delete` | the commands and their rights; `create` and `alter`; `delete` |
 //! | `redrive` | `redrive` |
 //!
@@ -26,6 +27,8 @@ mod define;
 mod delete;
 mod health;
 mod identity;
+mod mask_check;
+mod mask_rules;
 mod member;
 mod redrive;
 mod restart;

@@ -20,7 +20,7 @@ use super::board::{Board, Slot, View};
 use super::runner::Runner;
 use super::{health, topic};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, Fates, Node, Progress};
+use crate::job::{DEFINITIONS, Definition, Fates, NamedCounts, Node, Progress};
 
 /// Interval at which the holds and the troubles follow the stored progress.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
@@ -103,6 +103,7 @@ impl Supervisor {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
                 let fates = Fates::load(&self.node.state, definition)?;
                 troubles.extend(health::of_letters(definition, &progress, &fates, now_ms()));
+                troubles.extend(health::of_matches(definition, &NamedCounts::load(&self.node.state, definition)?));
             }
         }
         self.node.host.hold(holds);

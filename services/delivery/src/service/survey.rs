@@ -12,7 +12,7 @@ use super::board::Report;
 use super::{redrive, targets, topic};
 use crate::api::{Asked, Command, Description, Obstacle, PartitionProgress, Status};
 use crate::halt::Halt;
-use crate::job::{Definition, Fates, Node, Progress, Redrive};
+use crate::job::{Definition, Fates, NamedCounts, Node, Progress, Redrive, matching};
 
 /// Time for all nodes to follow a change. It outlasts the end of a job.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -93,6 +93,7 @@ async fn describe_one(
     let lag: Option<u64> = partitions.iter().map(|partition| partition.lag).sum();
     Ok(Description {
         place: targets::place(node, &definition),
+        matching: matching(&definition.options, &NamedCounts::load(&node.state, &definition)?),
         name: definition.name,
         topic: definition.topic,
         owner: definition.owner.name,

@@ -32,11 +32,13 @@ pub use files::{Compression, FileFormat, FilesSettings, MAX_FOLDER_VALUE_BYTES};
 pub use flag::{Flag, Section, Takes};
 pub use kind::Kind;
 pub use options::{MAX_VALUE_BYTES, Options};
+pub(crate) use records::ANY_SUBJECT;
 pub use records::Start;
 pub use search::{DocumentId, SearchLogin, SearchSettings};
 pub use table::{CatalogLogin, CatalogSettings, Columns, NAMESPACE, OAuth, TableSettings};
 pub use template::{Field, Part, Template};
 use values::Values;
+use weir_table::entry::PartFormat;
 use weir_table::mask::Mask;
 
 use crate::filter::Filter;
@@ -71,6 +73,10 @@ pub struct Settings {
     pub filters: Filter,
     /// The fields that are left out or hashed.
     pub mask: Mask,
+    /// The formats of keys and of values.
+    pub formats: [PartFormat; 2],
+    /// The subjects whose schemas are used besides those of the topic.
+    pub subjects: Vec<String>,
     /// The topic for records that are set aside.
     pub dead_letters: String,
     /// The certificates (PEM) of the private CAs that the target is trusted by.
@@ -104,10 +110,13 @@ impl Settings {
         let kind = options.kind()?;
         options.check(kind)?;
         let values = &Values(options);
+        let mask = records::mask(values)?;
         Ok(Self {
             from: records::start(values, kind)?,
             filters: records::filters(values)?,
-            mask: records::mask(values)?,
+            formats: records::formats(values, &mask)?,
+            subjects: values.all("schema-subject").to_vec(),
+            mask,
             dead_letters: records::dead_letters(values, name, topic)?,
             ca_pem: access::ca_pem(values)?,
             target: match kind {
@@ -131,6 +140,11 @@ impl Target {
             Self::Topic(_) | Self::Http(_) | Self::Lambda(_) => true,
             Self::Search(search) => search.is_keyed(),
         }
+    }
+
+    /// Whether a later record replaces the one with the same key: in an index by key, or in a table's newest rows.
+    pub(crate) fn is_keyed(&self) -> bool {
+        matches!(self, Self::Table(_)) || matches!(self, Self::Search(search) if search.is_keyed())
     }
 
     /// Returns its kind.

@@ -119,7 +119,12 @@ impl Options {
         Ok(())
     }
 
-    fn all(&self, name: &str) -> &[String] {
+    /// Returns each mask's option and path, in the order of the paths' indexes.
+    pub(crate) fn masks(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        MASKS.into_iter().flat_map(|name| self.all(name).iter().map(move |path| (name, path.as_str())))
+    }
+
+    pub(crate) fn all(&self, name: &str) -> &[String] {
         self.0.get(name).map(Vec::as_slice).unwrap_or_default()
     }
 

@@ -2,7 +2,8 @@
 
 use weir_admin::log_position::LogPosition;
 use weir_client::host::SCHEMAS_TOPIC;
-use weir_table::mask::Mask;
+use weir_table::entry::{Part, PartFormat};
+use weir_table::mask::{Mask, Rule};
 
 use super::values::{Values, word};
 use super::{Flag, Kind, Section, Takes};
@@ -13,6 +14,9 @@ pub(super) const HASH_KEY: &str = "hash-key-file";
 /// Longest name of a delivery. It leaves room for the names of its group and its dead-letter topic.
 pub(super) const MAX_NAME_BYTES: usize = 200;
 const MAX_TOPIC_BYTES: usize = 249;
+/// The value of `--schema-subject` that stands for all subjects.
+pub(crate) const ANY_SUBJECT: &str = "*";
+const FORMATS: Takes = Takes::Choice(&["auto", "bytes", "string", "json", "int", "long", "double", "uuid"]);
 
 pub(super) const SECTION: Section = Section {
     heading: "Records",
@@ -22,6 +26,15 @@ pub(super) const SECTION: Section = Section {
             Takes::One("WHEN"),
             Kind::ALL,
             "beginning, end, a time or an age; a new delivery starts at the beginning, but --http and --lambda at the end",
+        ),
+        Flag::new("key-format", FORMATS, Kind::ALL, "How keys were serialized; only auto decodes with schemas")
+            .or("auto"),
+        Flag::new("value-format", FORMATS, Kind::ALL, "The same for values").or("auto"),
+        Flag::new(
+            "schema-subject",
+            Takes::Many("SUBJECT"),
+            Kind::ALL,
+            "Also decode with the schemas of this subject, or of all with '*'; may be repeated",
         ),
         Flag::new(
             "filter",
@@ -94,6 +107,24 @@ pub(super) fn target_topic(values: &Values<'_>, name: &str, topic: &str) -> Resu
 
 pub(super) fn is_internal(topic: &str) -> bool {
     topic.starts_with("__") || topic == SCHEMAS_TOPIC
+}
+
+/// The formats of keys and of values.
+pub(super) fn formats(values: &Values<'_>, mask: &Mask) -> Result<[PartFormat; 2], String> {
+    use PartFormat::{Auto, Bytes, Double, Int, Json, Long, Uuid};
+    let read = |part: Part| {
+        let option = format!("{part}-format");
+        let format = values.choice(&option, &[Auto, Bytes, PartFormat::String, Json, Int, Long, Double, Uuid])?;
+        if matches!(part.rule(mask), Rule::Within(_)) && !matches!(format, Auto | Json) {
+            return Err(format!("with this --{option}, a {part} has no fields to mask: mask `{part}` as a whole"));
+        }
+        Ok(format)
+    };
+    let formats = [read(Part::Key)?, read(Part::Value)?];
+    if values.0.has("schema-subject") && !formats.contains(&Auto) {
+        return Err("--schema-subject needs the format auto for keys or for values".to_owned());
+    }
+    Ok(formats)
 }
 
 pub(super) fn dead_letters(values: &Values<'_>, name: &str, topic: &str) -> Result<String, String> {

@@ -1,11 +1,12 @@
 //! Finds the schemas that records name, before their payload or in a header.
 //!
-//! Any bytes may begin like a tag. They count as one only if the registry knows the id and, for a key, the payload fits.
-//! A tag in a header is no accident, so an unknown id there makes the record bad.
+//! Any bytes may begin like a tag. They count as one only if the schema belongs to the topic and, for a key, the payload
+//! fits. Eight bytes may be a long from 16,777,216 upwards, so they need a closer [`Tie`]: a schema that is registered
+//! for something else then changes no key. A tag in a header is no accident, so a wrong id there makes the record bad.
 
 use std::sync::Arc;
 
-use ahash::{AHashMap, AHashSet};
+use ahash::AHashMap;
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
@@ -13,135 +14,200 @@ use weir_protocol::records::Record;
 use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
 use weir_schema::{Format, Schema};
 use weir_table::entry::{BadRecord, Entry, Framing, Part};
+use weir_table::mask::{Mask, SchemaRule};
 
 use crate::halt::Halt;
-use crate::job::SchemaError;
+use crate::job::{Found, SchemaError, Tie};
 
-/// Most schemas that are kept from one chunk to the next.
-const MAX_KEPT_SCHEMAS: usize = 64;
+/// Most schemas that are kept from one chunk to the next, and most rules for the messages of each.
+const MAX_KEPT: usize = 64;
 /// Most questions to the registry at once. Binary data may look like thousands of ids.
 const MAX_LOOKUPS: usize = 256;
 
-/// The registry's answer for an id under a subject.
-pub(super) type Lookup<'a> = BoxFuture<'a, Result<Arc<Schema>, SchemaError>>;
+/// The registry's answer for an id.
+pub(super) type Lookup<'a> = BoxFuture<'a, Result<Found, SchemaError>>;
 
-/// The schemas of one part of a topic's records. An unknown id is not remembered: it may be the next to be registered.
+/// A schema that the owner may read.
+struct Known {
+    schema: Arc<Schema>,
+    tie: Tie,
+    versions: Vec<Arc<Schema>>,
+    /// The mask's rule for each message.
+    rules: Mutex<AHashMap<Vec<u32>, Option<Arc<SchemaRule>>>>,
+}
+
+impl Known {
+    fn rule(&self, mask: &Mask, part: Part, message: &[u32]) -> Option<Arc<SchemaRule>> {
+        let mut rules = self.rules.lock();
+        if let Some(rule) = rules.get(message) {
+            return rule.clone();
+        }
+        if rules.len() == MAX_KEPT {
+            rules.clear();
+        }
+        let rule = SchemaRule::new(mask, part, &self.schema, message, &self.versions).map(Arc::new);
+        rules.insert(message.to_vec(), rule.clone());
+        rule
+    }
+}
+
+/// The schemas of one part of a topic's records. An unknown or foreign id is not remembered: it may be the next to be
+/// registered for the topic.
 pub(super) struct SchemaCache {
     part: Part,
-    subject: String,
-    kept: Mutex<AHashMap<SchemaId, Arc<Schema>>>,
+    kept: Mutex<AHashMap<SchemaId, Arc<Known>>>,
 }
 
 impl SchemaCache {
-    pub(super) fn new(topic: &str, part: Part) -> Self {
-        Self { part, subject: format!("{topic}-{part}"), kept: Mutex::default() }
+    pub(super) fn new(part: Part) -> Self {
+        Self { part, kept: Mutex::default() }
     }
 
     /// Gets every schema that `entries` name. The registry is not asked unless one of them has a new id.
     pub(super) async fn framer_for<'a>(
-        &'a self,
+        &self,
         entries: &[Entry],
-        look_up: impl Fn(SchemaId, &'a str) -> Lookup<'a>,
+        look_up: impl Fn(SchemaId) -> Lookup<'a>,
     ) -> Result<Framer, Halt> {
-        let (mut schemas, missing) = self.kept_and_missing(entries);
-        for ids in missing.chunks(MAX_LOOKUPS) {
-            let lookups: Vec<_> = ids.iter().map(|id| look_up(*id, &self.subject)).collect();
-            for (id, answer) in ids.iter().zip(join_all(lookups).await) {
-                match answer {
-                    Ok(schema) => {
-                        self.keep(*id, &schema);
-                        schemas.insert(*id, schema);
+        let mut schemas = self.kept.lock().clone();
+        for ids in self.missing(entries, &schemas).chunks(MAX_LOOKUPS) {
+            let lookups: Vec<_> = ids.iter().map(|(id, _)| look_up(*id)).collect();
+            for (&(id, may_be_longs), answer) in ids.iter().zip(join_all(lookups).await) {
+                let cause = match answer {
+                    Ok(Found { schema, tie, versions, denial: None }) => {
+                        let known = Arc::new(Known { schema, tie, versions, rules: Mutex::default() });
+                        self.keep(id, &known);
+                        schemas.insert(id, known);
+                        continue;
                     }
-                    Err(SchemaError::Unknown(_)) => {}
-                    Err(SchemaError::Denied(cause)) => {
-                        let cause = format!("the delivery's owner may not read the schema {id}: {cause}");
-                        return Err(Halt::wait(
-                            cause,
-                            "allow Read on the topic that has the name of the schema's subject",
-                        ));
-                    }
+                    Ok(Found { tie, .. }) if !is_used(tie, self.part, may_be_longs) => continue,
+                    Err(SchemaError::Unknown(_)) => continue,
+                    Ok(Found { denial: Some(cause), .. }) | Err(SchemaError::Denied(cause)) => cause,
                     Err(SchemaError::Away(cause)) => {
                         return Err(Halt::wait(
                             format!("the schema registry does not answer: {cause}"),
                             "see `weir health`",
                         ));
                     }
-                }
+                };
+                let cause = format!("the delivery's owner may not read the schema {id}: {cause}");
+                return Err(Halt::wait(cause, "allow Read on the topic that has the name of the schema's subject"));
             }
         }
         Ok(Framer { part: self.part, schemas, last: None })
     }
 
-    fn kept_and_missing(&self, entries: &[Entry]) -> (AHashMap<SchemaId, Arc<Schema>>, Vec<SchemaId>) {
-        let (kept, mut previous) = (self.kept.lock().clone(), None);
-        let ids = entries
-            .iter()
-            .filter_map(|entry| Frame::read(header_tag(self.part, &entry.record), self.part.of(&entry.record)?));
-        let ids = ids.map(|frame| frame.id).filter(|id| previous.replace(*id) != Some(*id));
-        // Small numbers in eight bytes, which are common keys, look like the id 0. No registry gives that out.
-        let missing: AHashSet<_> =
-            ids.filter(|id| !matches!(id, SchemaId::Number(..=0)) && !kept.contains_key(id)).collect();
-        (kept, missing.into_iter().collect())
+    /// The ids that are not `kept`, each with whether all its records may be longs.
+    fn missing(&self, entries: &[Entry], kept: &AHashMap<SchemaId, Arc<Known>>) -> Vec<(SchemaId, bool)> {
+        let tags = entries.iter().filter_map(|entry| {
+            let header = header_tag(self.part, &entry.record);
+            let data = self.part.of(&entry.record)?;
+            Some((Frame::read(header, data)?.id, may_be_long(header, data)))
+        });
+        let mut previous = None;
+        let mut missing = AHashMap::new();
+        for (id, may_be_long) in tags.filter(|tag| previous.replace(*tag) != Some(*tag)) {
+            // Small numbers in eight bytes, which are common keys, look like the id 0. No registry gives that out.
+            if !matches!(id, SchemaId::Number(..=0)) && !kept.contains_key(&id) {
+                *missing.entry(id).or_insert(true) &= may_be_long;
+            }
+        }
+        missing.into_iter().collect()
     }
 
-    fn keep(&self, id: SchemaId, schema: &Arc<Schema>) {
+    fn keep(&self, id: SchemaId, known: &Arc<Known>) {
+        if known.tie == Tie::Foreign {
+            return;
+        }
         let mut kept = self.kept.lock();
-        if kept.len() == MAX_KEPT_SCHEMAS {
+        // A new version may have renamed a masked field, so the rules of the earlier ones are made again.
+        kept.retain(|_, other| other.versions.len() >= known.versions.len());
+        if kept.len() == MAX_KEPT {
             kept.clear();
         }
-        kept.insert(id, schema.clone());
+        kept.insert(id, known.clone());
     }
 }
 
 /// The schemas of one part in one chunk.
 pub(super) struct Framer {
-    part: Part,
-    schemas: AHashMap<SchemaId, Arc<Schema>>,
+    pub(super) part: Part,
+    schemas: AHashMap<SchemaId, Arc<Known>>,
     /// The last tag with its meaning. Most records repeat it.
-    last: Option<(Bytes, Arc<Framing>)>,
+    last: Option<(Bytes, Arc<Framing>, Tie)>,
 }
 
 impl Framer {
-    pub(super) fn attach(&mut self, entry: &mut Entry) -> Result<(), BadRecord> {
-        let Some(data) = self.part.of(&entry.record) else { return Ok(()) };
-        let header = header_tag(self.part, &entry.record);
-        match (self.read(header, data), self.part) {
-            (None, part) if header.is_some() => {
-                return Err(BadRecord(format!("the header of the {part}'s schema names none that the registry has")));
+    /// Gives the part its schema. Returns whether it stays bytes only because that schema is not the topic's.
+    pub(super) fn attach(&mut self, entry: &mut Entry, mask: &Mask) -> Result<bool, BadRecord> {
+        let part = self.part;
+        let Some(data) = part.of(&entry.record) else { return Ok(false) };
+        let header = header_tag(part, &entry.record);
+        let Some((framing, tie)) = self.read(header, data, mask) else {
+            let unknown = || BadRecord(format!("the header of the {part}'s schema names none that the registry has"));
+            return if header.is_some() { Err(unknown()) } else { Ok(false) };
+        };
+        let may_be_long = may_be_long(header, data);
+        if !is_used(tie, part, may_be_long) {
+            let is_undecoded = !(may_be_long && tie == Tie::Foreign) && fits(&framing, data);
+            if header.is_some() || is_undecoded && framing.rule.as_ref().is_some_and(|rule| !rule.is_keep()) {
+                let id = framing.id;
+                return Err(BadRecord(format!(
+                    "the {part} names schema {id}, which is not registered for the topic: see --schema-subject"
+                )));
             }
-            (framing, Part::Key) => entry.key_schema = framing.filter(|it| header.is_some() || fits(it, data)),
-            (framing, Part::Value) => entry.value_schema = framing,
+            return Ok(is_undecoded);
         }
-        Ok(())
+        let must_fit = header.is_none() && (part == Part::Key || may_be_long && tie != Tie::Own);
+        let framing = Some(framing).filter(|framing| !must_fit || fits(framing, data));
+        match part {
+            Part::Key => entry.key_schema = framing,
+            Part::Value => entry.value_schema = framing,
+        }
+        Ok(false)
     }
 
-    fn read(&mut self, header: Option<&[u8]>, data: &[u8]) -> Option<Arc<Framing>> {
-        if let Some((tag, framing)) = &self.last
+    fn read(&mut self, header: Option<&[u8]>, data: &[u8], mask: &Mask) -> Option<(Arc<Framing>, Tie)> {
+        if let Some((tag, framing, tie)) = &self.last
             && header.is_some() == (framing.payload_start == 0)
             && header.unwrap_or(data).starts_with(tag)
         {
-            return Some(framing.clone());
+            return Some((framing.clone(), *tie));
         }
         let frame = Frame::read(header, data)?;
-        let schema = self.schemas.get(&frame.id)?;
+        let known = self.schemas.get(&frame.id)?;
+        let Known { schema, tie, .. } = &**known;
         let framed_as = |format| {
             let (message, payload) = frame.content(format).ok()?;
-            Some(Arc::new(Framing {
-                id: frame.id,
-                schema: schema.clone(),
-                message,
-                payload_start: data.len() - payload.len(),
-            }))
+            let payload_start = data.len() - payload.len();
+            Some(Framing { id: frame.id, schema: schema.clone(), message, payload_start, rule: None })
         };
+        let with_rule =
+            |framing: Framing| Arc::new(Framing { rule: known.rule(mask, self.part, &framing.message), ..framing });
         let has_message =
-            |it: &Arc<Framing>| schema.format() != Format::Protobuf || schema.record_name(&it.message).is_some();
-        let Some(framing) = framed_as(schema.format()).filter(has_message) else {
+            |it: &Framing| schema.format() != Format::Protobuf || schema.record_name(&it.message).is_some();
+        let Some(framing) = framed_as(schema.format()).filter(has_message).map(with_rule) else {
             // The client of kafkajs writes no path of a message.
-            let bare = framed_as(Format::Avro).filter(|_| header.is_none());
-            return bare.clone().filter(|it| fits(it, data)).or_else(|| framed_as(schema.format())).or(bare);
+            let bare = || framed_as(Format::Avro).filter(|_| header.is_none());
+            let framing = bare().filter(|it| fits(it, data)).or_else(|| framed_as(schema.format())).or_else(bare)?;
+            return Some((with_rule(framing), *tie));
         };
-        self.last = Some((Bytes::copy_from_slice(header.unwrap_or(&data[..framing.payload_start])), framing.clone()));
-        Some(framing)
+        let tag = Bytes::copy_from_slice(header.unwrap_or(&data[..framing.payload_start]));
+        self.last = Some((tag, framing.clone(), *tie));
+        Some((framing, *tie))
+    }
+}
+
+fn may_be_long(header: Option<&[u8]>, data: &[u8]) -> bool {
+    header.is_none() && data.len() == size_of::<i64>()
+}
+
+/// Whether a schema with this tie may decode the part.
+fn is_used(tie: Tie, part: Part, may_be_long: bool) -> bool {
+    tie >= match (may_be_long, part) {
+        (false, _) => Tie::Shared,
+        (true, Part::Value) => Tie::Topic,
+        (true, Part::Key) => Tie::Accepted,
     }
 }
 

@@ -7,7 +7,9 @@
 //! | file | owns |
 //! |---|---|
 //! | `chunk`, `piece` | the unit that a target gets; fetched batches, unpacked within a bound |
-//! | `framing`, `sieve` | the schemas that records name; the way from a piece to a chunk |
+//! | `framing`, `decoder` | the schemas that records name; the formats and schemas of both parts |
+//! | `selection`, `sieve` | the filters' decision on a record; the way from a piece to a chunk |
+//! | `sample` | a mask tried on a topic's newest records |
 //! | `fetch`, `leaders` | one exchange with a leader; the requests in flight |
 //! | `cursor`, `answers` | the state of one partition, and how answers change it |
 //! | `scan`, `written` | a fixed range of a topic; the records that have a dead letter already |
@@ -18,12 +20,15 @@
 mod answers;
 mod chunk;
 mod cursor;
+mod decoder;
 mod fetch;
 mod framing;
 mod leaders;
 mod piece;
 mod replay;
+mod sample;
 mod scan;
+mod selection;
 mod sieve;
 #[cfg(test)]
 mod tests;
@@ -43,6 +48,7 @@ use self::leaders::{Leaders, SILENCE, next_done};
 use self::piece::Piece;
 use self::replay::Replay;
 pub(crate) use self::replay::{count_letters, preview};
+pub(crate) use self::sample::{Sample, Sampler};
 use self::sieve::Sieve;
 use self::written::Written;
 use crate::halt::Halt;

@@ -4,21 +4,17 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use weir_json::Json;
 use weir_protocol::records::RecordError;
-use weir_table::change::is_null;
 use weir_table::entry::{BadRecord, Entry, Part};
-use weir_table::mask::Mask;
+use weir_table::mask::Matches;
 
 use super::chunk::Chunk;
-use super::framing::{Framer, SchemaCache};
+use super::decoder::{Decoder, Framers};
 use super::piece::{CHUNK_BYTES, Piece, Room};
-use crate::filter::Content;
+use super::selection::select;
 use crate::halt::Halt;
-use crate::job::Job;
+use crate::job::{Event, Job};
 use crate::letters::{Letter, MAX_RECORD_BYTES, detached};
-use crate::settings::{Columns, EventShape, HttpSettings, LambdaSettings, SchemaFormat, Settings, Target};
 
 /// Most bytes that are unpacked or filtered without a change of thread.
 const INLINE_BYTES: usize = 64 << 10;
@@ -29,19 +25,12 @@ const LEAST_RECORD_BYTES: usize = 8 << 20;
 
 pub(super) struct Sieve {
     job: Arc<Job>,
-    /// One for each part that is not passed on as bytes.
-    caches: Vec<SchemaCache>,
-    filters_keys: bool,
-    filters_values: bool,
+    decoder: Decoder,
 }
 
 impl Sieve {
     pub(super) fn new(job: &Arc<Job>) -> Self {
-        let parts = [Part::Key, Part::Value];
-        let decoded = parts.into_iter().filter(|part| needs_schema(&job.settings, *part));
-        let caches = decoded.map(|part| SchemaCache::new(&job.definition.topic, part)).collect();
-        let [filters_keys, filters_values] = parts.map(|part| job.settings.filters.reads(part));
-        Self { job: job.clone(), caches, filters_keys, filters_values }
+        Self { job: job.clone(), decoder: Decoder::new(&job.definition.topic, &job.settings, job.takes_any_subject) }
     }
 
     /// Returns the next chunk, and the rest of the piece.
@@ -51,14 +40,7 @@ impl Sieve {
             let topic = &self.job.definition.topic;
             Halt::wait(format!("{topic}-{partition} is damaged at offset {offset}: {error}"), "see `weir health`")
         })?;
-        let mut framers = Vec::new();
-        for cache in &self.caches {
-            framers.push(
-                cache
-                    .framer_for(&chunk.entries, |id, subject| node.schemas.get(&*self.job.caller, id, subject))
-                    .await?,
-            );
-        }
+        let framers = self.decoder.framers(&*node.schemas, &*self.job.caller, &chunk.entries).await?;
         if chunk.size_bytes <= INLINE_BYTES {
             return Ok((self.sift(chunk, framers), piece));
         }
@@ -86,11 +68,12 @@ impl Sieve {
         }
     }
 
-    fn sift(&self, mut chunk: Chunk, mut framers: Vec<Framer>) -> Chunk {
+    fn sift(&self, mut chunk: Chunk, mut framers: Framers) -> Chunk {
+        let matches = self.job.matches.of(chunk.partition);
         let count = chunk.entries.len();
         let is_mirror = self.job.definition.is_mirror();
         chunk.entries.retain_mut(|entry| {
-            match framers.iter_mut().try_for_each(|framer| framer.attach(entry)).and_then(|()| self.passes(entry)) {
+            match self.passes(entry, &mut framers, matches) {
                 Ok(true) => return true,
                 Ok(false) => chunk.filtered += 1,
                 Err(cause) => chunk.letters.push(Letter::new(chunk.partition, &entry.record, cause)),
@@ -108,37 +91,29 @@ impl Sieve {
         chunk
     }
 
-    fn passes(&self, entry: &Entry) -> Result<bool, BadRecord> {
-        let Settings { filters, target, .. } = &self.job.settings;
-        if filters.is_empty() {
-            return Ok(true);
+    fn passes(
+        &self,
+        entry: &mut Entry,
+        framers: &mut Framers,
+        matches: Option<&Arc<Matches>>,
+    ) -> Result<bool, BadRecord> {
+        let settings = &self.job.settings;
+        let offset = entry.record.offset;
+        let note = |event: Event| matches.iter().for_each(|matches| matches.note(offset, &[event.index()]));
+        let is_undecoded = framers.attach(entry, &settings.mask)?;
+        if !settings.filters.is_empty() {
+            note(Event::FiltersChecked);
+            if !select(settings, entry, is_undecoded, |index| note(Event::FilterMatched(index)))? {
+                return Ok(false);
+            }
         }
-        let text = |part, is_read| if is_read { entry.text(part, &Mask::default()) } else { Ok(None) };
-        let (key, value) = (text(Part::Key, self.filters_keys)?, text(Part::Value, self.filters_values)?);
-        // Without its tombstone, a deleted key would stay in an index, in a compacted topic, or in the view of the newest rows.
-        let deletes = match &entry.record.value {
-            None => matches!(target, Target::Table(_) | Target::Topic(_) | Target::Search(_)),
-            Some(value) => matches!(target, Target::Table(_)) && entry.record.key.is_some() && is_null(value),
-        };
-        let value = if deletes { Content::Opaque } else { content(entry, Part::Value, value.as_ref()) };
-        Ok(filters.passes(content(entry, Part::Key, key.as_ref()), value))
+        for part in [Part::Key, Part::Value].into_iter().filter(|part| is_undecoded[*part as usize]) {
+            note(Event::Undecoded(part));
+        }
+        if !settings.mask.is_empty() {
+            note(Event::MasksChecked);
+            entry.matches = matches.cloned();
+        }
+        Ok(true)
     }
-}
-
-fn content<'a>(entry: &Entry, part: Part, text: Option<&'a Bytes>) -> Content<'a> {
-    let Some(text) = text else { return Content::Null };
-    entry.framing(part).and_then(|_| Json::parse(text)).map_or_else(|| Content::of(text), Content::Json)
-}
-
-/// Whether anything looks inside this part of a record.
-fn needs_schema(settings: &Settings, part: Part) -> bool {
-    let takes_bytes = match &settings.target {
-        Target::Table(table) => matches!(table.columns, Columns::Bytes) && !table.is_mirror,
-        Target::Http(HttpSettings { calls, .. }) | Target::Lambda(LambdaSettings { calls, .. }) => {
-            matches!((&calls.event, &calls.schema_format), (EventShape::Lambda, SchemaFormat::Raw))
-        }
-        Target::Topic(_) => true,
-        Target::Files(_) | Target::Search(_) => false,
-    };
-    !takes_bytes || settings.filters.reads(part) || !part.rule(&settings.mask).is_keep()
 }

@@ -8,11 +8,12 @@ use weir_protocol::records::{BatchBuilder, Record, TimestampType};
 use weir_schema::frame::{SchemaId, VALUE_HEADER};
 use weir_schema::{Format, Origin, Schema};
 use weir_table::entry::{Entry, Part};
+use weir_table::mask::Mask;
 
 use super::framing::{Lookup, SchemaCache};
 use super::piece::Room;
 use super::*;
-use crate::job::SchemaError;
+use crate::job::{Found, SchemaError, Tie};
 use crate::letters::Letter;
 
 const ROOM: Room = Room { batch_bytes: 10_000, record_bytes: 500_000, streams: false };
@@ -79,12 +80,20 @@ fn damage_is_an_error_after_the_records_before_it() {
     assert!(piece.unpack(ROOM).is_err());
 }
 
-/// Has an Avro string as 1 and a Protobuf message as 2, and is away for 0 and 9.
-fn look_up(id: SchemaId, _: &str) -> Lookup<'_> {
-    let parse = |format, text| Ok(Arc::new(Schema::parse(format, text, &[], Origin::New).unwrap()));
+/// Has an Avro string as 1 and a Protobuf message as 2, and is away for 0 and 9. The ids 3 to 5 are Avro strings with
+/// looser ties, and the owner may not read 6.
+fn look_up(id: SchemaId) -> Lookup<'static> {
+    let found = |format, text, tie| {
+        let schema = Arc::new(Schema::parse(format, text, &[], Origin::New).unwrap());
+        Ok(Found { schema, tie, versions: Vec::new(), denial: (id == SchemaId::Number(6)).then(String::new) })
+    };
+    let string = |tie| found(Format::Avro, r#""string""#, tie);
     Box::pin(ready(match id {
-        SchemaId::Number(1) => parse(Format::Avro, r#""string""#),
-        SchemaId::Number(2) => parse(Format::Protobuf, r#"syntax = "proto3"; message M { string a = 1; }"#),
+        SchemaId::Number(1) => string(Tie::Own),
+        SchemaId::Number(2) => found(Format::Protobuf, r#"syntax = "proto3"; message M { string a = 1; }"#, Tie::Own),
+        SchemaId::Number(3) => string(Tie::Topic),
+        SchemaId::Number(4 | 6) => string(Tie::Shared),
+        SchemaId::Number(5) => string(Tie::Foreign),
         SchemaId::Number(0 | 9) => Err(SchemaError::Away(String::new())),
         _ => Err(SchemaError::Unknown(String::new())),
     }))
@@ -95,8 +104,10 @@ fn framed(part: Part, tag: Option<&'static [u8]>, data: &'static [u8]) -> Result
     let headers = tag.map(|tag| (VALUE_HEADER.into(), Some(tag.into()))).into_iter().collect();
     let mut entries =
         [Entry::new(Record { key: Some(data.into()), headers, ..record(0, data) }, TimestampType::CreateTime)];
-    let framer = SchemaCache::new("t", part).framer_for(&entries, look_up).now_or_never().unwrap();
-    framer.map_err(|_| "waits")?.attach(&mut entries[0]).map_err(|_| "bad")?;
+    let framer = SchemaCache::new(part).framer_for(&entries, look_up).now_or_never().unwrap();
+    if framer.map_err(|_| "waits")?.attach(&mut entries[0], &Mask::default()).map_err(|_| "bad")? {
+        return Err("undecoded");
+    }
     Ok(entries[0].framing(part).map(|framing| framing.payload_start))
 }
 
@@ -111,4 +122,19 @@ fn a_tag_counts_if_its_id_is_known_and_an_absent_registry_makes_no_record_bad() 
     assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x01"), b"\x02a"), Ok(Some(0)));
     assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x07"), b"x"), Err("bad"));
     assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x09"), b"x"), Err("waits"));
+}
+
+#[test]
+fn a_schema_must_belong_to_the_topic_and_more_closely_if_the_bytes_may_be_a_long() {
+    let both = |data| [Part::Key, Part::Value].map(|part| framed(part, None, data));
+    assert_eq!(both(b"\0\0\0\0\x01\x04ab"), [Ok(Some(5)); 2]);
+    assert_eq!(both(b"\0\0\0\0\x03\x04ab"), [Err("undecoded"), Ok(Some(5))]);
+    assert_eq!(both(b"\0\0\0\0\x03\x31\x2d\0"), [Ok(None); 2]);
+    assert_eq!(both(b"\0\0\0\0\x04\x02a"), [Ok(Some(5)); 2]);
+    assert_eq!(both(b"\0\0\0\0\x04\x04ab"), [Err("undecoded"); 2]);
+    assert_eq!(both(b"\0\0\0\0\x05\x02a"), [Err("undecoded"); 2]);
+    assert_eq!(both(b"\0\0\0\0\x05\x04ab"), [Ok(None); 2]);
+    assert_eq!(both(b"\0\0\0\0\x06\x02a"), [Err("waits"); 2]);
+    assert_eq!(both(b"\0\0\0\0\x06\x04ab"), [Ok(None); 2]);
+    assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x05"), b"\x02a"), Err("bad"));
 }

@@ -1,14 +1,13 @@
 //! The one form of a key, which is a mirror's `_key` and the identity of its row. It is a format.
 //!
 //! The key is decoded, and loses Connect's wrapper. An object of JSON loses its spaces and needless escapes, and its members
-//! are sorted by name. So a key stays the same when its schema or its converter changes. The mask is applied last.
+//! are sorted by name. So a key stays the same when its schema or its converter changes. A hash of the whole key covers that form.
 
 use weir_json::{Json, Kind, write_string};
-use weir_protocol::records::Record;
 
 use super::json::unwrapped;
 use crate::entry::{BadRecord, Entry, Part};
-use crate::mask::Mask;
+use crate::mask::{Mask, Rule};
 use crate::rows::readable;
 
 /// Deeper values stay as they are written.
@@ -18,8 +17,11 @@ const MAX_DEPTH: usize = 16;
 pub fn write_key(entry: &Entry, mask: &Mask, out: &mut Vec<u8>) -> Result<(), BadRecord> {
     let missing =
         || BadRecord("the record has no key, which --upsert needs: give the source table a primary key".to_owned());
-    let text = entry.text(Part::Key, &Mask::default())?.ok_or_else(missing)?;
-    let is_json = entry.framing(Part::Key).is_some() || text.starts_with(b"{");
+    let is_hashed = matches!(mask.key(), Rule::Hash);
+    // This also counts the mask's matches.
+    let masked = entry.text(Part::Key, mask)?;
+    let text = if is_hashed { entry.unmasked_text(Part::Key)? } else { masked }.ok_or_else(missing)?;
+    let is_json = entry.is_json(Part::Key) || text.starts_with(b"{");
     let mut key = match is_json.then(|| unwrapped(&text)).flatten() {
         None => text.clone(),
         Some(json) if json.kind() == Kind::Null => return Err(missing()),
@@ -30,9 +32,8 @@ pub fn write_key(entry: &Entry, mask: &Mask, out: &mut Vec<u8>) -> Result<(), Ba
             canonical.into()
         }
     };
-    if !mask.key().is_keep() {
-        let record = Record { offset: 0, timestamp: 0, key: Some(key), value: None, headers: Vec::new() };
-        key = Entry::new(record, entry.timestamp_type).text(Part::Key, mask)?.ok_or_else(missing)?;
+    if is_hashed {
+        key = mask.hash(&key).to_vec().into();
     }
     out.extend_from_slice(readable(&key, &mut Vec::new()));
     Ok(())

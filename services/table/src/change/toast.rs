@@ -28,7 +28,7 @@ pub(super) fn check(entry: &Entry, is_envelope: bool, mask: &Mask) -> Result<(),
     if TRACES.iter().all(|trace| trace.find(payload).is_none()) {
         return Ok(());
     }
-    let plain = entry.text(Part::Value, &Mask::default())?.unwrap_or_default();
+    let plain = entry.unmasked_text(Part::Value)?.unwrap_or_default();
     let masked = entry.text(Part::Value, mask)?.unwrap_or_default();
     let [Some(plain), Some(masked)] = [&plain, &masked].map(|text| row(text, is_envelope)) else { return Ok(()) };
     let unavailable = plain.members().filter(|(_, value)| is_placeholder(*value));

@@ -2,7 +2,7 @@
 //!
 //! A part that has a schema or is JSON stands as it is. Other text is a string, and other bytes are `{"base64": "..."}`.
 //! A key counts as JSON only if it is an object or an array, so that the keys `17` and `a7` have one type.
-//! After an error, the output is as it was.
+//! A format that the user has named decides instead. After an error, the output is as it was.
 
 use std::io::Write;
 
@@ -10,24 +10,36 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use weir_json::{Json, write_string};
 
-use super::{BadRecord, Entry, Part};
-use crate::mask::{Mask, Rule};
+use super::masked::Masked;
+use super::{BadRecord, Entry, Part, PartFormat};
+use crate::mask::Mask;
 
 impl Entry {
     /// Appends a masked part.
     pub fn write_json(&self, part: Part, mask: &Mask, out: &mut Vec<u8>) -> Result<(), BadRecord> {
-        let (rule, start) = (part.rule(mask), out.len());
-        if let (Rule::Keep, Some(framing)) = (rule, self.framing(part)) {
+        match self.masked(part, mask)? {
+            Masked::Kept => return self.write_unmasked(part, out),
+            Masked::Null => write_bytes(None, out),
+            Masked::Hash(digits) => write_bytes(Some(&digits), out),
+            Masked::Json(json) => out.extend_from_slice(&json),
+        }
+        Ok(())
+    }
+
+    fn write_unmasked(&self, part: Part, out: &mut Vec<u8>) -> Result<(), BadRecord> {
+        let start = out.len();
+        if let Some(framing) = self.framing(part) {
             return self.decode(part, framing, out).inspect_err(|_| out.truncate(start));
         }
-        let may_be_json = |text: &[u8]| part == Part::Value || matches!(text.first(), Some(b'{' | b'['));
-        match (rule, self.text(part, mask)?.as_deref()) {
-            (Rule::Within(_), Some(json)) => out.extend_from_slice(json),
-            (Rule::Keep, Some(text)) if may_be_json(text) => match Json::parse(text) {
-                Some(json) => json.write(out),
-                None => write_bytes(Some(text), out),
-            },
-            (_, text) => write_bytes(text, out),
+        let text = self.unmasked_text(part)?.unwrap_or_default();
+        let may_be_json = match self.format(part) {
+            PartFormat::Auto => part == Part::Value || matches!(text.first(), Some(b'{' | b'[')),
+            format => format.is_json(),
+        };
+        match may_be_json.then(|| Json::parse(&text)).flatten() {
+            Some(json) => json.write(out),
+            None if self.format(part) == PartFormat::Bytes => write_base64(&text, out),
+            None => write_bytes(Some(&text), out),
         }
         Ok(())
     }
@@ -74,6 +86,10 @@ fn write_bytes(bytes: Option<&[u8]>, out: &mut Vec<u8>) {
     if let Ok(text) = str::from_utf8(bytes) {
         return write_string(text, out);
     }
+    write_base64(bytes, out);
+}
+
+fn write_base64(bytes: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(br#"{"base64":""#);
     out.extend_from_slice(BASE64_STANDARD.encode(bytes).as_bytes());
     out.extend_from_slice(br#""}"#);

@@ -1,23 +1,32 @@
 //! A record with its schemas, and its parts as a mask lets them out.
 //!
-//! `line` writes them as JSON. A method that takes a mask may decode a payload, and so needs a thread with
-//! [`weir_schema::limits::STACK_BYTES`].
+//! | file | owns |
+//! |---|---|
+//! | `format` | the formats that a user can name for keys and values |
+//! | `masked` | the key, value and headers under a mask |
+//! | `line` | the same as JSON |
+//!
+//! A method that takes a mask may decode a payload, and so needs a thread with [`weir_schema::limits::STACK_BYTES`].
 
+mod format;
 mod line;
+mod masked;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use weir_json::{Json, Kind};
 use weir_protocol::records::{Header, Record, TimestampType};
 use weir_schema::Schema;
 use weir_schema::frame::SchemaId;
 
-use crate::mask::{Mask, Rewrite, Rule};
+pub use self::format::PartFormat;
+use crate::mask::{Layouts, Mask, Matches, Rule, SchemaRule};
+
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// The reason why a record is set aside. It quotes no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,6 +44,10 @@ pub struct Entry {
     pub key_schema: Option<Arc<Framing>>,
     /// The same for its value. The payload is not checked yet.
     pub value_schema: Option<Arc<Framing>>,
+    /// The formats of its key and its value.
+    pub formats: [PartFormat; 2],
+    /// The place where masks note the paths that match it.
+    pub matches: Option<Arc<Matches>>,
 }
 
 /// The meaning of the tag of a key or value.
@@ -48,6 +61,8 @@ pub struct Framing {
     pub message: Cow<'static, [u32]>,
     /// The number of bytes before the payload: 0 if the tag is in a header.
     pub payload_start: usize,
+    /// The delivery's mask for this schema. Without it, fields are masked by the names in the paths alone.
+    pub rule: Option<Arc<SchemaRule>>,
 }
 
 /// A part of a record that may have a schema.
@@ -66,10 +81,21 @@ impl Part {
         [&record.key, &record.value][self as usize].as_ref()
     }
 
-    /// Its rule.
+    /// Its rule, without guesses.
     #[inline]
     pub fn rule(self, mask: &Mask) -> &Rule {
         [mask.key(), mask.value()][self as usize]
+    }
+
+    /// Whether the mask can change it, by its rule or by a guess.
+    #[inline]
+    pub fn may_be_masked(self, mask: &Mask) -> bool {
+        !self.layouts(mask).bare.is_keep()
+    }
+
+    #[inline]
+    pub(crate) fn layouts(self, mask: &Mask) -> &Layouts {
+        &mask.layouts[self as usize]
     }
 }
 
@@ -82,7 +108,14 @@ impl fmt::Display for Part {
 impl Entry {
     /// An entry without schemas.
     pub fn new(record: Record, timestamp_type: TimestampType) -> Self {
-        Self { record, timestamp_type, key_schema: None, value_schema: None }
+        Self {
+            record,
+            timestamp_type,
+            key_schema: None,
+            value_schema: None,
+            formats: Default::default(),
+            matches: None,
+        }
     }
 
     /// The schema of a part.
@@ -102,43 +135,31 @@ impl Entry {
         size_of::<Self>() + content_bytes(&self.record)
     }
 
-    /// A part as it was written, or its [text](Self::text) if the mask has a rule for it.
-    pub fn bytes(&self, part: Part, mask: &Mask) -> Result<Option<Bytes>, BadRecord> {
-        if part.rule(mask).is_keep() { Ok(part.of(&self.record).cloned()) } else { self.text(part, mask) }
+    /// The format of a part.
+    #[inline]
+    pub fn format(&self, part: Part) -> PartFormat {
+        self.formats[part as usize]
     }
 
-    /// A masked part, as JSON if it has a schema. A part that is hashed as a whole is the bare digits of its hash.
-    pub fn text(&self, part: Part, mask: &Mask) -> Result<Option<Bytes>, BadRecord> {
-        let (rule, framing) = (part.rule(mask), self.framing(part));
-        let Some(bytes) = part.of(&self.record).filter(|_| !matches!(rule, Rule::Omit)) else { return Ok(None) };
-        let bytes = match framing {
-            None => bytes.clone(),
-            Some(framing) => {
-                let mut json = Vec::with_capacity(2 * bytes.len());
-                self.decode(part, framing, &mut json)?;
-                json.into()
-            }
-        };
-        masked(bytes, rule, &Rewrite { mask, schema: framing.map(|framing| &*framing.schema) })
-            .map_err(|cause| BadRecord(format!("the {part} cannot be masked: {cause}")))
+    /// Whether the text of a part is JSON even if it is no object or array.
+    pub fn is_json(&self, part: Part) -> bool {
+        self.framing(part).is_some() || self.format(part).is_json()
     }
 
-    /// The masked headers.
-    pub fn headers(&self, mask: &Mask) -> Result<Cow<'_, [Header]>, BadRecord> {
-        if mask.headers().is_keep() {
-            return Ok(Cow::Borrowed(&self.record.headers));
+    /// A part without any mask, as JSON if it has a schema or is a number. Fails if it does not fit its schema or format.
+    pub fn unmasked_text(&self, part: Part) -> Result<Option<Bytes>, BadRecord> {
+        let Some(bytes) = part.of(&self.record) else { return Ok(None) };
+        if let Some(framing) = self.framing(part) {
+            let mut json = Vec::with_capacity(2 * bytes.len());
+            self.decode(part, framing, &mut json)?;
+            return Ok(Some(json.into()));
         }
-        let mut headers = Vec::new();
-        for (name, value) in &self.record.headers {
-            let value = match (mask.headers().field(&String::from_utf8_lossy(name)), value) {
-                (Rule::Omit, _) => continue,
-                (_, None) => None,
-                (rule, Some(value)) => masked(value.clone(), rule, &Rewrite { mask, schema: None })
-                    .map_err(|cause| BadRecord(format!("a header cannot be masked: {cause}")))?,
-            };
-            headers.push((name.clone(), value));
-        }
-        Ok(headers.into())
+        let format = self.format(part);
+        let text = format.text(bytes);
+        let text = text.map_err(|expected| BadRecord(format!("the {part} is not {expected}: see --{part}-format")))?;
+        // A key keeps its bytes, which identify it.
+        let drops_mark = format == PartFormat::Json || format == PartFormat::Auto && part == Part::Value;
+        Ok(Some(if drops_mark { text.slice(text.len() - without_mark(&text).len()..) } else { text }))
     }
 
     fn decode(&self, part: Part, framing: &Framing, json: &mut Vec<u8>) -> Result<(), BadRecord> {
@@ -155,17 +176,8 @@ pub fn content_bytes(record: &Record) -> usize {
     length(key) + length(value) + headers.sum::<usize>()
 }
 
-/// Applies the rule for a whole key, value or header. With a schema, `bytes` are its JSON.
-fn masked(bytes: Bytes, rule: &Rule, rewrite: &Rewrite<'_>) -> Result<Option<Bytes>, &'static str> {
-    Ok(match rule {
-        Rule::Keep => Some(bytes),
-        Rule::Omit => None,
-        Rule::Within(_) => Some(rewrite.apply(rule, &bytes)?.into()),
-        Rule::Hash => {
-            let json = rewrite.schema.and_then(|_| Json::parse(&bytes));
-            let string = json.and_then(Json::as_str);
-            let hash = rewrite.mask.hash(string.as_deref().map_or(&bytes, str::as_bytes));
-            json.is_none_or(|json| json.kind() != Kind::Null).then(|| Bytes::copy_from_slice(&hash))
-        }
-    })
+/// Skips a byte order mark in front of a JSON object or array.
+pub fn without_mark(bytes: &[u8]) -> &[u8] {
+    let is_json = |rest: &&[u8]| matches!(rest.trim_ascii_start().first(), Some(b'{' | b'['));
+    bytes.strip_prefix(BYTE_ORDER_MARK).filter(is_json).unwrap_or(bytes)
 }

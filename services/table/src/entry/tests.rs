@@ -7,25 +7,25 @@ use super::*;
 /// SHA-256 of `abc`, from FIPS 180-2.
 const ABC: &str = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";
 
-fn mask(omit: &str, hash: &str) -> Result<Mask, String> {
+pub(crate) fn mask(omit: &str, hash: &str) -> Result<Mask, String> {
     let paths = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
     Mask::new(&paths(omit), &paths(hash), None)
 }
 
-fn plain(value: impl AsRef<[u8]>) -> Entry {
+pub(crate) fn plain(value: impl AsRef<[u8]>) -> Entry {
     let value = Some(Bytes::copy_from_slice(value.as_ref()));
     Entry::new(Record { offset: 7, timestamp: 9, key: None, value, headers: Vec::new() }, TimestampType::CreateTime)
 }
 
-fn framed(format: Format, schema: &str, json: &str) -> Entry {
+pub(crate) fn framed(format: Format, schema: &str, json: &str) -> Entry {
     let (schema, mut payload) = (Arc::new(Schema::parse(format, schema, &[], Origin::New).unwrap()), Vec::new());
     schema.encode(&[0], json, JsonStyle::Plain, &mut payload).unwrap();
-    let framing = Framing { id: SchemaId::Number(1), schema, message: vec![0].into(), payload_start: 0 };
+    let framing = Framing { id: SchemaId::Number(1), schema, message: vec![0].into(), payload_start: 0, rule: None };
     Entry { value_schema: Some(framing.into()), ..plain(payload) }
 }
 
 /// The masked value, with `#` for the hash of `abc`.
-fn value(entry: &Entry, omit: &str, hash: &str) -> Result<String, BadRecord> {
+pub(crate) fn value(entry: &Entry, omit: &str, hash: &str) -> Result<String, BadRecord> {
     let mut out = Vec::new();
     entry.write_json(Part::Value, &mask(omit, hash).unwrap(), &mut out)?;
     Ok(String::from_utf8(out).unwrap().replace(ABC, "#"))
@@ -101,4 +101,28 @@ fn paths_that_overlap_or_could_never_match_are_refused() {
     {
         assert!(mask(omit, hash).is_err(), "{omit} {hash}");
     }
+}
+
+#[test]
+fn a_named_format_decides_how_bytes_are_read() {
+    let uuid = "f81d4fae-7dec-11d0-a765-00a0c91e6bf6";
+    let cases: [(PartFormat, &[u8], Option<&str>); 12] = [
+        (PartFormat::Long, &20_000_000_i64.to_be_bytes(), Some("20000000")),
+        (PartFormat::Long, b"abc", None),
+        (PartFormat::Int, &(-7_i32).to_be_bytes(), Some("-7")),
+        (PartFormat::Double, &3_f64.to_be_bytes(), Some("3.0")),
+        (PartFormat::Double, &f64::NAN.to_be_bytes(), Some(r#""NaN""#)),
+        (PartFormat::String, b"{}", Some(r#""{}""#)),
+        (PartFormat::String, b"\xff", None),
+        (PartFormat::Bytes, b"{}", Some(r#"{"base64":"e30="}"#)),
+        (PartFormat::Json, b"{", None),
+        (PartFormat::Uuid, uuid.as_bytes(), Some(&format!("{uuid:?}"))),
+        (PartFormat::Uuid, b"abc", None),
+        (PartFormat::Auto, b"\xef\xbb\xbf{\"a\":1}", Some(r#"{"a":1}"#)),
+    ];
+    for (format, bytes, expected) in cases {
+        let entry = Entry { formats: [format; 2], ..plain(bytes) };
+        assert_eq!(value(&entry, "", "").ok().as_deref(), expected, "{format:?}");
+    }
+    assert_eq!(value(&plain("\u{feff}{\"a\":1,\"b\":2}"), "a", "").unwrap(), r#"{"b":2}"#);
 }

@@ -85,7 +85,17 @@ impl Rows {
         let adopted = first..tree.mark().nodes;
         let values = ValueReader::new(mode, mask, &mut tree);
         let (scratch, batches) = Default::default();
-        Self { tree, adopted, mask: mask.clone(), ours, values, scratch, batches, rows: 0, value_bytes: 0 }
+        Self {
+            tree,
+            adopted,
+            mask: mask.with_columns(&table.fields),
+            ours,
+            values,
+            scratch,
+            batches,
+            rows: 0,
+            value_bytes: 0,
+        }
     }
 
     /// Makes the rows those of a mirror: of a change event of Debezium, only the fields of `after` become columns.

@@ -132,7 +132,7 @@ impl Binding<'_> {
 
     fn entries(&mut self, key: usize, value: usize, map: usize, rule: &Rule) -> Result<Target, BadRecord> {
         self.shape(key, map, names::MAP_KEY, &Rule::Keep)?;
-        if matches!(rule, Rule::Within(keys) if keys.iter().any(|(_, rule)| *rule != Rule::Omit)) {
+        if matches!(rule, Rule::Within(keys) if keys.iter().any(|key| key.rule != Rule::Omit)) {
             let target = self.column(map, names::MAP_VALUE, Kind::Text)?;
             self.targets[value] = target.node().map_or(target, Target::MaskedEntry);
         } else {

@@ -11,8 +11,8 @@ use super::plans::Plans;
 use super::row::Row;
 use super::tree::{Kind, ROW, Tree};
 use super::{json, typed};
-use crate::entry::{BadRecord, Entry, Framing, Part};
-use crate::mask::{Mask, Rewrite, Rule};
+use crate::entry::{BadRecord, Entry, Framing, Part, PartFormat};
+use crate::mask::{Mask, Rewrite, Rule, SchemaRule};
 use crate::types::{Primitive, names};
 
 /// The source of a table's columns.
@@ -51,8 +51,10 @@ impl ValueReader {
         tree: &mut Tree,
         mask: &Mask,
     ) -> Result<(), BadRecord> {
+        let bound = SchemaRule::new(mask, Part::Value, schema, message, &[]);
+        let rule = bound.as_ref().map_or(mask.value(), |bound| &bound.rule);
         match self.mode {
-            Mode::Auto | Mode::Schema => self.plans.bound(schema, message, &[], tree, mask.value()).map(drop),
+            Mode::Auto | Mode::Schema => self.plans.bound(schema, message, &[], tree, rule).map(drop),
             Mode::Json | Mode::Bytes => Ok(()),
         }
     }
@@ -61,6 +63,14 @@ impl ValueReader {
         match (self.mode, entry.framing(Part::Value)) {
             _ if entry.record.value.is_none() => Ok(()),
             (Mode::Bytes, _) => entry.bytes(Part::Value, mask)?.map_or(Ok(()), |bytes| put_bytes(row, &bytes)),
+            _ if entry.format(Part::Value) == PartFormat::Bytes => {
+                entry.bytes(Part::Value, mask)?.map_or(Ok(()), |bytes| put_bytes(row, &bytes))
+            }
+            _ if entry.format(Part::Value).is_scalar() => {
+                let mut text = Vec::new();
+                entry.write_json(Part::Value, mask, &mut text)?;
+                json::read(row, &text, Some(WHOLE_VALUE), &mut self.unescaped)
+            }
             (Mode::Auto | Mode::Schema, Some(framing)) => self
                 .by_schema(row, entry, framing, mask)
                 .map_err(|cause| BadRecord(format!("with schema {}: {cause}", framing.id))),
@@ -80,13 +90,13 @@ impl ValueReader {
 
     fn by_schema(&mut self, row: &mut Row<'_>, entry: &Entry, framing: &Framing, mask: &Mask) -> Result<(), BadRecord> {
         let (Framing { schema, message, .. }, payload) = (framing, entry.payload(Part::Value).unwrap_or_default());
-        let (walker, targets) = self.plans.bound(schema, message, payload, row.tree, mask.value())?;
+        let (walker, targets) = self.plans.bound(schema, message, payload, row.tree, entry.value_rule(mask))?;
         row.follow_tree();
         if schema.format() != Format::Json {
+            entry.note_typed_matches(mask);
             return typed::read(row, walker, targets, Rewrite { mask, schema: Some(schema) }, payload);
         }
-        let masked =
-            if mask.value().is_keep() { None } else { Some(entry.text(Part::Value, mask)?.unwrap_or_default()) };
+        let masked = if Part::Value.may_be_masked(mask) { entry.text(Part::Value, mask)? } else { None };
         let text = masked.as_deref().unwrap_or(payload);
         let field = match walker.shapes()[ROOT].form {
             Form::Record | Form::Json if is_object(text) => None,

@@ -68,6 +68,7 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
         tell(&format!("{records} of topic {} go to {}", delivery.topic, shown::destination(delivery)))?;
         tell(&shown::totals(delivery))?;
         delivery.obstacles.iter().for_each(|obstacle| output::remark(&shown::obstacle(obstacle)));
+        delivery.matching.of_schemas().for_each(|warning| output::remark(&shown::warning(warning)));
     }
     if let Target::Table(table) = &settings.target {
         let (view, interval) = (sql_name(&table.namespace, &table.name), quantity::rough_duration(table.interval));

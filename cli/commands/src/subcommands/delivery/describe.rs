@@ -16,7 +16,10 @@ pub(super) async fn run(client: &Client, name: &str, format: Format) -> Result<(
     match format {
         Format::Json => output::print_json(&Shown::from(delivery)),
         Format::Table => {
-            output::print(&[head(delivery), partitions(delivery), options(&delivery.options)].join("\n\n"))
+            let mut sections = vec![head(delivery), partitions(delivery)];
+            sections.extend(matches(delivery));
+            sections.push(options(&delivery.options));
+            output::print(&sections.join("\n\n"))
         }
     }
 }
@@ -35,6 +38,7 @@ fn head(delivery: &Description) -> String {
         lines.push(format!("`weir delivery redrive {name}` retries {letters}, unless retention deletes them first"));
     }
     lines.extend(delivery.obstacles.iter().map(shown::obstacle));
+    lines.extend(delivery.matching.warnings().map(shown::warning));
     if *status == Status::Paused {
         lines.push(format!("`weir delivery resume {name}` resumes it"));
     }
@@ -48,6 +52,15 @@ fn partitions(delivery: &Description) -> String {
     let rows = delivery.partitions.iter();
     let rows = rows.map(|it| [it.partition.to_string(), or_dash(it.node), it.offset.to_string(), or_dash(it.lag)]);
     output::table(["PARTITION", "NODE", "OFFSET", "LAG"].map(numbers), rows)
+}
+
+fn matches(delivery: &Description) -> Option<String> {
+    let matches = &delivery.matching.matches;
+    let rows = matches
+        .iter()
+        .map(|it| [it.matched.to_string(), it.checked.to_string(), format!("--{} {}", it.option, it.value)]);
+    (!matches.is_empty())
+        .then(|| output::table([numbers("MATCHED"), numbers("CHECKED"), words("MASK OR FILTER")], rows))
 }
 
 /// Lays out the options that were given, and the defaults of the others.

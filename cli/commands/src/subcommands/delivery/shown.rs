@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use weir_admin::text::quantity::rough_duration;
-use weir_delivery::api::{Changed, Description, Obstacle, RedriveStatus};
+use weir_delivery::api::{Changed, Description, Obstacle, RedriveStatus, Warning};
 use weir_delivery::settings::Kind;
 use weir_protocol::clock;
 
@@ -47,6 +47,11 @@ pub(super) fn obstacle(Obstacle { halt, partitions, since_ms }: &Obstacle) -> St
         several => format!(" in {} partitions", several.len()),
     };
     format!("{state}{place} for {}: {}\n  {}", age(*since_ms), halt.cause, halt.next)
+}
+
+/// Returns the finding, and below it the remedy.
+pub(super) fn warning(Warning { what, effect, next }: Warning) -> String {
+    format!("{what}. {effect}\n  {next}")
 }
 
 pub(super) fn age(time_ms: i64) -> String {

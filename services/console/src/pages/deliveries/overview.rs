@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use weir_client::host::Resource;
-use weir_delivery::api::{Description, Obstacle, PartitionProgress, Status};
+use weir_delivery::api::{Description, MatchCount, Obstacle, PartitionProgress, Status};
 use weir_delivery::settings::{self, Takes};
 use weir_protocol::acl::Operation;
 
@@ -31,7 +31,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .button(can_change, "Delete", home(visit).join("delete"));
     Ok(page.refreshed().content(html! {
         @for each in &delivery.obstacles { (obstacle(each)) }
+        @for each in delivery.matching.warnings() {
+            @let next = html! { p { (each.effect) " Next: " (text::sentence(&each.next)) "." } };
+            (parts::notice(Tone::Warning, &format!("{}.", text::sentence(&each.what)), next))
+        }
         (stats(visit, delivery))
+        @if !delivery.matching.matches.is_empty() { (matches(visit, delivery)) }
         (parts::section("Definition", definition(visit, delivery)))
         (partitions(visit, delivery))
     }))
@@ -64,6 +69,16 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
             @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), "deleted before delivery")) }
         }
     }
+}
+
+fn matches(visit: &Visit, delivery: &Description) -> Markup {
+    let option =
+        |it: &MatchCount| html! { code { "--" (it.option) " " (text::line(it.value.as_bytes(), MAX_OPTION_BYTES)) } };
+    let listing = Listing::new(visit, "matches", &delivery.matching.matches)
+        .column(Column::text("Option", option))
+        .column(Column::number("Matched", |it: &MatchCount| figures::count(it.matched)).sorted_by(|it| it.matched))
+        .column(Column::number("Checked", |it: &MatchCount| figures::count(it.checked)));
+    parts::section("Masks and filters", listing)
 }
 
 fn definition(visit: &Visit, delivery: &Description) -> Markup {

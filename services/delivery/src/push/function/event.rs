@@ -60,7 +60,7 @@ fn write_part(
     let (rule, framing) = (part.rule(mask), entry.framing(part));
     let (bytes, described) = match (format, framing) {
         (SchemaFormat::Raw, _) | (_, None) => (entry.bytes(part, mask)?, None),
-        (SchemaFormat::Source, Some(framing)) if rule.is_keep() => (
+        (SchemaFormat::Source, Some(framing)) if entry.is_kept(part, mask) => (
             entry.payload(part).map(|payload| without_id(framing, payload)),
             Some((framing.schema.format().name(), framing.id)),
         ),

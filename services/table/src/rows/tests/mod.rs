@@ -103,8 +103,13 @@ fn protobuf(body: &str) -> Registered {
 }
 
 fn framed(schema: &Registered, payload: impl AsRef<[u8]>) -> Entry {
-    let framing =
-        Framing { id: SchemaId::Number(1), schema: schema.clone(), message: FIRST_MESSAGE.into(), payload_start: 0 };
+    let framing = Framing {
+        id: SchemaId::Number(1),
+        schema: schema.clone(),
+        message: FIRST_MESSAGE.into(),
+        payload_start: 0,
+        rule: None,
+    };
     Entry { value_schema: Some(framing.into()), ..plain(payload) }
 }
 

@@ -1,0 +1,114 @@
+//! Checks the new masks of `create` and `alter` against the topic's schemas and its newest records.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+use weir_private::Refused;
+use weir_table::entry::{Part, PartFormat};
+
+use super::commands::{Session, invalid};
+use super::mask_rules::{self, Declared, Version};
+use super::topic;
+use crate::halt::Halt;
+use crate::job::{Definition, SchemaError, Subjects};
+use crate::settings::{Options, Settings};
+use crate::source::{Sample, Sampler};
+
+/// Time for the sample and the schemas. A check that takes longer is left out, with a warning.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+impl Session {
+    /// `old` is the delivery before `alter`. Returns warnings.
+    pub(super) async fn check_masks(
+        &self,
+        old: Option<&Definition>,
+        new: &Definition,
+        settings: &Settings,
+    ) -> Result<Vec<String>, Refused> {
+        let mut notes = Vec::new();
+        // Options whose secrets are lost cannot be compared, and must stay replaceable.
+        if let Some(old) = old
+            && let Ok(old_settings) = old.settings(&*self.node.host)
+        {
+            let before = Version { options: &old.options, settings: &old_settings };
+            notes = mask_rules::check_change(before, Version { options: &new.options, settings }).map_err(invalid)?;
+        }
+        let added = added_masks(old.map(|old| &old.options), &new.options);
+        if added.is_empty() {
+            return Ok(notes);
+        }
+        for (_, option, path) in &added {
+            mask_rules::check_new(option, path, &settings.target).map_err(invalid)?;
+        }
+        let takes_any_subject = if old.is_some() || new.options.has("schema-subject") {
+            new.takes_any_subject(&self.node.state)?
+        } else {
+            false
+        };
+        let inspection = timeout(TIMEOUT, self.inspect(&new.topic, settings, takes_any_subject)).await;
+        let inspection =
+            inspection.map_or_else(|_| Err("it takes too long".to_owned()), |it| it.map_err(|halt| halt.cause));
+        let (sample, declared) = inspection.unwrap_or_else(|cause| {
+            notes
+                .push(format!("The masks were not checked against the topic ({cause}): see `weir delivery describe`."));
+            Default::default()
+        });
+        let mut unmatched = Vec::new();
+        for (index, option, path) in added.into_iter().filter(|(index, ..)| !sample.matched.contains(index)) {
+            declared.check(index, option, path).map_err(invalid)?;
+            unmatched.push(format!("--{option} {}", path.escape_debug()));
+        }
+        if sample.records > 0 && !unmatched.is_empty() {
+            notes.push(format!(
+                "No match among the topic's newest records ({} checked): {}. A field with another path is delivered unmasked.",
+                sample.records,
+                unmatched.join(", ")
+            ));
+        }
+        notes.extend(old.map(|_| mask_rules::earlier_records(&settings.target).to_owned()));
+        Ok(notes)
+    }
+
+    async fn inspect(
+        &self,
+        name: &str,
+        settings: &Settings,
+        takes_any_subject: bool,
+    ) -> Result<(Sample, Declared), Halt> {
+        let client = topic::quick_client(self.caller.client());
+        let count = topic::find(&client, name).await?.map_or(0, |topic| topic.partitions.len());
+        let ends = topic::ends(&client, name, &Vec::from_iter(0..count as i32)).await;
+        let sampler =
+            Sampler { node: &self.node, caller: &*self.caller, client: &client, topic: name, takes_any_subject };
+        let sample = sampler.sample(&ends, settings).await?;
+        let mut schemas = Vec::new();
+        for part in [Part::Key, Part::Value] {
+            if part.may_be_masked(&settings.mask) && settings.formats[part as usize] == PartFormat::Auto {
+                let subjects = Subjects::new(name, part, &settings.subjects, takes_any_subject);
+                let found = self.node.schemas.of_topic(&*self.caller, &subjects).await.map_err(
+                    |(SchemaError::Unknown(cause) | SchemaError::Denied(cause) | SchemaError::Away(cause))| {
+                        Halt::wait(cause, "see `weir health`")
+                    },
+                )?;
+                schemas.extend(found.into_iter().map(|schema| (part, schema)));
+            }
+        }
+        let mask = settings.mask.clone();
+        let declare = move || {
+            let mut declared = Declared::default();
+            schemas.iter().for_each(|(part, schema)| declared.add(&mask, *part, schema));
+            declared
+        };
+        Ok((sample, self.node.compute(declare).await))
+    }
+}
+
+/// The index, the option and the path of each mask that `old` lacks.
+fn added_masks<'a>(old: Option<&Options>, new: &'a Options) -> Vec<(usize, &'static str, &'a str)> {
+    let is_old = |mask| old.is_some_and(|old| old.masks().any(|known| known == mask));
+    new.masks()
+        .enumerate()
+        .filter(|(_, mask)| !is_old(*mask))
+        .map(|(index, (option, path))| (index, option, path))
+        .collect()
+}

@@ -1,0 +1,83 @@
+//! Gives entries their formats, and the schemas that they name.
+
+use weir_client::host::Caller;
+use weir_table::entry::{BadRecord, Entry, Part, PartFormat};
+use weir_table::mask::Mask;
+
+use super::framing::{Framer, SchemaCache};
+use crate::halt::Halt;
+use crate::job::{Schemas, Subjects};
+use crate::settings::{Columns, EventShape, HttpSettings, LambdaSettings, SchemaFormat, Settings, Target};
+
+pub(super) struct Decoder {
+    /// One for each part that may be decoded with a schema.
+    parts: Vec<DecodedPart>,
+    formats: [PartFormat; 2],
+}
+
+struct DecodedPart {
+    cache: SchemaCache,
+    subjects: Subjects,
+    is_masked: bool,
+}
+
+/// The schemas for the entries of one chunk.
+pub(super) struct Framers {
+    framers: Vec<Framer>,
+    formats: [PartFormat; 2],
+}
+
+impl Decoder {
+    pub(super) fn new(topic: &str, settings: &Settings, takes_any_subject: bool) -> Self {
+        let parts = [Part::Key, Part::Value].into_iter().filter(|part| needs_schema(settings, *part));
+        let parts = parts.map(|part| DecodedPart {
+            cache: SchemaCache::new(part),
+            subjects: Subjects::new(topic, part, &settings.subjects, takes_any_subject),
+            is_masked: part.may_be_masked(&settings.mask),
+        });
+        Self { parts: parts.collect(), formats: settings.formats }
+    }
+
+    pub(super) async fn framers(
+        &self,
+        registry: &dyn Schemas,
+        owner: &dyn Caller,
+        entries: &[Entry],
+    ) -> Result<Framers, Halt> {
+        let mut framers = Vec::new();
+        for DecodedPart { cache, subjects, is_masked } in &self.parts {
+            framers.push(cache.framer_for(entries, |id| registry.find(owner, id, subjects, *is_masked)).await?);
+        }
+        Ok(Framers { framers, formats: self.formats })
+    }
+}
+
+impl Framers {
+    /// Returns, for the key and for the value, whether it stays bytes only because its schema is not the topic's.
+    pub(super) fn attach(&mut self, entry: &mut Entry, mask: &Mask) -> Result<[bool; 2], BadRecord> {
+        entry.formats = self.formats;
+        // An endpoint gets the bytes as they are, so nothing else would check them.
+        for part in [Part::Key, Part::Value].into_iter().filter(|part| entry.format(*part) != PartFormat::Auto) {
+            entry.unmasked_text(part)?;
+        }
+        let mut is_undecoded = [false; 2];
+        for framer in &mut self.framers {
+            is_undecoded[framer.part as usize] = framer.attach(entry, mask)?;
+        }
+        Ok(is_undecoded)
+    }
+}
+
+/// Whether this part may have a schema, and anything looks inside it.
+fn needs_schema(settings: &Settings, part: Part) -> bool {
+    let takes_bytes = match &settings.target {
+        Target::Table(table) => matches!(table.columns, Columns::Bytes) && !table.is_mirror,
+        Target::Http(HttpSettings { calls, .. }) | Target::Lambda(LambdaSettings { calls, .. }) => {
+            matches!((&calls.event, &calls.schema_format), (EventShape::Lambda, SchemaFormat::Raw))
+        }
+        Target::Topic(_) => true,
+        Target::Files(_) | Target::Search(_) => false,
+    };
+    settings.formats[part as usize] == PartFormat::Auto
+        && (!takes_bytes || settings.filters.reads(part) || part.may_be_masked(&settings.mask))
+}

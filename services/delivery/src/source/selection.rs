@@ -1,0 +1,155 @@
+//! Applies a delivery's filters to one record, in the way that its target needs. Pure.
+//!
+//! An endpoint gets a record that a filter cannot read, as in Lambda, and its handler looks again. Nothing looks again
+//! in a table, a file or an index, so there the record is bad.
+//!
+//! A deleted key would stay in a keyed target without its delete, so deletes pass all rules on the value. A delete event
+//! that passes only for that reason becomes a tombstone, because it holds a row that the filter does not want.
+
+use bytes::Bytes;
+use weir_json::Json;
+use weir_table::connect::Wrapper;
+use weir_table::entry::{BadRecord, Entry, Part, PartFormat};
+
+use crate::filter::{Content, Parts, Verdict, headers_as_json};
+use crate::settings::{Settings, Target};
+
+/// Returns whether the record is delivered. `on_match` gets the index of each pattern that it matches.
+///
+/// `is_undecoded` tells whether the key and the value have a schema that is not the topic's.
+pub(super) fn select(
+    settings: &Settings,
+    entry: &mut Entry,
+    is_undecoded: [bool; 2],
+    on_match: impl FnMut(usize),
+) -> Result<bool, BadRecord> {
+    let Settings { filters, target, .. } = settings;
+    let text = |part| if filters.reads(part) { entry.unmasked_text(part) } else { Ok(None) };
+    let key = text(Part::Key)?;
+    let value = text(Part::Value)?;
+    let headers = if filters.reads_headers() { headers_as_json(&entry.record.headers) } else { Vec::new() };
+    let content =
+        |part: Part, text| if is_undecoded[part as usize] { Content::Opaque } else { content(entry, part, text) };
+    let parts = Parts {
+        key: content(Part::Key, key.as_ref()),
+        value: content(Part::Value, value.as_ref()),
+        headers: Json::parse(&headers).map_or(Content::Null, Content::Json),
+    };
+    let mut verdict = filters.judge(parts, on_match);
+    if verdict != Verdict::Match && target.is_keyed() {
+        let removal = removal(parts.value).filter(|removal| match removal {
+            Removal::Null => true,
+            Removal::Delete => entry.record.key.is_some(),
+            Removal::Truncate => matches!(target, Target::Table(_)),
+        });
+        if removal.is_some() {
+            verdict = filters.judge(Parts { value: Content::Ignored, ..parts }, |_| {});
+        }
+        if verdict == Verdict::Match && removal == Some(Removal::Delete) {
+            entry.record.value = None;
+            entry.value_schema = None;
+        }
+    }
+    match verdict {
+        Verdict::Match => Ok(true),
+        Verdict::NoMatch => Ok(false),
+        Verdict::Unreadable(part) if is_undecoded[part as usize] => Err(BadRecord(format!(
+            "the filter cannot read the {part}, whose schema is not registered for the topic: see --schema-subject"
+        ))),
+        Verdict::Unreadable(_) if matches!(target, Target::Http(_) | Target::Lambda(_)) => Ok(true),
+        Verdict::Unreadable(Part::Value) if removal(parts.value) == Some(Removal::Null) => Ok(false),
+        Verdict::Unreadable(part) => Err(BadRecord(format!(
+            "the filter cannot read the {part}: a pattern on fields needs valid JSON or a schema, and a list of values \
+             needs text or a number"
+        ))),
+    }
+}
+
+fn content<'a>(entry: &Entry, part: Part, text: Option<&'a Bytes>) -> Content<'a> {
+    let Some(text) = text else { return Content::Null };
+    match entry.format(part) {
+        _ if entry.is_json(part) => Json::parse(text).map_or_else(|| Content::of(text), Content::Json),
+        PartFormat::Auto => Content::of(text),
+        PartFormat::Bytes => Content::Opaque,
+        _ => str::from_utf8(text).map_or(Content::Opaque, Content::Text),
+    }
+}
+
+/// A value that removes rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Removal {
+    /// A tombstone, or JSON's null.
+    Null,
+    /// Debezium's event for a deleted row, in its envelope or flattened.
+    Delete,
+    Truncate,
+}
+
+fn removal(value: Content<'_>) -> Option<Removal> {
+    let json = match value {
+        Content::Null => return Some(Removal::Null),
+        Content::Text(text) => return (text.trim_ascii() == "null").then_some(Removal::Null),
+        Content::Json(json) => Wrapper::of(json).map_or(json, |wrapper| wrapper.payload),
+        Content::Opaque | Content::Ignored => return None,
+    };
+    let is_event = || ["before", "source"].iter().any(|name| json.get(name).is_some());
+    match (json.get("op").map(Json::text), json.get("__deleted").map(Json::text)) {
+        _ if json.text() == "null" => Some(Removal::Null),
+        (Some(r#""d""#), _) if is_event() => Some(Removal::Delete),
+        (Some(r#""t""#), _) if is_event() && json.get("after").is_none_or(|row| row.text() == "null") => {
+            Some(Removal::Truncate)
+        }
+        (_, Some(r#""true""# | "true")) => Some(Removal::Delete),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use weir_protocol::records::{Record, TimestampType};
+
+    use super::*;
+    use crate::settings::Options;
+
+    /// The fate of a record in a table, in files and at an endpoint.
+    fn fates(value: Option<&'static str>, is_undecoded: bool) -> [&'static str; 3] {
+        [("table", None), ("files", None), ("http", Some("http://a"))].map(|(target, address)| {
+            let options = [(target, address), ("filter", Some(r#"{"value": {"tenant": ["a"]}}"#))];
+            let options = options.map(|(name, value)| (name.to_owned(), Vec::from_iter(value.map(str::to_owned))));
+            let settings = Settings::parse("d", "t", &Options(options.into())).unwrap();
+            let record = Record {
+                offset: 0,
+                timestamp: 0,
+                key: Some("k".into()),
+                value: value.map(Bytes::from),
+                headers: Vec::new(),
+            };
+            let mut entry = Entry::new(record, TimestampType::CreateTime);
+            match select(&settings, &mut entry, [false, is_undecoded], |_| {}) {
+                Ok(true) if entry.record.value.is_none() => "tombstone",
+                Ok(true) => "passes",
+                Ok(false) => "filtered",
+                Err(_) => "bad",
+            }
+        })
+    }
+
+    #[test]
+    fn only_an_endpoint_gets_what_a_filter_cannot_read_and_only_a_keyed_target_gets_other_deletes() {
+        for (value, expected) in [
+            (r#"{"tenant": "a"}"#, ["passes"; 3]),
+            ("\u{feff}{\"tenant\": \"b\"}", ["filtered"; 3]),
+            (r#"{"tenant": "b", "n": NaN}"#, ["bad", "bad", "passes"]),
+            ("null", ["passes", "filtered", "passes"]),
+            (r#"{"schema": null, "payload": null}"#, ["passes", "filtered", "filtered"]),
+            (r#"{"op": "d", "before": {"tenant": "b"}}"#, ["tombstone", "filtered", "filtered"]),
+            (r#"{"tenant": "b", "__deleted": "true"}"#, ["tombstone", "filtered", "filtered"]),
+            (r#"{"op": "t", "source": {}}"#, ["passes", "filtered", "filtered"]),
+            (r#"{"op": "d"}"#, ["filtered"; 3]),
+        ] {
+            assert_eq!(fates(Some(value), false), expected, "{value}");
+        }
+        assert_eq!(fates(None, false), ["tombstone", "filtered", "filtered"]);
+        assert_eq!(fates(Some("\0\0\0\0\x01"), true), ["bad"; 3]);
+    }
+}

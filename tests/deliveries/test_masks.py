@@ -1,0 +1,81 @@
+"""The checks and counts of masks and filters, and the choice of schemas."""
+
+import json
+import struct
+from pathlib import Path
+
+from harness import eventually, register, unique
+from rig import described, rows
+
+
+def person(*fields):
+    return {"type": "record", "name": "Person", "fields": list(fields)}
+
+
+def counts(cluster, name, expected):
+    """Waits until the masks and filters have these numbers of matched and checked records."""
+    return described(cluster, name, lambda it: {each["value"]: (each["matched"], each["checked"]) for each in it["matches"]} == expected)
+
+
+def lines(cluster, name, count):
+    place = described(cluster, name, lambda it: it["counts"]["records"] >= count)["place"]
+    found = [json.loads(line) for file in Path(place.removeprefix("file://")).rglob("*.jsonl") for line in file.read_text().splitlines()]
+    return sorted(found, key=lambda line: line["offset"])
+
+
+def test_matches_are_counted_once_over_nodes_and_restarts_and_a_mask_without_any_is_named(new_cluster):
+    cluster = new_cluster(nodes=2)
+    topic, pattern = cluster.topic("counted", 4), '{"headers": {"tenant": ["a"]}}'
+    event = {"schema": None, "payload": {"op": "u", "before": {"email": "secret"}, "after": {"email": "secret", "n": 1}}}
+    records = [{"value": json.dumps(event), "partition": n % 4, "headers": {"tenant": "b" if n % 3 else "a"}} for n in range(300)]
+    cluster.produce(topic, records)
+    options = ["--files", "--interval=1s", "--prefix={value.n}", "--filter", pattern, "--omit=after.email", "--hash=phone"]
+    assert "checked): --hash phone." in cluster.weir("delivery", "create", topic, *options).stderr
+    counts(cluster, topic, {"after.email": (100, 100), "phone": (0, 100), pattern: (100, 300)})
+    assert "secret" not in json.dumps(lines(cluster, topic, 100))
+    assert "--hash phone has matched no record" in cluster.weir("delivery", "describe", topic).stdout
+    eventually(lambda: "--hash phone has matched no record" in cluster.weir("health", check=False).stdout)
+
+    cluster.nodes[2].stop()
+    cluster.nodes[2].start()
+    cluster.settle()
+    assert "delivered earlier keep" in cluster.weir("delivery", "alter", topic, "--hash=phone", "--hash=n").stderr
+    cluster.produce(topic, records)
+    counts(cluster, topic, {"after.email": (200, 200), "phone": (0, 200), "n": (100, 100), pattern: (200, 600)})
+
+
+def test_a_mask_follows_a_renamed_field_and_a_path_that_the_schema_lacks_is_refused(laptop):
+    topic, number = laptop.topic(), {"name": "n", "type": "int"}
+    old = register(laptop, f"{topic}-value", person({"name": "email", "type": "string"}, number))
+    new = register(laptop, f"{topic}-value", person({"name": "contact", "type": "string", "aliases": ["email"]}, number))
+    laptop.produce(topic, [tag + b"\x0csecret\x02" for tag in (old, new)])
+    for path, advice in {"emaill": "did you mean email", "/email/x": "join names by dots", "key.id": "--hash key.id"}.items():
+        assert advice in laptop.weir("delivery", "create", topic, "--table", "--omit", path, check=False).stderr
+    for path in ("email", "contact"):
+        name = unique(path).replace("-", "_")
+        laptop.weir("delivery", "create", name, "--topic", topic, "--table", "--interval=1s", "--omit", path)
+        assert [{key: value for key, value in row.items() if key[0] != "_"} for row in rows(laptop, name, 2)] == [{"n": 1}] * 2
+        counts(laptop, name, {path: (2, 2)})
+
+
+def test_only_schemas_of_the_topic_decode_and_a_named_format_reads_numbers(laptop):
+    topic, subject = laptop.topic(), f"{unique()}-value"
+    tag = register(laptop, subject, {"type": "string", "doc": subject})
+    key = tag + b"\x04ab"
+    laptop.produce(topic, [{"key": key, "value": tag + b"\x08text"}])
+
+    def delivered(*options):
+        name = unique()
+        said = laptop.weir("delivery", "create", name, "--topic", topic, "--files", "--interval=1s", *options).stderr
+        (line,) = lines(laptop, name, 1)
+        return line["key"], line["value"], "not registered for the topic" in said
+
+    undecoded = (tag + b"\x08text").decode()
+    assert delivered() == (key.decode(), undecoded, True)
+    assert delivered("--schema-subject", subject, "--key-format=long") == (struct.unpack(">q", key)[0], "text", False)
+
+    sums = laptop.topic()
+    laptop.produce(sums, [{"key": struct.pack(">i", 7), "value": struct.pack(">q", 20_000_000)}, "text"])
+    laptop.weir("delivery", "create", sums, "--table", "--interval=1s", "--key-format=int", "--value-format=long")
+    assert [(row["_key"], row["value"]) for row in rows(laptop, sums.replace("-", "_"), 1)] == [("7", 20_000_000)]
+    described(laptop, sums, lambda it: it["counts"]["dead_letters"] == 1)
