@@ -5,6 +5,7 @@ import json
 from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from hashlib import sha256
+from random import Random
 from uuid import UUID
 
 import fastavro
@@ -152,14 +153,49 @@ def test_plain_json_grows_its_columns_and_loses_no_digit(feed):
     feed.produce('{"id": 1, "total": 10, "tags": [], "meta": {}, "lines": [{"sku": "a"}]}')
     feed.start()
     feed.check(total=[10])
-    wide = json.dumps({f"f{index}": 1 for index in range(10_000)}).encode()
-    bad = [b'{"total": "ten"}', b'{"total": 9007199254740993}', b"oops", wide]
-    feed.produce(*bad, '{"id": 9007199254740993, "total": 10.5, "tags": ["x"], "lines": [{}, null, {"gift": true}]}')
+    feed.produce(b"oops", '{"id": 9007199254740993, "total": 10.5, "tags": ["x"], "lines": [{}, null, {"gift": true}]}')
     lines = [[{"sku": "a", "gift": None}], [{"sku": None, "gift": None}, None, {"sku": None, "gift": True}]]
     feed.check(id=[1, 2**53 + 1], tags=[None, ["x"]], lines=lines)
     assert feed.query("SELECT sum(total) FROM t") == [(20.5,)]
     assert list(feed.types()) == ["id", "total", "lines", "tags"]
-    assert feed.letters(len(bad)) == bad
+    assert feed.letters(1) == [b"oops"]
+
+
+def test_irregular_json_loses_no_value(feed):
+    random = Random(1)
+
+    def record(n):
+        mixed = random.choice([n, "many", [n], {"deep": json.loads('{"a":' * 25 + "1" + "}" * 25)}])
+        labels = {f"k{random.randrange(5000)}": n for _ in range(20)}
+        return {"n": n, "mixed": mixed if n % 3 == 1 else n, "labels": labels, "free": {f"f{n}": mixed}}
+
+    records = [record(n) for n in range(300)]
+    feed.produce(*map(json.dumps, records))
+    feed.start("--column", "free=json")
+    feed.check(n=list(range(300)))
+    rows = feed.query("SELECT mixed, labels, free, _rest FROM t ORDER BY n")
+    for expected, (mixed, labels, free, rest) in zip(records, rows, strict=True):
+        kept = json.loads(rest or "{}")
+        found = {name: value for name, value in labels.items() if value is not None} | kept.get("labels", {})
+        assert [kept.get("mixed", mixed), found, json.loads(free)] == [expected[name] for name in ("mixed", "labels", "free")]
+
+
+def test_misfits_are_reported_until_alter_gives_their_column_another_type(feed):
+    def weir(*words):
+        return " ".join(feed.cluster.weir(*words, check=False).stdout.split())
+
+    feed.produce('{"qty": 1}')
+    feed.start()
+    feed.check(qty=[1])
+    feed.produce(*['{"qty": 1.5}'] * 12)
+    feed.check(_rest=[None] + ['{"qty":1.5}'] * 12)
+    eventually(lambda: "field qty: 12 values in the column _rest" in weir("delivery", "describe", feed.topic))
+    eventually(lambda: f"alter {feed.topic} --column qty=double" in weir("health"))
+    weir("delivery", "alter", feed.topic, "--column", "qty=double")
+    feed.produce('{"qty": 2.5}')
+    feed.check(qty=[None] * 13 + [2.5], qty_old=[1] + [None] * 13)
+    assert "21.5" in weir("sql", f"select sum(coalesce(qty, qty_old, (_rest->>'qty')::double)) from {feed.name}")
+    eventually(lambda: f"alter {feed.topic} " not in weir("health"))
 
 
 def test_odd_names_and_the_deepest_nesting_are_readable(feed):

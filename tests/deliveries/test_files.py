@@ -171,9 +171,12 @@ def test_a_column_of_parquet_keeps_its_type_in_later_runs(laptop, db):
     files.settled(1)
     files.command("alter", "--compression", "none")
     laptop.produce(files.name, ['{"n": "one"}', '{"n": 2, "more": [{"a": true}]}'])
-    read = db.execute("SELECT n, more FROM read_parquet(?, union_by_name = true) ORDER BY n", [files.settled(3)])
-    assert read.fetchall() == [(1, None), (2, [{"a": True}])]
-    assert consume(laptop, f"{files.name}.dead-letters", 1)[0].value() == b'{"n": "one"}'
+    read = db.execute("SELECT n, more, _rest FROM read_parquet(?, union_by_name = true) ORDER BY n", [files.settled(3)])
+    assert read.fetchall() == [(1, None, None), (2, [{"a": True}], None), (None, None, '{"n":"one"}')]
+    earlier = set(files.settled(3))
+    files.command("alter", "--column", "n=string")
+    laptop.produce(files.name, ['{"n": "three"}'])
+    assert db.execute("SELECT n FROM read_parquet(?)", [list(set(files.settled(4)) - earlier)]).fetchall() == [("three",)]
 
 
 def test_the_size_ends_a_file_before_the_interval(laptop, db):

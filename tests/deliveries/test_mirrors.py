@@ -62,12 +62,11 @@ def verify(feed, rows):
     """Waits for all records, and lets each reader check the rows."""
     eventually(lambda: sum(it[1] for it in json.loads(feed.table().properties["weir.ledger"])["positions"] if it[0] >= 0) == feed.count)
     table, expected = feed.table(), sorted(rows.items())
-    assert sorted((row["id"], row.get("v")) for row in [it.get("payload", it)["after"] for it in table.scan().to_arrow().to_pylist()]) == expected
-    a = "payload.after" if "payload" in table.schema().column_names else "after"
-    assert rig.scan(table, f"SELECT {a}.id, {a}.v FROM t ORDER BY 1", feed.s3) == expected
+    assert sorted((row["id"], row["v"]) for row in table.scan().to_arrow().to_pylist()) == expected
+    assert rig.scan(table, "SELECT id, v FROM t ORDER BY id", feed.s3) == expected
     assert rig.scan(table, "SELECT count(*) FROM t", feed.s3) == [(len(rows),)]
     if not feed.s3:
-        assert sql(feed, f"SELECT {a}.id, {a}.v FROM {feed.name}_latest ORDER BY 1") == expected
+        assert sql(feed, f"SELECT id, v FROM {feed.name}_latest ORDER BY id") == expected
     return table
 
 
@@ -90,7 +89,7 @@ def test_a_catch_up_over_uneven_partitions_ends_with_the_rows_of_the_database(ne
     feed.create("--upsert")
     table = database.verify()
     assert any(json.loads(it.summary["weir.ledger"])["mirror"]["tombstones"] for it in table.snapshots())
-    assert not table.spec().fields
+    assert not table.spec().fields and table.schema().column_names[:2] == ["id", "v"]
 
     database.churn(50, 18_000)
     assert int(database.verify().current_snapshot().summary["total-delete-files"]) > 0
@@ -107,7 +106,7 @@ def test_a_record_that_becomes_no_row_leaves_no_outdated_row(laptop):
     database = Database(feed)
     for number in range(5):
         database.event("c", number, "old")
-    feed.create("--upsert", "--hash", "key.id", "--filter", '{"value": {"payload": {"after": {"v": [{"anything-but": ["hidden"]}]}}}}')
+    feed.create("--upsert", "--hash", "key.id", "--filter", '{"value": {"after": {"v": [{"anything-but": ["hidden"]}]}}}')
     database.verify()
     database.event("u", 0, "hidden")
     database.event("u", 1, "__debezium_unavailable_value")
@@ -133,7 +132,7 @@ def test_a_redrive_restores_a_row_unless_its_key_has_changed_since(laptop):
     database.send()
     feed.create("--upsert")
     verify(feed, {1: "new", 2: "wide"})
-    feed.command("alter", "--omit", "payload.after.v")
+    feed.command("alter", "--omit", "after.v")
     feed.command("redrive")
     verify(feed, {0: None, 1: "new", 2: "wide"})
 
@@ -225,7 +224,7 @@ def test_another_engine_rewrites_a_file_during_a_commit_and_rolls_the_table_back
     database.event("d", 1)
     database.send()
     eventually(lambda: gate.caught)
-    feed.change(lambda table: table.delete("_offset = 2"))
+    feed.change(lambda table: table.delete("id = 2"))
     gate.opened.set()
     database.event("u", 3, "b")
     database.send()

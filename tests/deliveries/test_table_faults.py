@@ -83,9 +83,10 @@ def test_nodes_that_give_a_column_two_types_agree_on_one(trio, s3):
     eventually(lambda: rig.nodes_of(trio, feed.topic) == {1, 2, 3})
     records = [{"value": json.dumps({"x": x}), "partition": n} for n, x in enumerate([True, {"y": 1}, [1]])]
     trio.produce(feed.topic, records, {"enable.idempotence": True})
-    (row,) = rig.rows(trio, feed.name, 1, s3)
-    letters = rig.consume(trio, f"{feed.topic}.dead-letters", 2)
-    assert row["x"] and row["x"] not in [json.loads(letter.value())["x"] for letter in letters]
+    rows = rig.rows(trio, feed.name, 3, s3)
+    assert sum(row["_rest"] is None for row in rows) == 1
+    found = [json.loads(row["_rest"])["x"] if row["_rest"] else row["x"] for row in rows]
+    assert sorted(map(json.dumps, found)) == ["[1]", "true", '{"y": 1}']
 
 
 class Gate:

@@ -6,6 +6,7 @@
 //! | `ordered_json` | JSON that keeps the order of its keys |
 //! | `frame` | the id of a schema in a record |
 //! | `shape` | a schema as a tree of types, in the same terms for all formats |
+//! | `logical` | the logical types of Kafka Connect and Debezium |
 //! | `avro`, `protobuf`, `json` | one format each: its text, its rules of compatibility, its payloads |
 //! | `schema` | a schema of any format |
 //! | `walker` | its shapes, and the typed values of its payloads |
@@ -17,6 +18,7 @@ mod avro;
 pub mod frame;
 mod json;
 pub mod limits;
+mod logical;
 mod ordered_json;
 mod protobuf;
 mod schema;
@@ -24,6 +26,7 @@ pub mod shape;
 mod terms;
 mod walker;
 
+pub use logical::Logical;
 pub use schema::Schema;
 pub use terms::{BadPayload, Format, Import, Incompatibility, InvalidSchema, JsonStyle, Origin, Policy};
 pub use walker::Walker;

@@ -2,6 +2,7 @@
 //!
 //! Tables take their columns from this tree, so the form that a type gets must never change.
 
+use crate::logical::Logical;
 use crate::terms::{BadPayload, InvalidSchema};
 
 /// The index of the shape of the whole payload.
@@ -11,7 +12,7 @@ pub const MAX_DEPTH: usize = 19;
 /// The longest name of a field.
 pub const MAX_NAME_BYTES: usize = 255;
 /// The most shapes of a schema. A named type counts at each use, so a short text can have very many.
-const MAX_SHAPES: usize = 10_000;
+pub const MAX_SHAPES: usize = 10_000;
 
 /// A type at one place of a schema. Its value may always be missing.
 #[derive(Debug)]
@@ -20,6 +21,8 @@ pub struct Shape {
     pub name: String,
     /// Its type.
     pub form: Form,
+    /// The meaning that Kafka Connect gives its values. A walker reports them by their form all the same.
+    pub logical: Option<Logical>,
     /// The indexes of the shapes directly inside it.
     pub children: Vec<usize>,
     /// The other names of a field: its aliases in Avro, its `json_name` in Protobuf.
@@ -87,7 +90,7 @@ pub enum Value<'a> {
     Integer(i64),
     /// A float or a double.
     Real(f64),
-    /// The digits of a decimal, without its point.
+    /// The digits of a decimal, without its point; or the microseconds of a time that 64 bits cannot hold.
     Decimal(i128),
     /// Valid UTF-8.
     Text(&'a [u8]),
@@ -102,7 +105,7 @@ pub enum Wanted {
     Nothing,
     /// As its form says.
     Typed,
-    /// As the text of [`crate::Schema::decode_fields`]. A repeated field of Protobuf gives only its items that way.
+    /// As the text of [`crate::Schema::decode_fields`].
     Json,
 }
 
@@ -139,6 +142,7 @@ pub(crate) fn add(shapes: &mut Vec<Shape>, parent: Option<usize>, name: &str) ->
     shapes.push(Shape {
         name: name.to_owned(),
         form: Form::Null,
+        logical: None,
         children: Vec::new(),
         aliases: Vec::new(),
         number: None,

@@ -4,7 +4,7 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Matching, RedriveStatus};
+use super::{Matching, Misfit, RedriveStatus};
 use crate::halt::Halt;
 use crate::settings::Options;
 
@@ -47,6 +47,9 @@ pub struct Description {
     pub matching: Matching,
     /// The time at which a position last advanced, in milliseconds since 1970.
     pub advanced_ms: Option<i64>,
+    /// The fields with values in the column `_rest`.
+    #[serde(default)]
+    pub misfits: Vec<Misfit>,
     /// Its partitions, in order.
     pub partitions: Vec<PartitionProgress>,
     /// The nodes that have not answered.

@@ -6,6 +6,7 @@
 //! | `description` | a delivery as users see it |
 //! | `redrive` | the letters that a redrive finds, and their outcome |
 //! | `matching` | the counts of its masks and filters |
+//! | `misfit` | a field whose values have not all fitted its column |
 //! | `tables` | the tables as `weir sql` needs them |
 //! | `calls` | the client's side, for `weir delivery` and the console |
 
@@ -13,6 +14,7 @@ mod calls;
 mod command;
 mod description;
 mod matching;
+mod misfit;
 mod redrive;
 mod tables;
 
@@ -21,5 +23,6 @@ pub use command::{Alter, Changed, Create};
 pub(crate) use command::{Asked, Command};
 pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};
 pub use matching::{MatchCount, Matching, Warning};
+pub use misfit::Misfit;
 pub use redrive::{FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveState, RedriveStatus};
 pub use tables::{FileWithDeletes, TableListing, TableVersion};

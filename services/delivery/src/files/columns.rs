@@ -5,6 +5,7 @@ use weir_table::types::Schema;
 
 use crate::halt::Halt;
 use crate::job::Job;
+use crate::settings::Target;
 
 const KEY: &str = "files/columns";
 
@@ -36,5 +37,9 @@ pub(super) async fn extend(job: &Job, needed: &Schema) -> Result<Option<Schema>,
 
 fn current(job: &Job, stored: Option<Columns>) -> Columns {
     let mask = ["omit", "hash"].map(|option| job.definition.options.0.get(option).cloned());
-    stored.filter(|stored| stored.mask == mask).unwrap_or(Columns { mask, schema: Schema::default() })
+    let mut schema = stored.filter(|stored| stored.mask == mask).map(|stored| stored.schema).unwrap_or_default();
+    if let Target::Files(files) = &job.settings.target {
+        schema = files.declared.applied_to(&schema, 0).without_retired();
+    }
+    Columns { mask, schema }
 }

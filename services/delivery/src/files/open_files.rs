@@ -1,6 +1,6 @@
 //! The files of the next commit while records are added: one for each folder, over all partitions of the job. Pure.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Write};
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use weir_protocol::ids::TopicPartition;
 use weir_table::entry::{BadRecord, Entry};
 use weir_table::mask::Mask;
 use weir_table::parquet::{self, Codec};
-use weir_table::rows::{Mode, Rows};
+use weir_table::rows::{Fit, Mode, Rows};
 use weir_table::types::Schema;
 
 use super::bundle::File;
@@ -48,7 +48,8 @@ struct OpenFile {
 impl OpenFiles {
     /// `columns` are those of the earlier files of Parquet.
     pub(super) fn new(settings: Arc<FilesSettings>, mask: &Mask, columns: &Schema) -> Self {
-        let rows = (settings.format == FileFormat::Parquet).then(|| Rows::new(columns, mask, Mode::Auto));
+        let rows = (settings.format == FileFormat::Parquet)
+            .then(|| Rows::new(columns, mask, Mode::Auto).with_types(&settings.declared));
         let (folders, files, line) = Default::default();
         let texts = Texts::new(mask, settings.has_iso_dates);
         let cells = if settings.is_exact { Cells::Exact } else { Cells::Safe };
@@ -117,6 +118,11 @@ impl OpenFiles {
     /// The columns that the rows need, if there are rows of Parquet.
     pub(super) fn columns(&self) -> Option<Schema> {
         self.rows.as_ref().filter(|rows| !rows.is_empty()).map(Rows::schema)
+    }
+
+    /// See [`Rows::fits`].
+    pub(super) fn fits(&self) -> BTreeMap<String, Fit> {
+        self.rows.as_ref().map(Rows::fits).unwrap_or_default()
     }
 
     /// Encodes the files, whose names begin with `stem`. `columns` must hold [`Self::columns`].

@@ -132,6 +132,7 @@ impl<'a> Writer<'a> {
         let time = timestamp::format(now_ms()).replace(['-', ':', '.'], "");
         let stem = format!("{time}-{}", Uuid::new_v4().simple());
         let name = bundle_name(self.run, &stem);
+        let fits = files.fits();
         let Some(bundle) = self.pack(files, stem).await? else { return Ok(false) };
         let intent = Intent { fingerprint: bundle.fingerprint, records: counts.records, lost_in: None };
         let intent = Some(&intent).filter(|_| !bundle.files.is_empty());
@@ -155,6 +156,7 @@ impl<'a> Writer<'a> {
         job.step("files-committed");
 
         let published = stage.publish(&bundle.files).await;
+        job.count_misfits(fits);
         job.advance(&progress.positions, counts);
         published?;
         if intent.is_some() {

@@ -5,6 +5,7 @@
 //! | `node`, `schemas` | the parts that all jobs of a node share; the registry as they see it |
 //! | `definition` | a delivery as it is stored, with its sealed secrets |
 //! | `progress` | its stored positions and totals |
+//! | `misfits` | the counts of values that have fitted no column |
 //! | `redrive`, `fates` | the dead letters that are delivered again; their outcome, and the recent rejections |
 //! | `named_counts`, `matches` | its stored counts with names; those of masks and filters |
 //! | `tally` | this node's positions, counts and halts |
@@ -12,6 +13,7 @@
 mod definition;
 mod fates;
 mod matches;
+mod misfits;
 mod named_counts;
 mod node;
 mod progress;
@@ -19,7 +21,7 @@ mod redrive;
 mod schemas;
 mod tally;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -28,6 +30,7 @@ use weir_client::Client;
 use weir_client::host::Caller;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ordered::Ordered;
+use weir_table::rows::Fit;
 
 pub(crate) use definition::{DEFINITIONS, Definition};
 pub(crate) use fates::{Fate, Fates};
@@ -40,6 +43,7 @@ pub(crate) use redrive::{Offsets, Redrive, Selection, Stamp};
 pub use schemas::{Found, SchemaError, Schemas, Subjects, Tie};
 pub(crate) use tally::Tally;
 
+use self::misfits::Misfits;
 pub(crate) use crate::api::Counts;
 use crate::halt::Halt;
 use crate::memory::Share;
@@ -157,6 +161,14 @@ impl Job {
     /// Notes the end of the record at `offset`. It is counted when the position of `input` passes it, and so only once.
     pub(crate) fn note_fate(&self, input: i32, offset: i64, fate: Fate) {
         self.tally.lock().note_fate(input, self.base() + offset, fate);
+    }
+
+    /// Notes how well the values of a commit have fitted their columns.
+    pub(crate) fn count_misfits(&self, fits: BTreeMap<String, Fit>) {
+        let stored = Progress::load(&self.node.state, &self.definition).unwrap_or_default().misfits;
+        let mut tally = self.tally.lock();
+        let news = Misfits::of(fits, |path| stored.has(path) || tally.progress.misfits.has(path), now_ms());
+        tally.add_misfits(&news);
     }
 
     /// Shows that `input` waits within this run, or with `None` that it goes on. Each halt counts as a failed attempt.

@@ -4,6 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::misfits::Misfits;
 use super::{Definition, Fates, NamedCounts};
 use crate::api::Counts;
 use crate::halt::Halt;
@@ -17,6 +18,8 @@ pub(crate) struct Progress {
     /// The round of the positions.
     pub(crate) round: u32,
     pub(crate) positions: Positions,
+    #[serde(default, skip_serializing_if = "Misfits::is_empty")]
+    pub(crate) misfits: Misfits,
     pub(crate) counts: Counts,
     /// Only in a node's news. They are stored under a key of their own.
     #[serde(skip)]
@@ -73,6 +76,7 @@ impl Progress {
             self.advance(&news.positions);
         }
         self.counts += news.counts;
+        self.misfits.merge(&news.misfits);
         self.advanced_ms = self.advanced_ms.max(news.advanced_ms);
         self.letter_ms = self.letter_ms.max(news.letter_ms);
         self.gap_ms = self.gap_ms.max(news.gap_ms);

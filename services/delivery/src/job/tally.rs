@@ -5,6 +5,7 @@ use std::mem::take;
 
 use weir_protocol::ordered::Ordered;
 
+use super::misfits::Misfits;
 use super::{Fate, Fates, NamedCounts, Progress, Redrive};
 use crate::api::{Counts, Obstacle};
 use crate::halt::Halt;
@@ -119,12 +120,18 @@ impl Tally {
         self.progress.named.merge(counts);
     }
 
+    pub(super) fn add_misfits(&mut self, news: &Misfits) {
+        self.has_news |= !news.is_empty();
+        self.progress.misfits.merge(news);
+    }
+
     /// Hands out the progress that is to be stored, if there is any.
     pub(crate) fn take_news(&mut self) -> Option<Progress> {
         take(&mut self.has_news).then(|| Progress {
             counts: take(&mut self.progress.counts),
             fates: take(&mut self.progress.fates),
             named: take(&mut self.progress.named),
+            misfits: take(&mut self.progress.misfits),
             ..self.progress.clone()
         })
     }
@@ -134,6 +141,7 @@ impl Tally {
         self.progress.counts += news.counts;
         self.progress.fates.merge(&news.fates);
         self.progress.named.merge(&news.named);
+        self.progress.misfits.merge(&news.misfits);
         self.has_news = true;
     }
 

@@ -107,6 +107,7 @@ async fn describe_one(
         lag: lag.filter(|_| !partitions.is_empty()),
         counts: progress.counts,
         advanced_ms: progress.advanced_ms,
+        misfits: progress.misfits.described(),
         partitions,
         silent_nodes: reports.missing.keys().map(|broker| broker.0).collect(),
     })

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use weir_admin::text::quantity;
+use weir_table::types::Declared;
 
 use super::values::Values;
-use super::{Aws, Flag, Kind, Section, Takes, Template, access};
+use super::{Aws, Flag, Kind, Section, Takes, Template, access, table};
 
 /// The most bytes that a field takes in the name of a folder. A hash has as many.
 pub const MAX_FOLDER_VALUE_BYTES: usize = 64;
@@ -91,6 +92,8 @@ pub struct FilesSettings {
     pub has_iso_dates: bool,
     /// Whether tombstones count as filtered.
     pub skips_tombstones: bool,
+    /// The types that the user has chosen for columns of Parquet.
+    pub declared: Declared,
     /// The place, if not the default.
     pub to: Option<String>,
     /// The access to S3.
@@ -145,7 +148,12 @@ impl FilesSettings {
         if omits_value && matches!(format, FileFormat::Values | FileFormat::Raw) {
             return Err("--omit value leaves nothing to write: choose another --file-format".to_owned());
         }
+        let declared = table::declared(values)?;
+        if !declared.is_empty() && format != FileFormat::Parquet {
+            return Err("--column needs --file-format parquet: other formats have no types".to_owned());
+        }
         Ok(Self {
+            declared,
             format,
             compression,
             prefix: values.get("prefix", prefix)?,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use weir_table::iceberg::Term;
+use weir_table::types::Declared;
 
 use super::records::MAX_NAME_BYTES;
 use super::values::{DAY_SECONDS, Values, seconds, word};
@@ -34,6 +35,12 @@ pub(super) const SECTION: Section = Section {
         Flag::new("columns", Takes::Choice(&["auto", "json", "schema", "bytes"]), TABLE, "The source of the columns")
             .or("auto")
             .fixed(),
+        Flag::new(
+            "column",
+            Takes::Many("PATH=TYPE"),
+            &[Kind::Table, Kind::Files],
+            "The type of a field's column, such as total=double or details=json; also for Parquet; may be repeated",
+        ),
         Flag::new("keep-snapshots", Takes::One("DURATION"), TABLE, "Keep old snapshots and their files this long")
             .or("1h"),
         Flag::new("catalog", Takes::Address, TABLE, "Commit to this REST catalog instead of Weir's").fixed(),
@@ -61,6 +68,8 @@ pub struct TableSettings {
     pub partition_by: Option<Vec<Term>>,
     /// The source of the columns.
     pub columns: Columns,
+    /// The types that the user has chosen for columns.
+    pub declared: Declared,
     /// The age at which a snapshot expires.
     pub keep_snapshots: Duration,
     /// The place, if not the default.
@@ -119,6 +128,14 @@ pub struct OAuth {
     pub scope: String,
 }
 
+pub(super) fn declared(values: &Values<'_>) -> Result<Declared, String> {
+    let declared = Declared::parse(values.all("column")).map_err(|cause| format!("--column: {cause}"))?;
+    if !declared.is_empty() && values.text("columns") == Some("bytes") {
+        return Err("--columns bytes makes no column for a field: leave it out, or leave out --column".to_owned());
+    }
+    Ok(declared)
+}
+
 impl TableSettings {
     pub(super) fn read(values: &Values<'_>, delivery: &str) -> Result<Self, String> {
         let catalog = CatalogSettings::read(values)?;
@@ -154,6 +171,7 @@ impl TableSettings {
             interval: access::interval(values)?,
             partition_by: values.optional("partition-by", Term::parse_all)?.filter(|_| values.0.has("partition-by")),
             columns: values.choice("columns", &[Columns::Auto, Columns::Json, Columns::Schema, Columns::Bytes])?,
+            declared: declared(values)?,
             keep_snapshots: values.get("keep-snapshots", seconds(1..=365 * DAY_SECONDS))?,
             to: access::to(values)?,
             aws: Aws::read(values)?,

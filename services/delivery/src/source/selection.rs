@@ -38,14 +38,16 @@ pub(super) fn select(
     let mut verdict = filters.judge(parts, on_match);
     if verdict != Verdict::Match && target.is_keyed() {
         let removal = removal(parts.value).filter(|removal| match removal {
-            Removal::Null => true,
-            Removal::Delete => entry.record.key.is_some(),
+            Removal::Null if entry.record.value.is_none() => true,
+            Removal::Null | Removal::Delete => entry.record.key.is_some(),
             Removal::Truncate => matches!(target, Target::Table(_)),
         });
         if removal.is_some() {
             verdict = filters.judge(Parts { value: Content::Ignored, ..parts }, |_| {});
         }
-        if verdict == Verdict::Match && removal == Some(Removal::Delete) {
+        // A mirror stores nothing of a delete event, and orders it by the event's time.
+        let is_mirror = matches!(target, Target::Table(table) if table.is_mirror);
+        if verdict == Verdict::Match && removal == Some(Removal::Delete) && !is_mirror {
             entry.record.value = None;
             entry.value_schema = None;
         }
@@ -100,7 +102,7 @@ fn removal(value: Content<'_>) -> Option<Removal> {
             Some(Removal::Truncate)
         }
         (_, Some(r#""true""# | "true")) => Some(Removal::Delete),
-        _ => None,
+        _ => json.get("__op").filter(|op| op.text() == r#""d""#).map(|_| Removal::Delete),
     }
 }
 

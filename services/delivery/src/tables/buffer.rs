@@ -152,8 +152,9 @@ pub(super) fn new_rows(schema: &Schema, settings: &Settings) -> Rows {
         Columns::Schema => Mode::Schema,
         Columns::Bytes => Mode::Bytes,
     };
+    let declared = &table_of(settings).declared;
     if table_of(settings).is_mirror {
-        return Rows::new(&without_stamps(schema), &settings.mask, mode).of_mirror();
+        return Rows::new(&without_stamps(schema), &settings.mask, mode).with_types(declared).of_mirror();
     }
-    Rows::new(schema, &settings.mask, mode)
+    Rows::new(schema, &settings.mask, mode).with_types(declared)
 }

@@ -9,6 +9,7 @@ use weir_table::iceberg::update::Commit;
 use weir_table::mirror::with_stamps;
 use weir_table::types::Schema;
 
+use super::attempts::Attempts;
 use super::buffer::new_rows;
 use super::layout;
 use super::ledger::Ledger;
@@ -79,10 +80,31 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
     };
     let is_ours = seen.is_of(definition)
         || table.commit_unclaimed(&table.last_seen(), Change::default(), &take_over).await? == Outcome::Landed;
+    // A node that still has an earlier definition must not change the types back.
+    if is_ours && living.iter().any(|it| it.id == definition.id && it.options == definition.options) {
+        retype(&table).await?;
+    }
     if is_ours && seen.sequence == 0 {
         declare(&table).await?;
     }
     Ok(is_ours.then_some(table))
+}
+
+/// Gives the table's columns the types of `--column`.
+async fn retype(table: &Table) -> Result<(), Halt> {
+    let declared = &table.settings().declared;
+    if declared.is_empty() {
+        return Ok(());
+    }
+    let mut attempts = Attempts::default();
+    loop {
+        let base = table.head().await?.metadata;
+        let changed = declared.applied_to(base.schema(), base.last_column_id);
+        if changed == *base.schema() {
+            return Ok(());
+        }
+        attempts.make(&table.catalog, &Commit::of_schema(&base, changed)).await?;
+    }
 }
 
 /// Gives an empty table the columns of the topic's latest schema, so that queries work before the first record. If that

@@ -35,6 +35,7 @@ pub(super) async fn flush(
     job.step("table-letters-sent");
 
     let Buffer { rows, spec, from, next, counts, intake, .. } = buffer;
+    let fits = rows.fits();
     let advance = |ledger: &mut Ledger| {
         let continues = ledger.ends_at(&from);
         ledger.positions.extend(&next);
@@ -52,6 +53,7 @@ pub(super) async fn flush(
     };
     if outcome == Outcome::Landed {
         job.step("table-committed");
+        job.count_misfits(fits);
         job.advance(&next, counts);
     }
     Ok(outcome)

@@ -4,6 +4,7 @@ use std::collections::HashSet;
 
 use super::AvroSchema;
 use super::types::{Kind, Type, TypeId, Types};
+use crate::logical::Logical;
 use crate::ordered_json::Json;
 use crate::shape::{self, Form, MAX_DEPTH, Shape};
 use crate::terms::InvalidSchema;
@@ -52,7 +53,11 @@ impl Unfolding<'_> {
     fn add(&mut self, parent: Option<usize>, name: &str, type_id: TypeId) -> Result<(), InvalidSchema> {
         let index = shape::add(self.shapes, parent, name)?;
         let (types, content) = (self.types, self.without_null(type_id));
-        let (form, unit) = logical(&types[content]).unwrap_or((plain(&types[content].kind), Unit::Same));
+        let declared = logical(&types[content]);
+        if declared.is_none_or(|(form, _)| form == Form::Json) {
+            self.shapes[index].logical = of_connect(&types[content]);
+        }
+        let (form, unit) = declared.unwrap_or((plain(&types[content].kind), Unit::Same));
         self.steps.push(Step { type_id, unit });
         let is_nested = matches!(form, Form::Record | Form::Union | Form::List | Form::Map);
         let repeats = self.path.iter().find(|(outer, _)| *outer == content).map(|(_, shape)| *shape);
@@ -137,5 +142,18 @@ fn logical(node: &Type) -> Option<(Form, Unit)> {
         (Kind::Long, "local-timestamp-nanos") => (Form::LocalTimestamp, Unit::Nanos),
         (Kind::Fixed(16), "uuid") => (Form::String, Unit::Same),
         _ => return None,
+    })
+}
+
+/// The logical type that the Avro converters of Confluent and Apicurio note in `connect.name`.
+fn of_connect(node: &Type) -> Option<Logical> {
+    fn get<'a>(members: &'a [(String, Json)], name: &str) -> Option<&'a Json> {
+        members.iter().find(|(key, _)| key == name).map(|(_, value)| value)
+    }
+    let Json::String(name) = get(&node.attributes, "connect.name")? else { return None };
+    Logical::named(name, |parameter| {
+        let Json::Object(parameters) = get(&node.attributes, "connect.parameters")? else { return None };
+        let Json::String(number) = get(parameters, parameter)? else { return None };
+        number.parse().ok()
     })
 }

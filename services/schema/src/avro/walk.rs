@@ -119,7 +119,10 @@ impl<'a, S: Sink> Walk<'a, S> {
     fn integer(&mut self, index: usize, number: i64) -> Result<(), Fault<'a>> {
         let number = match self.steps[index].unit {
             Unit::Same => number,
-            Unit::Millis => number.checked_mul(1000).ok_or(Problem::Malformed("time within 292,000 years"))?,
+            Unit::Millis => match number.checked_mul(1000) {
+                Some(micros) => micros,
+                None => return self.give(index, Value::Decimal(i128::from(number) * 1000)),
+            },
             Unit::Nanos => number.div_euclid(1000),
         };
         self.give(index, Value::Integer(number))

@@ -17,6 +17,7 @@
 mod builtin;
 mod check;
 mod compatibility;
+mod connect;
 mod json;
 mod limits;
 mod link;

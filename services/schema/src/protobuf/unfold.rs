@@ -1,9 +1,10 @@
 //! From a message to a tree of shapes. The members of a `oneof` are fields like the others, so that a field can move into one.
 
+use prost_reflect::prost_types::FileDescriptorProto;
 use prost_reflect::{Kind, MessageDescriptor};
 
 use super::tables::Tables;
-use super::{ProtobufSchema, no_message};
+use super::{ProtobufSchema, connect, no_message};
 use crate::shape::{self, Form, MAX_DEPTH, Shape};
 use crate::terms::InvalidSchema;
 
@@ -35,13 +36,15 @@ pub(crate) fn unfold(
     shapes: &mut Vec<Shape>,
 ) -> Result<Vec<Step>, InvalidSchema> {
     let root = schema.tables.at(message).nth(reading).ok_or_else(|| InvalidSchema(no_message(message).0))?;
-    let mut unfolding = Unfolding { tables: &schema.tables, shapes, steps: Vec::new(), path: Vec::new() };
+    let mut unfolding =
+        Unfolding { tables: &schema.tables, written: &schema.written, shapes, steps: Vec::new(), path: Vec::new() };
     unfolding.add(None, "", Kind::Message(root.descriptor.clone()), false)?;
     Ok(unfolding.steps)
 }
 
 struct Unfolding<'a> {
     tables: &'a Tables,
+    written: &'a FileDescriptorProto,
     shapes: &'a mut Vec<Shape>,
     steps: Vec<Step>,
     /// The shapes around the current one.
@@ -80,6 +83,8 @@ impl Unfolding<'_> {
             let shape = self.add(Some(parent), field.name(), field.kind(), field.is_list())?;
             self.shapes[shape].aliases.push(field.json_name().to_owned());
             self.shapes[shape].number = Some(field.number());
+            let single = if field.is_list() { self.shapes[shape].children[0] } else { shape };
+            self.shapes[single].logical = connect::logical(&field, self.written);
             let oneof = field.containing_oneof().filter(|oneof| oneof.fields().len() > 1);
             let oneof = oneof.and_then(|oneof| oneof.fields().next()).map(|first| first.number());
             members.push(Member { number: field.number(), shape, has_default: !field.supports_presence(), oneof });

@@ -4,9 +4,10 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::Kind;
 
 use super::tables::Tables;
-use super::unfold::Step;
+use super::unfold::{Member, Step};
 use super::wire::Raw;
 use super::{ProtobufSchema, json, validate};
+use crate::limits::MAX_JSON_BYTES;
 use crate::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
 use crate::terms::BadPayload;
 
@@ -35,9 +36,11 @@ struct Walk<'a, S> {
 
 impl<S: Sink> Walk<'_, S> {
     fn shape(&mut self, index: usize, raw: Raw<'_>) -> Result<(), BadPayload> {
-        let (Shape { name, form, children, .. }, step) = (&self.shapes[index], &self.steps[index]);
+        let (Shape { form, children, .. }, step) = (&self.shapes[index], &self.steps[index]);
         match (self.sink.wanted(index), form, &step.kind) {
             (Wanted::Nothing, ..) => Ok(()),
+            // `message` gathers the parts of such a field.
+            (Wanted::Json, Form::List | Form::Map, _) => Ok(()),
             (_, Form::List, kind) => {
                 self.sink.begin(index)?;
                 let mut add = |item| self.sink.item(index).and_then(|()| self.shape(children[0], item));
@@ -58,9 +61,8 @@ impl<S: Sink> Walk<'_, S> {
             (_, Form::Record | Form::Envelope, _) => self.message(index, raw),
             _ if let Some(kind) = &step.wrapped => self.sink.value(index, scalar(kind, raw.field(1))),
             (_, Form::Timestamp, _) => {
-                let micros = i64::try_from(nanos(raw).div_euclid(1000));
-                let micros = micros.map_err(|_| BadPayload(format!("the time {name} is not within 292,000 years")))?;
-                self.sink.value(index, Value::Integer(micros))
+                let micros = nanos(raw).div_euclid(1000);
+                self.sink.value(index, i64::try_from(micros).map_or(Value::Decimal(micros), Value::Integer))
             }
             (_, _, Kind::Message(_duration)) => self.sink.value(index, Value::Decimal(nanos(raw))),
             (_, _, Kind::Enum(symbols)) => match symbols.get_value(raw.bits as i32) {
@@ -85,14 +87,50 @@ impl<S: Sink> Walk<'_, S> {
             self.shape(member.shape, raw)?;
         }
         self.visit(members.len())?;
-        for field in members.iter().filter(|member| member.has_default).map(|member| member.shape) {
-            match self.shapes[field].form {
-                _ if self.sink.wanted(field) == Wanted::Nothing || self.sink.has(field) => {}
-                Form::List | Form::Map => self.sink.begin(field)?,
+        for member in members {
+            let field = member.shape;
+            match (self.sink.wanted(field), self.shapes[field].form) {
+                (Wanted::Nothing, _) => {}
+                (Wanted::Json, Form::List | Form::Map) => self.repeated_as_json(member, raw)?,
+                _ if !member.has_default || self.sink.has(field) => {}
+                (_, Form::List | Form::Map) => self.sink.begin(field)?,
                 _ => self.shape(field, Raw::default())?,
             }
         }
         Ok(())
+    }
+
+    /// Gives all items or entries of a field of `message` as one array or object, unless it has none.
+    #[cold]
+    fn repeated_as_json(&mut self, member: &Member, message: Raw<'_>) -> Result<(), BadPayload> {
+        let Shape { form, children, .. } = &self.shapes[member.shape];
+        let first = &self.steps[children[0]];
+        self.visit(message.fields().count())?;
+        let mut json = Vec::new();
+        let mut add = |part: Vec<u8>| {
+            json.push(b',');
+            json.extend(part);
+            if json.len() > MAX_JSON_BYTES {
+                return Err(BadPayload(format!("a repeated field takes more than {MAX_JSON_BYTES} bytes as JSON")));
+            }
+            Ok(())
+        };
+        for (_, raw) in message.fields().filter(|(number, _)| *number == member.number) {
+            if *form == Form::Map {
+                let key = self.json(first, raw.field(1))?;
+                let quote: &[u8] = if key.starts_with(b"\"") { b"" } else { b"\"" };
+                add([quote, &key, quote, b":", &self.json(&self.steps[children[1]], raw.field(2))?].concat())?;
+            } else if let Some(mut items) = raw.unpacked(&first.kind) {
+                items.try_for_each(|item| add(self.json(first, item)?))?;
+            } else {
+                add(self.json(first, raw)?)?;
+            }
+        }
+        let [opening, closing] = if *form == Form::Map { *b"{}" } else { *b"[]" };
+        let Some(comma) = json.first_mut() else { return Ok(()) };
+        *comma = opening;
+        json.push(closing);
+        self.sink.value(member.shape, Value::Text(&json))
     }
 
     fn visit(&mut self, fields: usize) -> Result<(), BadPayload> {

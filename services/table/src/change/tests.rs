@@ -27,8 +27,13 @@ fn encoded(format: Format, schema: &str, json: &str) -> Entry {
     let schema = Arc::new(Schema::parse(format, schema, &[], Origin::New).unwrap());
     let mut payload = Vec::new();
     schema.encode(FIRST_MESSAGE, json, JsonStyle::Plain, &mut payload).unwrap();
-    let framing =
-        Arc::new(Framing { id: SchemaId::Number(1), schema, message: FIRST_MESSAGE.into(), payload_start: 0 });
+    let framing = Arc::new(Framing {
+        rule: None,
+        id: SchemaId::Number(1),
+        schema,
+        message: FIRST_MESSAGE.into(),
+        payload_start: 0,
+    });
     Entry { key_schema: Some(framing.clone()), value_schema: Some(framing), ..plain(&payload) }
 }
 

@@ -102,6 +102,11 @@ impl Cells {
         (0, &self.data[span.start as usize..span.end as usize])
     }
 
+    /// The values of a field of integers or times, or the bits of its doubles.
+    pub(crate) fn words_mut(&mut self) -> &mut [i64] {
+        &mut self.words
+    }
+
     /// Empties `slot` and all later ones.
     pub(crate) fn truncate(&mut self, slot: u32) {
         while self.reaches(slot) {

@@ -1,50 +1,51 @@
 //! Reads masked JSON into a row. A field's column decides how it is read; a new field gets a column for its first value.
 //!
-//! `null`, `[]` and `{}` tell no type, and so make no column. The depth of the columns bounds the recursion.
+//! `null`, `[]` and `{}` tell no type, and so make no column. A value that fits no column goes into `_rest`.
+//! The depth of the columns bounds the recursion.
 
 use weir_schema::shape::Value;
 
 use super::literals;
-use super::row::Row;
+use super::misfits::{Misfit, is_number};
+use super::row::{Bypass, Row};
 use super::scanner::Scanner;
-use super::tree::{Kind, ROW, source_of};
+use super::times::Moment;
+use super::tree::{Kind, Origin, ROW, source_of};
 use crate::entry::BadRecord;
 use crate::types::{Primitive, names};
 
 /// The most inferred fields of an inner object. One whose keys are data must not use up the columns of the whole table.
 const MAX_INNER_FIELDS: usize = 300;
-/// The start of a value from Kafka Connect's `JsonConverter`, and its field that describes the payload.
-const CONNECT_OPENING: &[u8] = br#"{"schema":{"type":"struct","fields":["#;
-const CONNECT_SCHEMA: &str = "schema";
+const STRING: Kind = Kind::Primitive(Primitive::String);
 
-/// Reads an object into the outermost columns, or any value into the column of `field`.
-pub(super) fn read(
-    row: &mut Row<'_>,
-    json: &[u8],
-    field: Option<&str>,
-    unescaped: &mut String,
-) -> Result<(), BadRecord> {
-    let opening = json.iter().filter(|byte| !byte.is_ascii_whitespace()).take(CONNECT_OPENING.len());
-    if field.is_none() && opening.eq(CONNECT_OPENING) {
-        keep_connect_schema_as_text(row)?;
-    }
-    let mut reader = Reader { row, scanner: Scanner::new(json, unescaped)? };
-    match field {
-        None => reader.object(ROW)?,
-        Some(field) if let Some(node) = reader.row.tree.child(ROW, field) => reader.value(node)?,
-        Some(field) => reader.new_field(ROW, field)?,
-    }
-    reader.scanner.finish()
+/// Reads an object into the outermost columns.
+pub(super) fn read_object(row: &mut Row<'_>, json: &[u8], unescaped: &mut String) -> Result<(), BadRecord> {
+    read(row, json, unescaped, |reader| reader.object(ROW))
 }
 
-/// Such a schema lists defaults of all types under one name, which no inferred column could hold.
-fn keep_connect_schema_as_text(row: &mut Row<'_>) -> Result<(), BadRecord> {
-    let node = row.tree.child(ROW, CONNECT_SCHEMA).map_or_else(|| row.tree.add(ROW, CONNECT_SCHEMA, Kind::Text), Ok)?;
-    if row.tree[node].kind == Kind::Primitive(Primitive::String) {
-        row.tree.widen(node, Kind::Text);
-    }
-    row.follow_tree();
-    Ok(())
+/// Reads any value into a column.
+pub(super) fn read_value(row: &mut Row<'_>, node: usize, json: &[u8]) -> Result<(), BadRecord> {
+    read(row, json, &mut String::new(), |reader| reader.value(node))
+}
+
+/// Reads any value into a field of the struct `parent`, which need not have a column.
+pub(super) fn read_field(row: &mut Row<'_>, parent: usize, source: &str, json: &[u8]) -> Result<(), BadRecord> {
+    read(row, json, &mut String::new(), |reader| match reader.row.tree.child(parent, source) {
+        Some(node) => reader.value(node),
+        None => reader.new_field(parent, source),
+    })
+}
+
+#[inline]
+fn read(
+    row: &mut Row<'_>,
+    json: &[u8],
+    unescaped: &mut String,
+    part: impl FnOnce(&mut Reader<'_, '_>) -> Result<(), BadRecord>,
+) -> Result<(), BadRecord> {
+    let mut reader = Reader { row, scanner: Scanner::new(json, unescaped)? };
+    part(&mut reader)?;
+    reader.scanner.finish()
 }
 
 struct Reader<'a, 'r> {
@@ -55,44 +56,84 @@ struct Reader<'a, 'r> {
 impl Reader<'_, '_> {
     fn value(&mut self, node: usize) -> Result<(), BadRecord> {
         use Primitive::{
-            Binary, Boolean, Date, Decimal, Double, Float, Int, Long, String, Timestamp, Timestamptz, Uuid,
+            Binary, Boolean, Date, Decimal, Double, Float, Int, Long, String, Time, Timestamp, Timestamptz, Uuid,
         };
-        let value = match (self.scanner.peek(), self.row.tree[node].kind) {
+        let first = self.scanner.peek();
+        let start = self.scanner.position();
+        let mut is_exact = true;
+        let value = match (first, self.row.tree[node].kind) {
             (b'"', Kind::Text | Kind::Primitive(String | Binary | Uuid)) => {
                 Some(Value::Text(self.scanner.string()?.as_bytes()))
             }
-            (b'"', Kind::Primitive(Date)) => literals::date(self.scanner.string()?).map(Value::Integer),
-            (b'"', Kind::Primitive(Timestamp | Timestamptz)) => {
-                literals::timestamp(self.scanner.string()?).map(Value::Integer)
+            (b'"', Kind::Primitive(column @ (Date | Time | Timestamp | Timestamptz))) => {
+                let moment = Moment::parse(self.scanner.string()?).and_then(|moment| moment.for_column(column));
+                is_exact = moment.as_ref().is_some_and(|moment| moment.is_exact);
+                moment.map(|moment| Value::Integer(moment.value))
             }
             (b'-' | b'0'..=b'9', Kind::Primitive(column @ (Int | Long | Float | Double | Decimal { .. }))) => {
-                literals::number(self.scanner.number()?, column)
+                let number = self.scanner.number()?;
+                is_exact = column != Double || !literals::is_rounded(number);
+                literals::number(number, column)
             }
             (b't', Kind::Primitive(Boolean)) if self.scanner.take("true") => Some(Value::Boolean(true)),
             (b'f', Kind::Primitive(Boolean)) if self.scanner.take("false") => Some(Value::Boolean(false)),
-            (first, Kind::Text) if first != b'n' => Some(Value::Text(self.scanner.any()?.as_bytes())),
+            (first, Kind::Text | Kind::Json) if first != b'n' => Some(Value::Text(self.scanner.any()?.as_bytes())),
             (first, kind) => return self.nested_or_null(node, first, kind),
         };
-        let value = value.ok_or_else(|| self.row.misfit(node))?;
-        self.row.put(node, value)
+        if let Some(value) = value
+            && self.row.try_put(node, value)?
+        {
+            return if is_exact { Ok(()) } else { self.keep_original(node, start) };
+        }
+        self.scanner.go_back(start);
+        self.misfit(node)
     }
 
     fn nested_or_null(&mut self, node: usize, first: u8, kind: Kind) -> Result<(), BadRecord> {
         // The last of several members with one name counts, as for most readers.
         self.row.clear(node);
-        let found = match (first, kind) {
-            (b'{', Kind::Struct) => return self.object(node),
-            (b'{', Kind::Map) => return self.map(node),
-            (b'[', Kind::List) => return self.array(node),
-            _ if self.scanner.take_nothing() => return Ok(()),
-            (b'{', _) => "object",
-            (b'[', _) => "array",
-            (b'"', _) => "string",
-            (b't' | b'f', _) => "boolean",
-            _ => "number",
-        };
-        self.scanner.any()?;
-        Err(self.row.tree.mismatch(node, found))
+        match (first, kind) {
+            (b'{', Kind::Struct) => self.object(node),
+            (b'{', Kind::Map) if self.takes_entries(node) => self.map(node),
+            (b'[', Kind::List) => self.array(node),
+            _ if self.scanner.take_nothing() => Ok(()),
+            _ => self.misfit(node),
+        }
+    }
+
+    fn takes_entries(&self, map: usize) -> bool {
+        let key = self.row.tree[map].children[0];
+        self.row.bypass < Bypass::Maps && self.row.tree[key].kind.primitive() == Some(Primitive::String)
+    }
+
+    /// Keeps the value from `start` in `_rest` too, because its column has only the nearest value that it can hold.
+    #[cold]
+    fn keep_original(&mut self, node: usize, start: usize) -> Result<(), BadRecord> {
+        self.scanner.go_back(start);
+        self.row.keep(node, self.scanner.any()?)
+    }
+
+    /// Takes a value that is not of its column's type.
+    #[cold]
+    fn misfit(&mut self, node: usize) -> Result<(), BadRecord> {
+        self.row.clear(node);
+        let column = &self.row.tree[node];
+        let found = kind_of_next(&mut self.scanner, &column.source)?;
+        let json = self.scanner.any()?;
+        if column.kind == STRING && found.primitive().is_some() {
+            self.row.note(Misfit::AsText { node, found });
+            return self.row.put(node, Value::Text(json.as_bytes()));
+        }
+        // Amounts often travel as strings, to be safe from rounding.
+        if column.origin == Origin::Declared
+            && is_number(column.kind)
+            && let Some(value) = column.kind.primitive().and_then(|column| quoted_number(json, column))
+            && self.row.try_put(node, value)?
+        {
+            return Ok(());
+        }
+        self.row.note(Misfit::Kept { node, found });
+        self.row.keep(node, json)
     }
 
     fn object(&mut self, node: usize) -> Result<(), BadRecord> {
@@ -156,32 +197,65 @@ impl Reader<'_, '_> {
         if self.scanner.take_nothing() {
             return Ok(());
         }
-        if parent != ROW && self.row.tree[parent].children.len() >= MAX_INNER_FIELDS {
-            let cause = format!(
-                "has more than {MAX_INNER_FIELDS} different keys: send it as a list, declare it as a map in a schema, or leave it out with --omit"
-            );
-            return Err(self.row.tree.refusal(parent, &cause));
+        if self.row.tree.is_dropped(parent, source) {
+            return self.scanner.any().map(drop);
         }
-        let mark = self.row.tree.mark();
-        self.new_column(parent, source)?;
-        if !self.row.tree.has_leaf_since(mark) {
+        if parent == ROW || self.row.tree[parent].children.len() < MAX_INNER_FIELDS {
+            let start = self.scanner.position();
+            let mark = self.row.tree.mark();
+            let misfits = self.row.misfit_mark();
+            self.new_column(parent, source)?;
+            if self.row.tree.has_leaf_since(mark) {
+                return Ok(());
+            }
             self.row.go_back(mark);
+            if self.row.misfit_mark() == misfits {
+                return Ok(());
+            }
+            // Without the columns around them, its parts in `_rest` would not tell arrays from objects.
+            self.row.forget_misfits(misfits);
+            self.scanner.go_back(start);
         }
-        Ok(())
+        self.row.keep_field(parent, source, self.scanner.any()?)
     }
 
     fn new_column(&mut self, parent: usize, source: &str) -> Result<(), BadRecord> {
         let outer = &self.row.tree[parent];
-        let field = if outer.kind == Kind::List { &outer.source } else { source };
-        let kind = match self.scanner.peek() {
-            b'{' => Kind::Struct,
-            b'[' => Kind::List,
-            b'"' => Kind::Primitive(Primitive::String),
-            b't' | b'f' => Kind::Primitive(Primitive::Boolean),
-            _ => Kind::Primitive(literals::infer(field, self.scanner.peek_number()?)),
+        let kind = kind_of_next(&mut self.scanner, if outer.kind == Kind::List { &outer.source } else { source })?;
+        let Some(node) = self.row.tree.infer(parent, source, kind) else {
+            // The new field around this value gets no leaf, and so is kept as a whole.
+            self.row.note(Misfit::NoColumn { parent });
+            return self.scanner.any().map(drop);
         };
-        let node = self.row.tree.add(parent, source, kind)?;
         self.row.follow_tree();
         self.value(node)
     }
+}
+
+/// The type of a new column for the next value, which belongs to `field` and is not null. The scanner stays before it.
+fn kind_of_next(scanner: &mut Scanner<'_>, field: &str) -> Result<Kind, BadRecord> {
+    let first = scanner.peek();
+    let start = scanner.position();
+    let kind = match first {
+        b'{' => Kind::Struct,
+        b'[' => Kind::List,
+        b'"' => match Moment::parse(scanner.string()?) {
+            // `01:30:00` is as often a duration as a time of day.
+            None | Some(Moment { column: Primitive::Time, .. }) => STRING,
+            Some(moment) => Kind::Primitive(moment.column),
+        },
+        b't' | b'f' => Kind::Primitive(Primitive::Boolean),
+        _ => Kind::Primitive(literals::infer(field, scanner.number()?)),
+    };
+    scanner.go_back(start);
+    Ok(kind)
+}
+
+/// The value for a numeric column, if `json` is a string with nothing but a number that it keeps.
+fn quoted_number(json: &str, column: Primitive) -> Option<Value<'static>> {
+    let text = json.strip_prefix('"')?.strip_suffix('"')?;
+    let mut unescaped = String::new();
+    let number = Scanner::new(text.as_bytes(), &mut unescaped).ok()?.number().ok()?;
+    let is_kept = number.text == text && (column != Primitive::Double || !literals::is_rounded(number));
+    literals::number(number, column).filter(|_| is_kept)
 }

@@ -1,6 +1,5 @@
-//! The numbers and times of JSON as values of a column. An integer never loses a digit.
+//! The numbers of JSON as values of a column. An integer never loses a digit.
 
-use time::{Date, Month, OffsetDateTime};
 use weir_schema::shape::Value;
 
 use super::scanner::Number;
@@ -8,27 +7,43 @@ use crate::types::Primitive;
 
 /// A double holds every integer up to this one.
 const MAX_SAFE_INTEGER: u64 = 1 << f64::MANTISSA_DIGITS;
-const SECOND_MICROS: i64 = 1_000_000;
+/// The most digits that a program needs to write a double.
+const MAX_DOUBLE_DIGITS: usize = 17;
+/// Last words of the names of fields whose values commonly have fractions.
+const MEASURES: &str = "amount average avg balance cost discount distance fee humidity lat latitude lng lon longitude mean \
+                        pct percent percentage pressure price rate rating ratio revenue score speed subtotal tax temp \
+                        temperature total value weight";
 
 /// The type of a new column for the field `name`.
 ///
-/// Many programs write 10.0 as `10`, and Iceberg cannot widen a long to a double. So an integer gets an integer's column
-/// only if its name or its size shows that it is no measurement.
+/// JavaScript writes 10.0 as `10`, and Iceberg cannot widen a long to a double. So a whole number gets a double if its
+/// name suggests a measurement.
 pub(super) fn infer(name: &str, number: Number<'_>) -> Primitive {
     match number.text.parse::<i64>() {
         _ if !number.is_integer => Primitive::Double,
-        Ok(_) if names_id(name) => Primitive::Long,
-        Ok(small) if small.unsigned_abs() <= MAX_SAFE_INTEGER => Primitive::Double,
-        _ => Primitive::Decimal { precision: Primitive::MAX_PRECISION, scale: 0 },
+        Ok(small) if small.unsigned_abs() <= MAX_SAFE_INTEGER && names_measure(name) => Primitive::Double,
+        Ok(_) => Primitive::Long,
+        Err(_) => Primitive::Decimal { precision: Primitive::MAX_PRECISION, scale: 0 },
     }
 }
 
-/// Whether the last word is "id" or "ids", as in `user_id` and `userID`, but not in `paid` and `BID`.
-fn names_id(name: &str) -> bool {
-    let name = name.strip_suffix(['s', 'S']).unwrap_or(name);
-    let Some((before, word)) = name.split_at_checked(name.len().saturating_sub(2)) else { return false };
-    let begins_word = |last: char| !last.is_alphabetic() || word == "Id" || word == "ID" && last.is_lowercase();
-    word.eq_ignore_ascii_case("id") && before.chars().next_back().is_none_or(begins_word)
+/// Whether the last word is one of [`MEASURES`], as in `unit_price` and `unitPrices`, but not in `migrate`.
+fn names_measure(name: &str) -> bool {
+    let name = name.strip_suffix(['s', 'S']).unwrap_or(name).as_bytes();
+    let begins_word = |at: usize| {
+        !name[at - 1].is_ascii_alphabetic() || name[at - 1].is_ascii_lowercase() && name[at].is_ascii_uppercase()
+    };
+    let word = &name[(1..name.len()).rfind(|at| begins_word(*at)).unwrap_or(0)..];
+    MEASURES.split(' ').any(|measure| word.eq_ignore_ascii_case(measure.as_bytes()))
+}
+
+/// Whether a fraction has more digits than a double keeps.
+#[inline]
+pub(super) fn is_rounded(Number { text, is_integer }: Number<'_>) -> bool {
+    let significant = || text.split(['e', 'E']).next().unwrap_or(text).trim_matches(['-', '0', '.']);
+    text.len() > MAX_DOUBLE_DIGITS + 1
+        && !is_integer
+        && significant().bytes().filter(u8::is_ascii_digit).count() > MAX_DOUBLE_DIGITS
 }
 
 /// A number for a numeric column.
@@ -67,42 +82,4 @@ fn scaled(number: &str, scale: u8) -> Option<i128> {
     let shift = i64::from(exponent.parse::<i32>().ok()?) + i64::from(scale) - fraction.len() as i64;
     let power = 10_i128.checked_pow(shift.unsigned_abs().try_into().ok()?)?;
     if shift >= 0 { signed.checked_mul(power) } else { (signed % power == 0).then(|| signed / power) }
-}
-
-/// The days from 1970 to `2026-12-31`.
-pub(super) fn date(text: &str) -> Option<i64> {
-    let [year, month, day] = numbers(text, '-', [4, 2, 2])?;
-    let date = Date::from_calendar_date(year as i32, Month::try_from(month as u8).ok()?, day as u8).ok()?;
-    Some((date - OffsetDateTime::UNIX_EPOCH.date()).whole_days())
-}
-
-/// The microseconds from 1970 to a time of RFC 3339. Many programs leave the offset out; such a time counts as UTC.
-pub(super) fn timestamp(text: &str) -> Option<i64> {
-    let (day, time) = text.split_once(['T', 't', ' '])?;
-    let (time, offset) = time.split_at(time.find(['Z', 'z', '+', '-']).unwrap_or(time.len()));
-    let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
-    let [hour @ 0..24, minute @ 0..60, second @ 0..=60] = numbers(time, ':', [2, 2, 2])? else { return None };
-    let offset_minutes = if matches!(offset, "" | "Z" | "z") {
-        0
-    } else {
-        let [hours @ 0..24, minutes @ 0..60] = numbers(offset.strip_prefix(['+', '-'])?, ':', [2, 2])? else {
-            return None;
-        };
-        (hours * 60 + minutes) * if offset.starts_with('-') { -1 } else { 1 }
-    };
-    let micros = is_digits(fraction).then(|| fraction.bytes().chain(*b"00000").take(6))?;
-    let micros = micros.fold(0, |micros, digit| micros * 10 + i64::from(digit - b'0'));
-    Some((((date(day)? * 24 + hour) * 60 + minute - offset_minutes) * 60 + second) * SECOND_MICROS + micros)
-}
-
-fn numbers<const N: usize>(text: &str, separator: char, widths: [usize; N]) -> Option<[i64; N]> {
-    let (mut parts, mut numbers) = (text.splitn(N, separator), [0; N]);
-    for (number, width) in numbers.iter_mut().zip(widths) {
-        *number = parts.next().filter(|part| part.len() == width && is_digits(part))?.parse().ok()?;
-    }
-    Some(numbers)
-}
-
-fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }

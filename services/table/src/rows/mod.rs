@@ -5,8 +5,13 @@
 //! | `tree` | the columns by their sources, and their limits |
 //! | `row` | one row while it is added or taken back |
 //! | `ours` | the columns for position, time, key and headers |
-//! | `scanner`, `literals`, `json` | JSON, and the inference of its columns |
+//! | `rest`, `misfits` | the values that fit no column; their counts |
+//! | `scanner`, `literals`, `times`, `json` | JSON, and the inference of its columns |
+//! | `trial` | the choice of a new column's type by most of its first values |
 //! | `plan`, `plans`, `typed` | the columns of a schema; the values of Avro and Protobuf |
+//! | `wrappers`, `payload` | the schemas and the values of Kafka Connect's JSON |
+//! | `convert` | logical types, and values for a column of another type |
+//! | `envelope` | Debezium's change events in a mirror |
 //! | `value` | the choice between schema, JSON and bytes |
 //!
 //! A bad record leaves no value and no column behind. Rows know no ids of columns: a catalog gives those later.
@@ -15,12 +20,13 @@
 //!
 //! - `_timestamp` is null if the record has no time, or a time outside the years 1 to 9999.
 //! - With `auto`, broken JSON that begins with `{"` is a bad record, unless the table has held only bytes.
-//! - Plain numbers are doubles, so that `10` can be followed by `10.5`. `[]` and `{}` are null in a column of another
-//!   type. If an object has a key twice, the last counts. A map with a repeated key is a bad record.
-//! - The `schema` of Kafka Connect's JSON envelope becomes a string of JSON.
+//! - `[]` and `{}` are null in a column of another type. If an object has a key twice, the last counts, but `_rest` may
+//!   still have the first.
+//! - The comment of `_offset` has the version of the mapping. Version 1 had no such comment, and gave Kafka Connect's
+//!   wrapper the columns `schema`, a string of JSON, and `payload`. A table that has them keeps filling them.
 //! - A record or message without fields is a struct with the boolean `_present`. A type that can only be null has no
 //!   column.
-//! - Avro: the fields of a union are named by their types. `connect.name` is ignored, so Debezium's times stay numbers.
+//! - Avro: the fields of a union are named by their types.
 //! - Protobuf: fields have their declared names, a wrapper such as `Int32Value` is its content, and an enum is its name
 //!   or else its number.
 //! - JSON Schema: properties that the schema lacks are inferred, and a `date-time` without an offset is UTC. Values are
@@ -28,34 +34,45 @@
 //!   quotes.
 //! - A column that another engine has added is filled by the field of exactly that name, and is made optional.
 
+mod convert;
+mod envelope;
 mod json;
 mod literals;
+mod misfits;
 mod ours;
+mod payload;
 mod plan;
 mod plans;
+mod rest;
 mod row;
 mod scanner;
 #[cfg(test)]
 mod tests;
+mod times;
 mod tree;
+mod trial;
 mod typed;
 mod value;
+mod wrappers;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+pub use self::misfits::Fit;
+use self::misfits::Misfits;
 use self::ours::Ours;
 pub(crate) use self::ours::readable;
-use self::row::{Row, Scratch};
+use self::row::{Bypass, Row, Scratch};
 use self::tree::{Node, ROW, Tree};
+use self::trial::Trial;
 pub use self::value::Mode;
-use self::value::ValueReader;
+use self::value::{Meaning, ValueReader};
 use crate::columns::{Batch, Cells, Filled};
 pub use crate::entry::BadRecord;
 use crate::entry::Entry;
 use crate::mask::Mask;
-use crate::types::Schema;
+use crate::types::{Declared, Schema};
 
 /// Positions in a column have 32 bits.
 const MAX_BYTES: usize = 3 << 30;
@@ -73,6 +90,10 @@ pub struct Rows {
     batches: BTreeMap<Option<i32>, Vec<Cells>>,
     rows: usize,
     value_bytes: usize,
+    misfits: Misfits,
+    trial: Option<Trial>,
+    /// The size of the records that trials have read again.
+    reread_bytes: usize,
 }
 
 impl Rows {
@@ -81,25 +102,33 @@ impl Rows {
         let mut tree = Tree::new();
         let ours = Ours::new(&mut tree);
         let first = tree.mark().nodes;
-        table.fields.iter().for_each(|field| tree.adopt(ROW, field));
+        table.fields.iter().for_each(|field| tree.adopt(ROW, field, None));
         let adopted = first..tree.mark().nodes;
-        let values = ValueReader::new(mode, mask, &mut tree);
-        let (scratch, batches) = Default::default();
         Self {
+            values: ValueReader::new(table, mode, mask, &mut tree),
             tree,
             adopted,
             mask: mask.with_columns(&table.fields),
             ours,
-            values,
-            scratch,
-            batches,
+            scratch: Scratch::default(),
+            batches: BTreeMap::new(),
             rows: 0,
             value_bytes: 0,
+            misfits: Misfits::default(),
+            trial: None,
+            reread_bytes: 0,
         }
     }
 
+    /// Gives new columns the types that the user has declared. [`Declared::applied_to`] changes those of the table.
+    pub fn with_types(mut self, declared: &Declared) -> Self {
+        self.tree.declare(declared);
+        self
+    }
+
     /// Makes the rows those of a mirror: of a change event of Debezium, only the fields of `after` become columns.
-    pub fn of_mirror(self) -> Self {
+    pub fn of_mirror(mut self) -> Self {
+        self.tree.is_mirror = true;
         self
     }
 
@@ -107,7 +136,8 @@ impl Rows {
     pub fn declare(&mut self, schema: &Arc<weir_schema::Schema>, message: &[u32]) -> Result<(), BadRecord> {
         let mark = self.tree.mark();
         let outcome = self.values.declare(schema, message, &mut self.tree, &self.mask);
-        self.values.plans.settle(outcome.is_ok());
+        self.values.settle(outcome.is_ok());
+        self.trial = None;
         outcome.inspect_err(|_| self.tree.go_back(mark))
     }
 
@@ -116,18 +146,57 @@ impl Rows {
     /// The caller bounds the periods, and writes the rows before they have 3 GiB.
     pub fn push_in(&mut self, period: Option<i32>, partition: i32, entry: &Entry) -> Result<(), BadRecord> {
         assert!(self.value_bytes < MAX_BYTES, "the rows were not written in time");
+        let mark = self.tree.mark();
+        let value_bytes = self.value_bytes;
+        self.add(period, partition, entry, entry.size_bytes())?;
+        if self.trial.is_some() || !self.scratch.misfits.is_empty() || self.tree.mark().nodes > mark.nodes {
+            self.review(mark, value_bytes, period, partition, entry);
+        }
+        Ok(())
+    }
+
+    /// Adds a row whose limit follows from `record_bytes`. A reading that fails is repeated if it knows a remedy.
+    #[inline]
+    fn add(
+        &mut self,
+        period: Option<i32>,
+        partition: i32,
+        entry: &Entry,
+        record_bytes: usize,
+    ) -> Result<(), BadRecord> {
         let cells = self.batches.entry(period).or_default();
-        let mut row = Row::begin(&mut self.tree, cells, &mut self.scratch, entry.size_bytes());
-        let outcome = self.ours.fill(&mut row, partition, entry, &self.mask);
-        let outcome = outcome.and_then(|()| self.values.read(&mut row, entry, &self.mask));
-        let outcome = row.end(outcome);
-        self.values.plans.settle(outcome.is_ok());
+        let mut bypass = Bypass::Nothing;
+        let outcome = loop {
+            let mut row = Row::begin(&mut self.tree, cells, &mut self.scratch, record_bytes, bypass);
+            let outcome = self.ours.fill(&mut row, partition, entry, &self.mask);
+            let outcome = match outcome.and_then(|()| self.values.read(&mut row, entry, &self.mask)) {
+                Ok(Meaning::Delete) => self.ours.mark_deleted(&mut row),
+                other => other.map(drop),
+            };
+            let outcome = row.end(outcome);
+            self.values.settle(outcome.is_ok());
+            if outcome.is_ok() || self.scratch.remedy <= bypass {
+                break outcome;
+            }
+            bypass = self.scratch.remedy;
+        };
         if cells[ROW].count() == 0 {
             self.batches.remove(&period);
         }
         self.value_bytes += outcome?;
         self.rows += 1;
         Ok(())
+    }
+
+    /// How well the values of each field have fitted its column, by the field's path. A path that ends in `*` stands for
+    /// the values that have no column.
+    pub fn fits(&self) -> BTreeMap<String, Fit> {
+        self.misfits.fits(&self.tree, |node| self.stored(node))
+    }
+
+    /// The number of values in a column.
+    fn stored(&self, node: usize) -> u64 {
+        self.batches.values().filter_map(|cells| cells.get(node)).map(|cells| u64::from(cells.count())).sum()
     }
 
     /// The number of rows.
@@ -141,9 +210,10 @@ impl Rows {
     }
 
     /// The memory that is in use. One small record can add 16 MiB, so a caller with a budget looks after each.
+    /// Not counted are up to 2 MiB of records that are held while new columns get their types.
     pub fn size_bytes(&self) -> usize {
         let node_bytes = 2 * size_of::<Node>() + self.batches.len() * size_of::<Cells>();
-        self.value_bytes + self.tree.mark().nodes * node_bytes + self.values.plans.size_bytes()
+        self.value_bytes + self.tree.mark().nodes * node_bytes + self.values.size_bytes()
     }
 
     /// The number of batches.

@@ -77,6 +77,11 @@ impl Ours {
         Ok(())
     }
 
+    /// Marks a row as a delete, although its record has a value.
+    pub(super) fn mark_deleted(&self, row: &mut Row<'_>) -> Result<(), BadRecord> {
+        row.put(self.tombstone, Value::Boolean(true))
+    }
+
     fn readable<'a>(&'a mut self, bytes: &'a [u8]) -> Value<'a> {
         Value::Text(readable(bytes, &mut self.hex))
     }

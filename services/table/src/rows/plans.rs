@@ -13,7 +13,7 @@ use crate::mask::{NAMES_BRANCH, Rule};
 const MAX_PLANS: usize = 256;
 const MAX_SHAPES: usize = 40_000;
 /// An estimate of the memory for one shape.
-const SHAPE_BYTES: usize = 200;
+pub(super) const SHAPE_BYTES: usize = 200;
 
 #[derive(Default)]
 pub(super) struct Plans {
@@ -51,8 +51,8 @@ impl Plans {
             if rule.names_branch(schema, &[]) {
                 return Err(BadRecord(format!("the value cannot be masked: {NAMES_BRANCH}")));
             }
-            plan::bind(tree, walker.shapes(), rule, schema.format() == Format::Json)
-                .inspect(|_| self.unsettled = Some(place))
+            self.unsettled = Some(place);
+            Ok(plan::bind(tree, walker.shapes(), rule, schema.format() == Format::Json))
         });
         Ok((walker, targets.as_ref().map_err(Clone::clone)?))
     }
@@ -63,6 +63,11 @@ impl Plans {
         if let Some(place) = self.unsettled.take().filter(|_| !are_kept) {
             self.plans[place].targets = None;
         }
+    }
+
+    /// Forgets all targets, after columns were taken back.
+    pub(super) fn unbind(&mut self) {
+        self.plans.iter_mut().for_each(|plan| plan.targets = None);
     }
 
     pub(super) fn size_bytes(&self) -> usize {

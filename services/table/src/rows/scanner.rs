@@ -27,6 +27,15 @@ impl<'a> Scanner<'a> {
         Ok(Self { text, at: 0, unescaped })
     }
 
+    #[inline]
+    pub(super) fn position(&self) -> usize {
+        self.at
+    }
+
+    pub(super) fn go_back(&mut self, position: usize) {
+        self.at = position;
+    }
+
     /// Skips space, and returns the first byte of the next token; 0 at the end.
     #[inline]
     pub(super) fn peek(&mut self) -> u8 {
@@ -92,10 +101,6 @@ impl<'a> Scanner<'a> {
             self.digits()?;
         }
         Ok(Number { text: &self.text[start..self.at], is_integer: self.at == integer_end })
-    }
-
-    pub(super) fn peek_number(&mut self) -> Result<Number<'a>, BadRecord> {
-        self.number().inspect(|number| self.at -= number.text.len())
     }
 
     /// Takes a string, and returns its content.

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 
 use weir_schema::shape::{self, MAX_NAME_BYTES};
 
-use crate::entry::BadRecord;
-use crate::types::{Field, Primitive, Type, names};
+use crate::types::names::{self, Content};
+use crate::types::{Declared, DeclaredType, Field, Primitive, Type};
 
 /// The node of the whole row.
 pub(super) const ROW: usize = 0;
@@ -14,20 +14,36 @@ pub(super) const ROW: usize = 0;
 const MAX_COLUMNS: usize = 2000;
 /// The deepest column. A schema may need one level for a value that is no record.
 const MAX_DEPTH: usize = shape::MAX_DEPTH + 1;
+/// The field with which Debezium's `ExtractNewRecordState` marks deletes.
+const DELETED: &str = "__deleted";
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Kind {
     Primitive(Primitive),
     /// A string that also takes any other JSON, as its text.
     Text,
+    /// A string with the JSON of any value.
+    Json,
     Struct,
     List,
     Map,
 }
 
+/// The reason for the type of a column.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Origin {
+    /// The table or a schema has it.
+    Given,
+    /// The user has declared it.
+    Declared,
+    /// It was inferred from a value of these rows, and no file has it yet.
+    Inferred,
+}
+
 pub(super) struct Node {
     pub(super) source: String,
     pub(super) kind: Kind,
+    pub(super) origin: Origin,
     pub(super) parent: usize,
     pub(super) children: Vec<usize>,
     by_source: HashMap<String, usize>,
@@ -40,6 +56,11 @@ pub(super) struct Tree {
     nodes: Vec<Node>,
     /// The earlier kinds of the nodes that have been widened.
     widened: Vec<(usize, Kind)>,
+    declared: Declared,
+    /// The types that most values have had, by the lineage of their columns. They override the first value's.
+    pub(super) preferred: HashMap<Vec<String>, Kind>,
+    /// Whether the rows are those of a mirror.
+    pub(super) is_mirror: bool,
 }
 
 /// A state of a [`Tree`].
@@ -53,7 +74,7 @@ impl Kind {
     pub(super) fn primitive(self) -> Option<Primitive> {
         match self {
             Self::Primitive(primitive) => Some(primitive),
-            Self::Text => Some(Primitive::String),
+            Self::Text | Self::Json => Some(Primitive::String),
             Self::Struct | Self::List | Self::Map => None,
         }
     }
@@ -62,6 +83,7 @@ impl Kind {
         match self {
             Self::Primitive(primitive) => primitive.to_string().into(),
             Self::Text => "string".into(),
+            Self::Json => "json".into(),
             Self::Struct => "struct".into(),
             Self::List => "list".into(),
             Self::Map => "map".into(),
@@ -74,6 +96,7 @@ impl Node {
         Self {
             source: source.to_owned(),
             kind,
+            origin: Origin::Given,
             parent,
             children: Vec::new(),
             by_source: HashMap::new(),
@@ -84,36 +107,98 @@ impl Node {
 
 impl Tree {
     pub(super) fn new() -> Self {
-        Self { nodes: vec![Node::new(usize::MAX, "", Kind::Struct)], widened: Vec::new() }
+        Self {
+            nodes: vec![Node::new(usize::MAX, "", Kind::Struct)],
+            widened: Vec::new(),
+            declared: Declared::default(),
+            preferred: HashMap::new(),
+            is_mirror: false,
+        }
     }
 
     /// Adds a column of the table. If two have the same source, both get the same values.
-    pub(super) fn adopt(&mut self, parent: usize, field: &Field) {
-        if self.child(parent, field.source()).is_some() {
+    pub(super) fn adopt(&mut self, parent: usize, field: &Field, outer_content: Option<Content>) {
+        if field.is_retired() || self.child(parent, field.source()).is_some() {
             return;
         }
-        let kind = match field.kind {
-            Type::Primitive(primitive) => Kind::Primitive(primitive),
-            Type::Struct(_) => Kind::Struct,
-            Type::List(_) => Kind::List,
-            Type::Map(_) => Kind::Map,
+        let content = field.content().or(outer_content);
+        let kind = match (&field.kind, content) {
+            (Type::Primitive(Primitive::String), Some(Content::Text)) => Kind::Text,
+            (Type::Primitive(Primitive::String), Some(Content::Json)) => Kind::Json,
+            (Type::Primitive(primitive), _) => Kind::Primitive(*primitive),
+            (Type::Struct(_), _) => Kind::Struct,
+            (Type::List(_), _) => Kind::List,
+            (Type::Map(_), _) => Kind::Map,
         };
         let node = self.insert(parent, field.source(), kind);
-        field.kind.children().iter().for_each(|child| self.adopt(node, child));
+        for child in field.kind.children() {
+            // Elements and the values of maps have no comment of their own.
+            self.adopt(node, child, content.filter(|_| kind != Kind::Struct && child.name != names::MAP_KEY));
+        }
     }
 
-    /// Adds a column for a record's field, within the limits.
-    pub(super) fn add(&mut self, parent: usize, source: &str, kind: Kind) -> Result<usize, BadRecord> {
-        let cause = if source.len() > MAX_NAME_BYTES {
-            format!("has a field whose name has more than {MAX_NAME_BYTES} bytes")
-        } else if self.nodes.len() > MAX_COLUMNS {
-            format!("would give the table more than {MAX_COLUMNS} columns: leave fields out with --omit")
-        } else if self.ancestors(parent).count() >= MAX_DEPTH {
-            format!("is nested more than {MAX_DEPTH} deep")
-        } else {
-            return Ok(self.insert(parent, source, kind));
-        };
-        Err(self.refusal(parent, &cause))
+    /// Gives new columns the declared types. The outermost are added at once, and the others with their first value.
+    pub(super) fn declare(&mut self, declared: &Declared) {
+        self.declared = declared.clone();
+        for node in ROW + 1..self.nodes.len() {
+            if self.declared_kind(self.nodes[node].parent, &self.nodes[node].source).is_some() {
+                self.nodes[node].origin = Origin::Declared;
+            }
+        }
+        for source in declared.paths().filter(|path| !path.contains('.')).map(names::outer_source) {
+            if self.child(ROW, &source).is_none() {
+                self.add(ROW, &source, Kind::Json);
+            }
+        }
+    }
+
+    /// Adds a column for a record's field, unless a limit is reached. A declared type overrides `kind`.
+    pub(super) fn add(&mut self, parent: usize, source: &str, kind: Kind) -> Option<usize> {
+        let is_too_much = source.len() > MAX_NAME_BYTES
+            || self.nodes.len() > MAX_COLUMNS
+            || self.ancestors(parent).count() >= MAX_DEPTH;
+        // A map cannot do without its key or its value.
+        if is_too_much && self.nodes[parent].kind != Kind::Map {
+            return None;
+        }
+        let declared = self.declared_kind(parent, source);
+        let node = self.insert(parent, source, declared.unwrap_or(kind));
+        if declared.is_some() {
+            self.nodes[node].origin = Origin::Declared;
+        }
+        Some(node)
+    }
+
+    /// Like [`Self::add`], for a `kind` that is only that of the field's first value.
+    pub(super) fn infer(&mut self, parent: usize, source: &str, kind: Kind) -> Option<usize> {
+        let node = self.add(parent, source, kind)?;
+        if self.nodes[node].origin == Origin::Given {
+            let preferred = (!self.preferred.is_empty()).then(|| self.preferred.get(&self.lineage(node))).flatten();
+            self.nodes[node].kind = preferred.copied().unwrap_or(kind);
+            self.nodes[node].origin = Origin::Inferred;
+        }
+        Some(node)
+    }
+
+    /// Gives an inferred column its final type. [`Self::go_back`] does not undo that.
+    pub(super) fn settle(&mut self, node: usize, kind: Kind) {
+        self.nodes[node].kind = kind;
+        self.nodes[node].origin = Origin::Given;
+    }
+
+    fn declared_kind(&self, parent: usize, source: &str) -> Option<Kind> {
+        if self.declared.is_empty() || self.nodes[parent].kind != Kind::Struct {
+            return None;
+        }
+        Some(match self.declared.get(&self.path_of(parent, source))? {
+            DeclaredType::Primitive(primitive) => Kind::Primitive(primitive),
+            DeclaredType::Json => Kind::Json,
+        })
+    }
+
+    /// Whether a field is dropped, and not even kept in `_rest`.
+    pub(super) fn is_dropped(&self, parent: usize, source: &str) -> bool {
+        self.is_mirror && parent == ROW && source == DELETED
     }
 
     pub(super) fn insert(&mut self, parent: usize, source: &str, kind: Kind) -> usize {
@@ -172,42 +257,55 @@ impl Tree {
         let takes_all = *kind != Kind::Struct || !children.iter().any(|child| is_needed[*child]);
         let field = |child: &usize| {
             let source = self.nodes[*child].source.as_str();
-            let is_ours = is_ours || node == ROW && names::OURS.contains(&source);
+            let is_ours = is_ours || node == ROW && names::is_ours(source);
             let mut inner = self.fields(*child, is_needed, is_ours);
-            let field = Field::optional(
+            let mut field = Field::optional(
                 0,
                 source,
                 match self.nodes[*child].kind {
                     Kind::Primitive(primitive) => Type::Primitive(primitive),
-                    Kind::Text => Type::Primitive(Primitive::String),
+                    Kind::Text | Kind::Json => Type::Primitive(Primitive::String),
                     Kind::Struct => Type::Struct(inner),
                     Kind::List => Type::List(inner.remove(0).into()),
                     Kind::Map => Type::Map([Field { required: true, ..inner.remove(0) }, inner.remove(0)].into()),
                 },
             );
-            if *kind == Kind::Struct && !is_ours { field.named_for_sql() } else { field }
+            if node == ROW && source == names::REST_SOURCE {
+                field = Field { name: names::REST.to_owned(), doc: Some(names::REST_DOC.to_owned()), ..field };
+            } else if node == ROW && source == names::OFFSET {
+                field.doc = Some(names::MAPPING_DOC.to_owned());
+            } else if *kind == Kind::Struct && !is_ours {
+                field = field.named_for_sql();
+                field.set_content(self.content(*child));
+            }
+            field
         };
         children.iter().filter(|child| takes_all || is_needed[**child]).map(field).collect()
     }
 
-    /// A sentence about `node`, of which `cause` is the predicate.
-    #[cold]
-    pub(super) fn refusal(&self, node: usize, cause: &str) -> BadRecord {
-        let mut path: Vec<_> =
-            self.ancestors(node).map(|it| format!("{:.60}", it.source).escape_debug().to_string()).collect();
-        path.reverse();
-        BadRecord(if node == ROW {
-            format!("the value {cause}")
-        } else {
-            format!("the field {} {cause}", path.join("."))
-        })
+    fn content(&self, node: usize) -> Option<Content> {
+        match self.nodes[node].kind {
+            Kind::Text => Some(Content::Text),
+            Kind::Json => Some(Content::Json),
+            Kind::List | Kind::Map => self.content(*self.nodes[node].children.last()?),
+            Kind::Primitive(_) | Kind::Struct => None,
+        }
     }
 
-    /// The refusal of a value of the type `found`.
-    #[cold]
-    pub(super) fn mismatch(&self, node: usize, found: &str) -> BadRecord {
-        let column = self.nodes[node].kind.name();
-        self.refusal(node, &format!("has the type {found}, but its column has the type {column}: give the field a new name, or leave it out with --omit"))
+    /// The path of a node's field, as `--column` takes it. Items and entries have the path of their list or map.
+    pub(super) fn path(&self, node: usize) -> String {
+        let Node { parent, source, .. } = &self.nodes[node];
+        if self.nodes[*parent].kind == Kind::Struct { self.path_of(*parent, source) } else { self.path(*parent) }
+    }
+
+    /// The path of a field of the struct `parent`.
+    pub(super) fn path_of(&self, parent: usize, source: &str) -> String {
+        if parent == ROW { names::outer_field(source).to_owned() } else { format!("{}.{source}", self.path(parent)) }
+    }
+
+    /// The sources of `node` and the columns around it. They name it also after it was taken back.
+    pub(super) fn lineage(&self, node: usize) -> Vec<String> {
+        self.ancestors(node).map(|node| node.source.clone()).collect()
     }
 
     /// `node` and the columns around it.

@@ -1,11 +1,15 @@
 //! Puts the values of Avro and Protobuf into a row, by their plan.
 
+use std::borrow::Cow;
+
 use weir_json::Json;
 use weir_schema::shape::{Shape, Sink, Value, Wanted};
-use weir_schema::{BadPayload, Walker};
+use weir_schema::{BadPayload, Format, Walker};
 
-use super::plan::Target;
-use super::row::Row;
+use super::convert::{self, Encoding};
+use super::json;
+use super::plan::{self, Target};
+use super::row::{Bypass, Row};
 use crate::entry::BadRecord;
 use crate::mask::{Rewrite, Rule};
 
@@ -16,6 +20,8 @@ pub(super) fn read(
     rewrite: Rewrite<'_>,
     payload: &[u8],
 ) -> Result<(), BadRecord> {
+    let changed = (row.bypass == Bypass::Maps).then(|| plan::without_maps(targets, walker.shapes()));
+    let targets = changed.as_deref().unwrap_or(targets);
     let mut sink = Typed { row, shapes: walker.shapes(), targets, rewrite, entry_rule: &Rule::Keep };
     walker.walk(payload, &mut sink).map_err(|cause| BadRecord(cause.0))
 }
@@ -38,22 +44,37 @@ impl Typed<'_, '_> {
         }
     }
 
-    fn masked_value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload> {
+    /// Takes a value that cannot go into its column as it is.
+    fn other_value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload> {
         let outcome = match (&self.targets[shape], value) {
-            (Target::Masked(node, rule), Value::Text(json)) => self.put_masked(*node, rule, json),
-            (Target::MaskedEntry(node), Value::Text(json)) => self.put_masked(*node, self.entry_rule, json),
-            _ => Err(self.row.misfit(self.node(shape)?)),
+            (Target::Json(node, rule), Value::Text(json)) => {
+                self.masked(rule, json).and_then(|json| json::read_value(self.row, *node, &json))
+            }
+            (Target::MaskedEntry(node), Value::Text(json)) => {
+                self.masked(self.entry_rule, json).and_then(|json| json::read_value(self.row, *node, &json))
+            }
+            (Target::NoColumn(parent, source, rule), Value::Text(json)) => self
+                .masked(rule, json)
+                .and_then(|json| self.row.keep_field(*parent, source, &String::from_utf8_lossy(&json))),
+            (Target::Logical(node, logical), Value::Text(json)) if let Some(json) = Json::parse(json) => {
+                let is_avro = self.rewrite.schema.is_some_and(|schema| schema.format() == Format::Avro);
+                let encoding = if is_avro { Encoding::Latin1 } else { Encoding::Base64 };
+                convert::put_logical(self.row, *node, *logical, json, encoding)
+            }
+            _ => {
+                let node = self.node(shape)?;
+                convert::put(self.row, node, self.shapes[shape].form, value)
+            }
         };
         outcome.map_err(refused)
     }
 
-    fn put_masked(&mut self, node: usize, rule: &Rule, json: &[u8]) -> Result<(), BadRecord> {
-        let json = self
-            .rewrite
-            .apply(rule, json)
-            .map_err(|cause| self.row.tree.refusal(node, &format!("cannot be masked: {cause}")))?;
-        let string = Json::parse(&json).and_then(Json::as_str);
-        self.row.put(node, Value::Text(string.as_deref().map_or(&json, str::as_bytes)))
+    fn masked<'j>(&self, rule: &Rule, json: &'j [u8]) -> Result<Cow<'j, [u8]>, BadRecord> {
+        if rule.is_keep() {
+            return Ok(json.into());
+        }
+        let masked = self.rewrite.apply(rule, json);
+        masked.map(Cow::Owned).map_err(|cause| BadRecord(format!("the value cannot be masked: {cause}")))
     }
 }
 
@@ -66,8 +87,8 @@ impl Sink for Typed<'_, '_> {
     #[inline(always)]
     fn value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload> {
         match self.targets[shape] {
-            Target::Column(node) => self.row.put(node, value).map_err(refused),
-            _ => self.masked_value(shape, value),
+            Target::Column(node) if self.row.try_put(node, value).map_err(refused)? => Ok(()),
+            _ => self.other_value(shape, value),
         }
     }
 
@@ -96,12 +117,16 @@ impl Sink for Typed<'_, '_> {
             }
         }
         self.item(map)?;
-        self.value(self.shapes[map].children[0], key).map(|()| true)
+        let node = self.node(self.shapes[map].children[0])?;
+        if self.row.try_put(node, key).map_err(refused)? { Ok(true) } else { Err(refused(self.row.unfit_map())) }
     }
 
     #[inline]
     fn has(&self, field: usize) -> bool {
-        self.targets[field].node().is_some_and(|node| self.row.has(node))
+        match &self.targets[field] {
+            Target::NoColumn(parent, source, _) => self.row.has_kept(*parent, Some(source)),
+            target => target.node().is_some_and(|node| self.row.has(node) || self.row.has_kept(node, None)),
+        }
     }
 
     fn clear(&mut self, field: usize) {

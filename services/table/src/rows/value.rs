@@ -2,18 +2,25 @@
 
 use std::sync::Arc;
 
-use weir_json::Json;
+use weir_json::{Json, Kind as JsonKind};
 use weir_schema::shape::{Form, ROOT, Value};
 use weir_schema::{Format, Schema};
 
-use super::plan::WHOLE_VALUE;
+use super::payload::Payload;
+use super::plan::{self, WHOLE_VALUE};
 use super::plans::Plans;
-use super::row::Row;
+use super::row::{Bypass, Row};
 use super::tree::{Kind, ROW, Tree};
-use super::{json, typed};
-use crate::entry::{BadRecord, Entry, Framing, Part, PartFormat};
+use super::wrappers::{ConnectSchema, Wrappers};
+use super::{envelope, json, typed};
+use crate::connect::Wrapper;
+use crate::entry::{BadRecord, Entry, Framing, Part, PartFormat, without_mark};
 use crate::mask::{Mask, Rewrite, Rule, SchemaRule};
-use crate::types::{Primitive, names};
+use crate::types::{self, Primitive, Type, names};
+
+/// The two fields of Kafka Connect's wrapper.
+const SCHEMA: &str = "schema";
+const PAYLOAD: &str = "payload";
 
 /// The source of a table's columns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,19 +36,59 @@ pub enum Mode {
     Bytes,
 }
 
+/// The meaning of a value that was read.
+#[derive(PartialEq)]
+pub(super) enum Meaning {
+    Data,
+    /// It is null in its own format, as Kafka Connect writes a delete.
+    Delete,
+}
+
 pub(super) struct ValueReader {
     mode: Mode,
-    pub(super) plans: Plans,
+    /// Whether the table has the columns `schema` and `payload`, which version 1 of the mapping gave Connect's wrapper.
+    keeps_wrapper: bool,
+    plans: Plans,
+    wrappers: Wrappers,
     unescaped: String,
 }
 
 impl ValueReader {
-    pub(super) fn new(mode: Mode, mask: &Mask, tree: &mut Tree) -> Self {
+    pub(super) fn new(table: &types::Schema, mode: Mode, mask: &Mask, tree: &mut Tree) -> Self {
         let mode = if matches!(mask.value(), Rule::Omit | Rule::Hash) { Mode::Bytes } else { mode };
-        if mode == Mode::Bytes && *mask.value() != Rule::Omit {
-            bytes_column(tree);
+        if mode == Mode::Bytes && *mask.value() != Rule::Omit && tree.child(ROW, names::VALUE).is_none() {
+            tree.insert(ROW, names::VALUE, Kind::Primitive(Primitive::Binary));
         }
-        Self { mode, plans: Plans::default(), unescaped: String::new() }
+        let column = |source: &str| table.fields.iter().find(|field| field.source() == source);
+        let is_version_1 = column(names::OFFSET).is_some_and(|it| it.doc.as_deref() != Some(names::MAPPING_DOC));
+        let has_wrapper =
+            column(PAYLOAD).is_some_and(|it| matches!(it.kind, Type::Struct(_)) || column(SCHEMA).is_some());
+        Self {
+            mode,
+            keeps_wrapper: is_version_1 && has_wrapper,
+            plans: Plans::default(),
+            wrappers: Wrappers::default(),
+            unescaped: String::new(),
+        }
+    }
+
+    /// Notes whether the changes to the tree since the last call were kept.
+    #[inline]
+    pub(super) fn settle(&mut self, are_kept: bool) {
+        self.plans.settle(are_kept);
+        if !are_kept {
+            self.wrappers.unbind();
+        }
+    }
+
+    /// Forgets the columns of all schemas, after columns were taken back.
+    pub(super) fn unbind(&mut self) {
+        self.plans.unbind();
+        self.wrappers.unbind();
+    }
+
+    pub(super) fn size_bytes(&self) -> usize {
+        self.plans.size_bytes() + self.wrappers.size_bytes()
     }
 
     pub(super) fn declare(
@@ -59,54 +106,133 @@ impl ValueReader {
         }
     }
 
-    pub(super) fn read(&mut self, row: &mut Row<'_>, entry: &Entry, mask: &Mask) -> Result<(), BadRecord> {
-        match (self.mode, entry.framing(Part::Value)) {
-            _ if entry.record.value.is_none() => Ok(()),
-            (Mode::Bytes, _) => entry.bytes(Part::Value, mask)?.map_or(Ok(()), |bytes| put_bytes(row, &bytes)),
-            _ if entry.format(Part::Value) == PartFormat::Bytes => {
-                entry.bytes(Part::Value, mask)?.map_or(Ok(()), |bytes| put_bytes(row, &bytes))
+    pub(super) fn read(&mut self, row: &mut Row<'_>, entry: &Entry, mask: &Mask) -> Result<Meaning, BadRecord> {
+        let mode = if entry.format(Part::Value) == PartFormat::Bytes { Mode::Bytes } else { self.mode };
+        match (mode, entry.framing(Part::Value)) {
+            _ if entry.record.value.is_none() => Ok(Meaning::Data),
+            (Mode::Bytes, _) => {
+                entry.bytes(Part::Value, mask)?.map_or(Ok(Meaning::Data), |bytes| put_bytes(row, &bytes))
             }
             _ if entry.format(Part::Value).is_scalar() => {
                 let mut text = Vec::new();
                 entry.write_json(Part::Value, mask, &mut text)?;
-                json::read(row, &text, Some(WHOLE_VALUE), &mut self.unescaped)
+                json::read_field(row, ROW, WHOLE_VALUE, &text).map(|()| Meaning::Data)
+            }
+            _ if row.bypass == Bypass::Everything => {
+                keep_all(row, without_mark(&entry.text(Part::Value, mask)?.unwrap_or_default()))
             }
             (Mode::Auto | Mode::Schema, Some(framing)) => self
                 .by_schema(row, entry, framing, mask)
                 .map_err(|cause| BadRecord(format!("with schema {}: {cause}", framing.id))),
+            (Mode::Schema, None) if entry.payload(Part::Value).is_some_and(is_null) => Ok(Meaning::Delete),
             (Mode::Schema, None) => Err(BadRecord("the value names no schema of the registry".to_owned())),
             (Mode::Auto | Mode::Json, _) => {
-                let text = entry.text(Part::Value, mask)?.unwrap_or_default();
-                if self.mode == Mode::Auto && is_bytes(row.tree, &text) {
-                    put_bytes(row, &text)
-                } else if is_object(&text) {
-                    json::read(row, &text, None, &mut self.unescaped)
+                let written = entry.text(Part::Value, mask)?.unwrap_or_default();
+                let text = without_mark(&written);
+                if is_null(text) {
+                    Ok(Meaning::Delete)
+                } else if self.mode == Mode::Auto && is_bytes(row.tree, text) {
+                    put_bytes(row, &written)
+                } else if let Some((schema, payload)) = self.wrappers.open(text) {
+                    if self.keeps_wrapper {
+                        read_with_wrapper(row, text, &mut self.unescaped)?;
+                    } else if payload.kind() != JsonKind::Null && !schema.shapes.is_empty() {
+                        read_payload(row, schema, payload)?;
+                    } else if payload.kind() != JsonKind::Null {
+                        self.plain(row, entry, payload.text().as_bytes())?;
+                    }
+                    Ok(if payload.kind() == JsonKind::Null { Meaning::Delete } else { Meaning::Data })
                 } else {
-                    Err(BadRecord("the value is no JSON object; --columns bytes takes any value".to_owned()))
+                    self.plain(row, entry, text)
                 }
             }
         }
     }
 
-    fn by_schema(&mut self, row: &mut Row<'_>, entry: &Entry, framing: &Framing, mask: &Mask) -> Result<(), BadRecord> {
-        let (Framing { schema, message, .. }, payload) = (framing, entry.payload(Part::Value).unwrap_or_default());
+    /// Reads masked JSON whose columns are inferred, or were made from a JSON schema.
+    #[inline]
+    fn plain(&mut self, row: &mut Row<'_>, entry: &Entry, mut text: &[u8]) -> Result<Meaning, BadRecord> {
+        if row.tree.is_mirror
+            && let Some(value) = Json::parse(text)
+            && (envelope::is_envelope(value) || was_envelope(entry, text))
+        {
+            let Some(after) = value.get(envelope::AFTER) else { return Ok(Meaning::Data) };
+            text = after.text().as_bytes();
+        }
+        if !is_object(text) {
+            return if is_null(text) { Ok(Meaning::Data) } else { keep_all(row, text) };
+        }
+        json::read_object(row, text, &mut self.unescaped).map(|()| Meaning::Data)
+    }
+
+    fn by_schema(
+        &mut self,
+        row: &mut Row<'_>,
+        entry: &Entry,
+        framing: &Framing,
+        mask: &Mask,
+    ) -> Result<Meaning, BadRecord> {
+        let Framing { schema, message, .. } = framing;
+        let payload = entry.payload(Part::Value).unwrap_or_default();
         let (walker, targets) = self.plans.bound(schema, message, payload, row.tree, entry.value_rule(mask))?;
         row.follow_tree();
         if schema.format() != Format::Json {
             entry.note_typed_matches(mask);
-            return typed::read(row, walker, targets, Rewrite { mask, schema: Some(schema) }, payload);
+            return typed::read(row, walker, targets, Rewrite { mask, schema: Some(schema) }, payload)
+                .map(|()| Meaning::Data);
         }
         let masked = if Part::Value.may_be_masked(mask) { entry.text(Part::Value, mask)? } else { None };
         let text = masked.as_deref().unwrap_or(payload);
-        let field = match walker.shapes()[ROOT].form {
-            Form::Record | Form::Json if is_object(text) => None,
-            Form::Record if text.trim_ascii() != b"null" => {
-                return Err(BadRecord("the value is no JSON object".to_owned()));
-            }
-            _ => Some(WHOLE_VALUE),
-        };
-        json::read(row, text, field, &mut self.unescaped)
+        match walker.shapes()[ROOT].form {
+            _ if is_null(text) => Ok(Meaning::Delete),
+            Form::Record => self.plain(row, entry, text),
+            Form::Json if is_object(text) => self.plain(row, entry, text),
+            _ => json::read_field(row, ROW, WHOLE_VALUE, text).map(|()| Meaning::Data),
+        }
     }
+}
+
+/// Whether a value was Debezium's envelope before a mask left `masked` of it.
+fn was_envelope(entry: &Entry, masked: &[u8]) -> bool {
+    if entry.payload(Part::Value).is_some_and(|written| std::ptr::eq(written, masked)) {
+        return false;
+    }
+    let unmasked = entry.unmasked_text(Part::Value).ok().flatten().unwrap_or_default();
+    let value = Json::parse(without_mark(&unmasked));
+    value.is_some_and(|value| envelope::is_envelope(Wrapper::of(value).map_or(value, |wrapper| wrapper.payload)))
+}
+
+/// Reads the payload of a wrapper that is masked already, with its schema.
+fn read_payload(row: &mut Row<'_>, schema: &mut ConnectSchema, payload: Json<'_>) -> Result<(), BadRecord> {
+    let ConnectSchema { shapes, defaults, targets, .. } = schema;
+    let targets = targets.get_or_insert_with(|| plan::bind(row.tree, shapes, &Rule::Keep, false));
+    row.follow_tree();
+    let shape = plan::content(shapes, row.tree.is_mirror);
+    let content = if shape == ROOT { Some(payload) } else { payload.get(envelope::AFTER) };
+    let Some(content) = content.filter(|content| content.kind() != JsonKind::Null) else { return Ok(()) };
+    match targets[shape].node() {
+        Some(node) if node != ROW || content.kind() == JsonKind::Object => {
+            Payload { row, shapes, targets, defaults }.value(shape, node, content)
+        }
+        _ => row.keep_all(content.text()),
+    }
+}
+
+/// Reads a wrapper like any object. Its schema lists defaults of all types under one name, and so stays text.
+fn read_with_wrapper(row: &mut Row<'_>, text: &[u8], unescaped: &mut String) -> Result<(), BadRecord> {
+    if let Some(node) = row.tree.child(ROW, SCHEMA).or_else(|| row.tree.add(ROW, SCHEMA, Kind::Text))
+        && row.tree[node].kind == Kind::Primitive(Primitive::String)
+    {
+        row.tree.widen(node, Kind::Text);
+    }
+    row.follow_tree();
+    json::read_object(row, text, unescaped)
+}
+
+fn keep_all(row: &mut Row<'_>, text: &[u8]) -> Result<Meaning, BadRecord> {
+    let json = Json::parse(text)
+        .ok_or_else(|| BadRecord("the value is not JSON; --columns bytes takes any value".to_owned()))?;
+    row.keep_all(json.text()).map(|()| Meaning::Data)
 }
 
 /// Tells a value of a topic of bytes from a broken record among JSON, by the columns that earlier records have made.
@@ -124,12 +250,11 @@ fn is_object(json: &[u8]) -> bool {
     json.trim_ascii_start().starts_with(b"{")
 }
 
-fn put_bytes(row: &mut Row<'_>, bytes: &[u8]) -> Result<(), BadRecord> {
-    let node = bytes_column(row.tree);
-    row.follow_tree();
-    row.put(node, Value::Bytes(bytes))
+fn is_null(json: &[u8]) -> bool {
+    json.trim_ascii() == b"null"
 }
 
-fn bytes_column(tree: &mut Tree) -> usize {
-    tree.child(ROW, names::VALUE).unwrap_or_else(|| tree.insert(ROW, names::VALUE, Kind::Primitive(Primitive::Binary)))
+fn put_bytes(row: &mut Row<'_>, bytes: &[u8]) -> Result<Meaning, BadRecord> {
+    let node = row.own_column(names::VALUE, Primitive::Binary);
+    row.put(node, Value::Bytes(bytes)).map(|()| Meaning::Data)
 }

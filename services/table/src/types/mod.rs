@@ -7,8 +7,10 @@
 //! | `names` | the columns that every table has; the name of a field's column |
 //! | `leaves` | a schema as the list of its Parquet columns |
 //! | `union` | new and wider columns |
+//! | `declared` | the types that a user has declared, and the change of a column to such a type |
 //! | `period` | the time of a row, and its partition |
 
+mod declared;
 mod json;
 mod leaves;
 pub mod names;
@@ -20,6 +22,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::declared::Declared;
+pub(crate) use self::declared::DeclaredType;
 pub use self::leaves::Leaf;
 pub use self::period::{Period, timestamp_micros};
 pub use self::primitive::{Physical, Primitive};

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use super::Field;
+use super::{Field, Primitive, Type};
 
 /// The record's partition: `int`. Iceberg reserves the name `_partition`.
 pub const PARTITION: &str = "_kafka_partition";
@@ -23,6 +23,8 @@ pub const VALUE: &str = "_value";
 pub const TOMBSTONE: &str = "_tombstone";
 /// All these columns, in their order. They follow the fields of the value.
 pub const OURS: [&str; 7] = [PARTITION, OFFSET, TIMESTAMP, KEY, HEADERS, VALUE, TOMBSTONE];
+/// The values that fit no column: a `string` of JSON. A table gets this column with the first such value.
+pub const REST: &str = "_rest";
 
 /// The time of the last change of a mirror's row: `timestamptz`.
 pub const CHANGE_TIME: &str = "_change_time";
@@ -31,12 +33,18 @@ pub const CHANGE_LSN: &str = "_change_lsn";
 /// The sources of these two columns, which follow all others. Their names stay free for the fields of values.
 pub(crate) const STAMP_SOURCES: [&str; 2] = ["time of the change event", "LSN of the change event"];
 
+/// The source of [`REST`]. It differs from the name, because an older table may have a column for a field `_rest`.
+pub(crate) const REST_SOURCE: &str = "_rest\0";
+pub(crate) const REST_DOC: &str = "The values that fit no column, as JSON (version 1)";
+/// The comment of [`OFFSET`]. A table without it was made under version 1 of the mapping.
+pub(crate) const MAPPING_DOC: &str = "The record's offset (mapping of types: version 2)";
 pub(crate) const ELEMENT: &str = "element";
 pub(crate) const MAP_KEY: &str = "key";
 pub(crate) const MAP_VALUE: &str = "value";
 
-/// Iceberg's metadata columns, and the partition fields of our tables. Engines refuse a column with such a name.
-const RESERVED: [&str; 11] = [
+/// Iceberg's metadata columns, and the partition fields of our tables: engines refuse a column with such a name. Also [`REST`].
+const RESERVED: [&str; 12] = [
+    REST,
     "_file",
     "_pos",
     "_deleted",
@@ -50,12 +58,62 @@ const RESERVED: [&str; 11] = [
     "_timestamp_year",
 ];
 const SOURCE_OPENING: &str = "From the field `";
+const RETIRED_OPENING: &str = "No longer filled: earlier values of ";
+
+/// The content of a column of strings, or of the strings in a list or map. The column's comment begins with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Content {
+    /// Strings as they are, and other values as JSON.
+    Text,
+    /// Every value as JSON.
+    Json,
+}
+
+impl Content {
+    fn opening(self) -> &'static str {
+        match self {
+            Self::Text => "Text or JSON. ",
+            Self::Json => "JSON. ",
+        }
+    }
+}
 
 impl Field {
     /// The name of the field that fills this column: the one in its comment, or else its own.
     pub fn source(&self) -> &str {
-        let named = self.doc.as_deref().and_then(|doc| doc.split_once(SOURCE_OPENING)?.1.strip_suffix('`'));
-        named.unwrap_or(&self.name)
+        let Some(doc) = self.doc.as_deref() else {
+            let is_rest = self.name == REST && self.kind == Type::Primitive(Primitive::String);
+            return if is_rest { REST_SOURCE } else { &self.name };
+        };
+        match doc.split_once(SOURCE_OPENING).and_then(|(_, named)| named.strip_suffix('`')) {
+            _ if self.is_retired() => doc,
+            Some(named) => named,
+            None if doc == REST_DOC => REST_SOURCE,
+            None => &self.name,
+        }
+    }
+
+    pub(crate) fn content(&self) -> Option<Content> {
+        let doc = self.doc.as_deref()?;
+        [Content::Text, Content::Json].into_iter().find(|content| doc.starts_with(content.opening()))
+    }
+
+    /// Notes the content in the comment, unless that has a content already or was changed by a user.
+    pub(crate) fn set_content(&mut self, content: Option<Content>) {
+        if let Some((content, doc)) = content.zip(self.doc.as_mut().filter(|doc| doc.starts_with(SOURCE_OPENING))) {
+            doc.insert_str(0, content.opening());
+        }
+    }
+
+    /// Whether a column of another type has taken over its field.
+    pub(crate) fn is_retired(&self) -> bool {
+        self.doc.as_deref().is_some_and(|doc| doc.starts_with(RETIRED_OPENING))
+    }
+
+    /// Unties the column from its field.
+    pub(super) fn retire(&mut self, new_name: String) {
+        self.doc = Some(format!("{RETIRED_OPENING}{}", self.name));
+        self.name = new_name;
     }
 
     /// Turns the name of a record's field into the source and the name of its column.
@@ -68,7 +126,17 @@ impl Field {
 
 /// The source for an outermost field of a value. No two fields get the same, and none gets one of [`OURS`].
 pub(crate) fn outer_source(field: &str) -> Cow<'_, str> {
-    if OURS.contains(&field.trim_end_matches('_')) { format!("{field}_").into() } else { field.into() }
+    if is_ours(field.trim_end_matches('_')) { format!("{field}_").into() } else { field.into() }
+}
+
+/// The inverse of [`outer_source`].
+pub(crate) fn outer_field(source: &str) -> &str {
+    source.strip_suffix('_').filter(|_| is_ours(source.trim_end_matches('_'))).unwrap_or(source)
+}
+
+/// Whether an outermost column with this source is Weir's own.
+pub(crate) fn is_ours(source: &str) -> bool {
+    OURS.contains(&source) || source == REST_SOURCE
 }
 
 /// The names that no outermost field of a value may give to its column.

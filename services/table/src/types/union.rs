@@ -34,11 +34,13 @@ fn unite_fields(fields: &mut Vec<Field>, needed: &[Field], is_outer: bool, last_
         if let Some(needed) = by_source.get(field.source()) {
             missing.remove(field.source());
             unite(field, &needed.kind, last_id)?;
+            field.set_content(needed.content());
         }
     }
     // The fields of the value have no rank, and so come first.
     let rank = |field: &Field| {
-        names::OURS.iter().chain(&names::STAMP_SOURCES).position(|ours| is_outer && *ours == field.source())
+        let mut ours = names::OURS.into_iter().chain([names::REST_SOURCE]).chain(names::STAMP_SOURCES);
+        ours.position(|ours| is_outer && ours == field.source())
     };
     let mut taken: HashSet<_> = fields.iter().map(|field| field.name.to_lowercase()).collect();
     let reserved: Vec<_> = names::reserved().filter(|_| is_outer).collect();

@@ -37,6 +37,7 @@ fn head(delivery: &Description) -> String {
         let letters = counted(delivery.letters_to_redrive as usize, "dead letter");
         lines.push(format!("`weir delivery redrive {name}` retries {letters}, unless retention deletes them first"));
     }
+    lines.extend(delivery.misfits.iter().map(|misfit| format!("field {misfit}")));
     lines.extend(delivery.obstacles.iter().map(shown::obstacle));
     lines.extend(delivery.matching.warnings().map(shown::warning));
     if *status == Status::Paused {

@@ -37,6 +37,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         }
         (stats(visit, delivery))
         @if !delivery.matching.matches.is_empty() { (matches(visit, delivery)) }
+        @if !delivery.misfits.is_empty() {
+            (parts::section("Values that fit no column", html! { ul { @for it in &delivery.misfits { li { (it.to_string()) } } } }))
+        }
         (parts::section("Definition", definition(visit, delivery)))
         (partitions(visit, delivery))
     }))

@@ -29,6 +29,13 @@ bytes | "ab" | binary | "ab"
 {"type":"bytes","logicalType":"decimal","precision":9,"scale":2} | -1.5 | decimal(9, 2) | -150
 {"type":"fixed","name":"D","size":20,"logicalType":"decimal","precision":38} | -300 | decimal(38, 0) | "-300"
 {"type":"bytes","logicalType":"decimal","precision":39,"scale":2} | 1.5 | string | "1.50"
+{"type":"int","connect.name":"io.debezium.time.Date"} | -1 | date | -1
+["null",{"type":"long","connect.name":"io.debezium.time.MicroTime"}] | 5 | time | 5
+{"type":"long","connect.name":"io.debezium.time.Timestamp"} | 5 | timestamp | 5000
+{"type":"long","logicalType":"timestamp-millis"} | 9223372036825200000 | timestamptz | 253402300799999999
+{"type":"string","connect.name":"io.debezium.time.ZonedTimestamp"} | "1970-01-01T00:00:01Z" | timestamptz | 1000000
+{"type":"bytes","logicalType":"decimal","precision":64,"scale":2,"connect.name":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"2"}} | 1.5 | decimal(38, 2) | "150"
+["null",{"type":"record","name":"V","fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}],"connect.name":"io.debezium.data.VariableScaleDecimal"}] | {"scale":3,"value":"\u00ff\u0000"} | string | "-0.256"
 ["null","int"] | null | int | null
 ["int","null"] | 1 | int | 1
 ["null","int","string"] | "a" | struct<int: int, string: string> | {"string":"a"}
@@ -96,7 +103,7 @@ const JSON_SCHEMA: &str = r##"
 {"type":"array"} | [1,[]] | list<string> | ["1","[]"]
 {"items":{"type":"integer"}} | [] | list<long> | []
 {"additionalProperties":{"type":"integer"}} | {"a":1} | map<string, long> | [["a",1]]
-{"properties":{"a":{"type":"integer"}}} | {"open":1} | struct<a: long, open: double> | {"open":1.0}
+{"properties":{"a":{"type":"integer"}}} | {"open":1} | struct<a: long, open: long> | {"open":1}
 {"anyOf":[{"properties":{"a":{"const":1}}},{"properties":{"b":{"const":""}}}]} | {"a":1} | struct<a: long, b: string> | {"a":1}
 {"$ref":"#"} | {"f":{}} | string | "{\"f\":{}}""##;
 
@@ -145,7 +152,7 @@ fn a_schema_has_its_columns_before_any_record() {
     for Case { schema, column, .. } in cases() {
         let mut rows = Table::default().rows();
         rows.declare(&schema, FIRST_MESSAGE).unwrap();
-        assert_eq!(rows.schema().fields[0].kind.to_string(), column.replace(", open: double", ""));
+        assert_eq!(rows.schema().fields[0].kind.to_string(), column.replace(", open: long", ""));
         assert!(rows.finish().is_empty());
     }
 }

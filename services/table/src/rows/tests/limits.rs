@@ -7,26 +7,31 @@ fn object(fields: usize) -> Value {
 }
 
 #[test]
-fn json_beyond_a_limit_leaves_no_column() {
+fn json_beyond_a_limit_is_kept() {
     let deep = |depth| format!("{}1{}", r#"{"a":"#.repeat(depth), "}".repeat(depth));
     let mut table = Table::default();
-    table.write_plain(&[
-        &object(10_000).to_string(),
-        &json!({"scores": object(301)}).to_string(),
-        &deep(21),
-        &format!(r#"{{"a":{}"#, "[".repeat(100_000)),
-        &json!({"a".repeat(256): 1}).to_string(),
-    ]);
-    table.assert_refused(&[
-        "2000 columns",
-        "scores has more than 300 different keys",
-        "20 deep",
-        "20 deep",
-        "255 bytes",
-    ]);
+    let lists = format!(r#"{{"a":{}1{}}}"#, "[".repeat(100_000), "]".repeat(100_000));
+    for value in [deep(21), lists, json!({"a".repeat(256): 1}).to_string()] {
+        assert_eq!(table.write_whole(&[plain(&value)])[0][names::REST], value);
+    }
     assert_eq!(table.columns(), "");
-    table.write_plain(&[&deep(20)]);
-    table.assert_refused(&[]);
+    let rows =
+        table.write_plain(&[&deep(20), &json!({"scores": object(301)}).to_string(), &object(10_000).to_string()]);
+    let keys = |value: &Value| value.as_object().unwrap().len();
+    assert_eq!([keys(&rows[0]), keys(&rows[1]["scores"]), keys(&rows[1]["_rest"]["scores"])], [1, 300, 1]);
+    assert_eq!(keys(&rows[2]) - 1 + keys(&rows[2]["_rest"]), 10_000);
+    assert!(table.schema.leaves().len() <= 2000);
+    let wide = avro(&[("x", "int"), ("o", &avro_record("O", &[("y", "int")]))]);
+    let value = json!({"x": 1, "o": {"y": 2}});
+    assert_eq!(table.write(&[encoded(&wide, &value.to_string())]), json!([{"_rest": value}]));
+}
+
+#[test]
+fn a_value_with_too_many_misfits_is_kept_as_a_whole() {
+    let mut table = Table::default();
+    table.write_plain(&[r#"{"a":[1]}"#]);
+    let value = json!({"a": vec![true; 100_001]});
+    assert_eq!(table.write_plain(&[&value.to_string()]), json!([{"_rest": value}]));
 }
 
 #[test]
@@ -79,15 +84,29 @@ fn the_deepest_part_of_a_schema_is_json() {
 }
 
 #[test]
-fn a_value_that_no_reader_could_take_is_refused() {
+fn a_value_that_no_reader_could_take_is_kept() {
     let field = |kind| avro(&[("f", kind)]);
-    let mut table = Table::default();
-    table.write(&[
-        framed(&field(r#"{"type":"map","values":"int"}"#), b"\x06\x02a\0\x02b\0\x02a\0\0"),
-        framed(&field(r#"{"type":"bytes","logicalType":"decimal","precision":2}"#), [2, 100]),
-        encoded(&field(r#"{"type":"int","logicalType":"time-millis"}"#), r#"{"f":86400000}"#),
-        encoded(&field(r#"{"type":"long","logicalType":"timestamp-millis"}"#), r#"{"f":9223372036854775807}"#),
-        framed(&parsed(Format::Json, r#"{"type":"string","format":"date"}"#), r#""2026-02-30""#),
-    ]);
-    table.assert_refused(&["a key twice", "cannot hold", "cannot hold", "292,000 years", "cannot hold"]);
+    for (entry, rest) in [
+        (
+            framed(&field(r#"{"type":"map","values":"int"}"#), b"\x06\x02a\0\x02b\0\x02a\x02\0"),
+            r#"{"a":0,"b":0,"a":1}"#,
+        ),
+        (framed(&protobuf("map<int32, bool> f = 1;"), [10, 0, 10, 2, 16, 1]), r#"{"0":false,"0":true}"#),
+        (framed(&field(r#"{"type":"bytes","logicalType":"decimal","precision":2}"#), [2, 100]), "100"),
+        (encoded(&field(r#"{"type":"int","logicalType":"time-millis"}"#), r#"{"f":86400000}"#), "86400000000"),
+        (
+            encoded(&field(r#"{"type":"long","logicalType":"timestamp-millis"}"#), r#"{"f":9223372036854775807}"#),
+            "9223372036854775807000",
+        ),
+        (
+            framed(
+                &parsed(Format::Json, r#"{"properties":{"f":{"type":"string","format":"date"}}}"#),
+                r#"{"f":"2026-02-30"}"#,
+            ),
+            r#""2026-02-30""#,
+        ),
+    ] {
+        let rows = Table::default().write_whole(&[entry]);
+        assert_eq!((&rows[0]["f"], &rows[0][names::REST]), (&Value::Null, &json!(format!(r#"{{"f":{rest}}}"#))));
+    }
 }

@@ -1,10 +1,13 @@
 //! A table in memory, which puts rows together again from their levels.
 
+mod connect;
+mod declared;
 mod evolution;
 mod fuzz;
 mod golden;
 mod inference;
 mod limits;
+mod logs;
 mod masks;
 mod records;
 
@@ -19,7 +22,7 @@ use super::{Mode, Rows};
 use crate::columns::{Batch, Values};
 use crate::entry::{Entry, Framing};
 use crate::mask::Mask;
-use crate::types::{Leaf, Primitive, Schema, Type, names};
+use crate::types::{Declared, Leaf, Primitive, Schema, Type, names};
 
 type Registered = Arc<weir_schema::Schema>;
 
@@ -28,13 +31,16 @@ struct Table {
     schema: Schema,
     mask: Mask,
     mode: Mode,
+    declared: Declared,
+    is_mirror: bool,
     /// The causes for the bad records of the latest write.
     refused: Vec<String>,
 }
 
 impl Table {
     fn rows(&self) -> Rows {
-        Rows::new(&self.schema, &self.mask, self.mode)
+        let rows = Rows::new(&self.schema, &self.mask, self.mode).with_types(&self.declared);
+        if self.is_mirror { rows.of_mirror() } else { rows }
     }
 
     /// Returns the good records as objects without nulls.
@@ -46,10 +52,13 @@ impl Table {
         rows.finish().iter().flat_map(|batch| assembled(&self.schema, batch)).collect()
     }
 
-    /// Returns only the columns for their values.
+    /// Returns only the columns for their values, with the JSON of `_rest` parsed.
     fn write(&mut self, entries: &[Entry]) -> Value {
         let mut rows = self.write_whole(entries);
         rows.iter_mut().for_each(|row| row.as_object_mut().unwrap().retain(|name, _| is_for_value(name)));
+        for rest in rows.iter_mut().filter_map(|row| row.get_mut(names::REST)) {
+            *rest = serde_json::from_str(rest.as_str().unwrap()).unwrap_or(rest.clone());
+        }
         rows.into()
     }
 
@@ -58,7 +67,7 @@ impl Table {
     }
 
     fn columns(&self) -> String {
-        let fields = self.schema.fields.iter().filter(|field| is_for_value(&field.name));
+        let fields = self.schema.fields.iter().filter(|field| is_for_value(&field.name) && field.name != names::REST);
         Vec::from_iter(fields.map(|field| format!("{}: {}", field.name, field.kind))).join(", ")
     }
 

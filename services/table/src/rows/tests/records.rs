@@ -7,8 +7,8 @@ use crate::types::{Period, timestamp_micros};
 fn a_broken_record_among_json_is_bad_even_as_the_first() {
     let mut table = Table::default();
     assert_eq!(table.write_plain(&[r#"{"a":"#, r#"{"a":"x"}"#, "oops"]), json!([{"a": "x"}]));
-    assert_eq!(table.write_plain(&["", "[1]", "{a:1}", r#"{"a":"x"}}"#]), json!([]));
-    table.assert_refused(&["no JSON object", "no JSON object", "not valid JSON (at byte 1)", "not valid JSON"]);
+    assert_eq!(table.write_plain(&["", "[1]", "{a:1}", r#"{"a":"x"}}"#]), json!([{"_rest": [1]}]));
+    table.assert_refused(&["not JSON", "not valid JSON (at byte 1)", "not valid JSON"]);
     assert_eq!(table.columns(), "a: string");
 }
 
@@ -25,7 +25,7 @@ fn a_topic_of_bytes_stays_one_if_a_value_looks_like_json() {
 fn a_mode_overrides_what_the_values_look_like() {
     let entries = [plain("text"), plain("{}"), encoded(&avro(&[("a", "int")]), r#"{"a":1}"#)];
     let write = |mode| Table { mode, ..Table::default() }.write(&entries);
-    assert_eq!(write(Mode::Json), json!([{}, {"a": 1.0}]));
+    assert_eq!(write(Mode::Json), json!([{}, {"a": 1}]));
     assert_eq!(write(Mode::Schema), json!([{"a": 1}]));
     assert_eq!(write(Mode::Bytes), json!([{"_value": "text"}, {"_value": "{}"}, {"_value": "\u{2}"}]));
 }
@@ -40,6 +40,20 @@ fn a_tombstone_is_a_row_in_every_mode() {
     for mode in [Mode::Auto, Mode::Json, Mode::Schema, Mode::Bytes] {
         assert_eq!(Table { mode, ..Table::default() }.write_whole(std::slice::from_ref(&entry))[0], row);
     }
+}
+
+#[test]
+fn null_is_a_delete_and_a_byte_order_mark_is_skipped() {
+    let values = [
+        "null",
+        r#"{"schema":null,"payload":null}"#,
+        r#"{"schema":{"type":"string"},"payload":null}"#,
+        "\u{feff}{\"a\":1}",
+    ];
+    let mut table = Table::default();
+    let rows = table.write_whole(&values.map(plain));
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| &row[names::TOMBSTONE])), [true, true, true, false]);
+    assert_eq!(table.columns(), "a: long");
 }
 
 #[test]

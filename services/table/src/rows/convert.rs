@@ -1,0 +1,181 @@
+//! Values with a declared type that cannot go into their column as they are: logical types, and types that have changed.
+//!
+//! Such a value is written as JSON and read like plain JSON. So all formats have the same rules for what fits.
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use weir_json::{Json, Kind as JsonKind};
+use weir_schema::Logical;
+use weir_schema::shape::{Form, Value};
+
+use super::json;
+use super::plan::kind_of;
+use super::row::Row;
+use super::times::{self, DAY_MICROS, READABLE_DAYS, READABLE_MICROS};
+use super::tree::Kind;
+use crate::entry::BadRecord;
+use crate::types::Primitive;
+
+/// The numbers that Debezium sends for PostgreSQL's `infinity` and `-infinity`, whatever the unit.
+const INFINITY: i64 = 9_223_372_036_825_200_000;
+const MINUS_INFINITY: i64 = -9_223_372_036_832_400_000;
+/// The longest decimal that is converted, and the largest scale. Conversion takes quadratic time.
+const MAX_DECIMAL_BYTES: usize = 512;
+const MAX_SCALE: u32 = 1000;
+
+/// The way in which JSON holds bytes.
+#[derive(Clone, Copy)]
+pub(super) enum Encoding {
+    Base64,
+    /// Avro's: a character for each byte.
+    Latin1,
+}
+
+/// Puts a value of the type `form` into a column of any type.
+pub(super) fn put(row: &mut Row<'_>, node: usize, form: Form, value: Value<'_>) -> Result<(), BadRecord> {
+    if let (Form::Timestamp | Form::LocalTimestamp, Value::Decimal(micros)) = (form, value)
+        && let Ok(millis @ (INFINITY | MINUS_INFINITY)) = i64::try_from(micros / 1000)
+    {
+        return put_infinity(row, node, millis > 0);
+    }
+    if kind_of(form) == Some(row.tree[node].kind) && row.try_put(node, value)? {
+        return Ok(());
+    }
+    json::read_value(row, node, to_json(form, value).as_bytes())
+}
+
+fn to_json(form: Form, value: Value<'_>) -> String {
+    let quoted = |text: &str| serde_json::Value::from(text).to_string();
+    let column = kind_of(form).and_then(Kind::primitive);
+    match (value, form) {
+        (Value::Boolean(truth), _) => truth.to_string(),
+        (Value::Integer(number), _) => {
+            column.and_then(|column| times::text(number, column)).map_or(number.to_string(), |text| quoted(&text))
+        }
+        (Value::Real(real), _) if real.is_nan() => quoted("NaN"),
+        (Value::Real(real), _) if real.is_infinite() => quoted(if real > 0.0 { "Infinity" } else { "-Infinity" }),
+        (Value::Real(real), Form::Float) => format!("{:?}", real as f32),
+        (Value::Real(real), _) => format!("{real:?}"),
+        (Value::Decimal(digits), Form::Decimal { scale, .. }) => with_point(&digits.to_string(), scale.into()),
+        (Value::Decimal(micros), _) => micros.to_string(),
+        (Value::Text(text), _) => quoted(&String::from_utf8_lossy(text)),
+        (Value::Bytes(bytes), _) => quoted(&BASE64_STANDARD.encode(bytes)),
+    }
+}
+
+/// Puts a value of a logical type, which is not null. One that is not what its type says is read as plain JSON.
+pub(super) fn put_logical(
+    row: &mut Row<'_>,
+    node: usize,
+    logical: Logical,
+    value: Json<'_>,
+    encoding: Encoding,
+) -> Result<(), BadRecord> {
+    let integer = value.text().parse::<i64>().ok();
+    let (converted, is_exact) = match (logical, integer) {
+        (Logical::Timestamp(_) | Logical::LocalTimestamp(_), Some(end @ (INFINITY | MINUS_INFINITY))) => {
+            return put_infinity(row, node, end > 0);
+        }
+        (Logical::ZonedTimestamp, _) if let end @ (r#""infinity""# | r#""-infinity""#) = value.text() => {
+            return put_infinity(row, node, !end.contains('-'));
+        }
+        (Logical::Decimal { scale, .. }, _) if let Some(number) = decimal(value, scale, encoding) => {
+            return json::read_value(row, node, number.as_bytes());
+        }
+        (Logical::Date, _) => (integer.or_else(|| days_of(value)).filter(|days| READABLE_DAYS.contains(days)), true),
+        (Logical::Time(unit), _) => {
+            let (micros, is_exact) = micros(integer.or_else(|| nanos_of(value)), unit);
+            (micros.filter(|micros| (0..DAY_MICROS).contains(micros)), is_exact)
+        }
+        (Logical::Timestamp(unit) | Logical::LocalTimestamp(unit), _) => {
+            let (micros, is_exact) = micros(integer, unit);
+            (micros.filter(|micros| READABLE_MICROS.contains(micros)), is_exact)
+        }
+        _ => (None, true),
+    };
+    let Some(converted) = converted else { return json::read_value(row, node, value.text().as_bytes()) };
+    put(row, node, logical.form(), Value::Integer(converted))?;
+    if is_exact { Ok(()) } else { row.keep(node, value.text()) }
+}
+
+/// Stores the last or first time that readers can hold, so that comparisons stay right. `_rest` has the word.
+fn put_infinity(row: &mut Row<'_>, node: usize, is_future: bool) -> Result<(), BadRecord> {
+    let word = if is_future { r#""infinity""# } else { r#""-infinity""# };
+    if !matches!(row.tree[node].kind, Kind::Primitive(Primitive::Timestamp | Primitive::Timestamptz)) {
+        return json::read_value(row, node, word.as_bytes());
+    }
+    row.put(node, Value::Integer(if is_future { *READABLE_MICROS.end() } else { *READABLE_MICROS.start() }))?;
+    row.keep(node, word)
+}
+
+/// The microseconds in a count of units, and whether they are exact.
+fn micros(count: Option<i64>, unit_nanos: i64) -> (Option<i64>, bool) {
+    let nanos = count.map(|count| i128::from(count) * i128::from(unit_nanos));
+    (nanos.and_then(|nanos| nanos.div_euclid(1000).try_into().ok()), nanos.is_some_and(|nanos| nanos % 1000 == 0))
+}
+
+/// A number in a message of Protobuf, whose JSON may leave out a zero.
+fn part(message: Json<'_>, name: &str) -> Option<i32> {
+    let absent = (message.kind() == JsonKind::Object).then_some(0);
+    message.get(name).map_or(absent, |number| number.text().parse().ok())
+}
+
+fn days_of(date: Json<'_>) -> Option<i64> {
+    let text = format!("{:04}-{:02}-{:02}", part(date, "year")?, part(date, "month")?, part(date, "day")?);
+    Some(times::Moment::parse(&text)?.for_column(Primitive::Date)?.value)
+}
+
+fn nanos_of(time: Json<'_>) -> Option<i64> {
+    let mut parts = [("hours", 24), ("minutes", 60), ("seconds", 60), ("nanos", 1_000_000_000)].into_iter();
+    parts.try_fold(0, |sum, (name, end)| {
+        Some(sum * end + part(time, name).map(i64::from).filter(|it| (0..end).contains(it))?)
+    })
+}
+
+/// The number in the bytes of a decimal, or in a struct with such bytes and their scale.
+fn decimal(value: Json<'_>, scale: Option<i32>, encoding: Encoding) -> Option<String> {
+    let (digits, scale) = match value.kind() {
+        JsonKind::Object => (value.get("value")?, part(value, "scale")?),
+        _ => (value, scale?),
+    };
+    let text = digits.as_str()?;
+    let bytes: Vec<u8> = match encoding {
+        Encoding::Base64 => BASE64_STANDARD.decode(&*text).ok()?,
+        Encoding::Latin1 => text.chars().map(u8::try_from).collect::<Result<_, _>>().ok()?,
+    };
+    let is_convertible = (1..=MAX_DECIMAL_BYTES).contains(&bytes.len()) && scale.unsigned_abs() <= MAX_SCALE;
+    is_convertible.then(|| with_point(&integer_text(bytes), scale))
+}
+
+/// The decimal digits of an integer in two's complement, big endian.
+fn integer_text(mut bytes: Vec<u8>) -> String {
+    let is_negative = bytes[0] >= 0x80;
+    if is_negative {
+        let mut carry = true;
+        for byte in bytes.iter_mut().rev() {
+            (*byte, carry) = (!*byte).overflowing_add(carry.into());
+        }
+    }
+    let mut reversed = String::new();
+    while reversed.is_empty() || bytes.iter().any(|byte| *byte != 0) {
+        let mut remainder = 0;
+        for byte in &mut bytes {
+            let dividend = remainder * 256 + u16::from(*byte);
+            *byte = (dividend / 10) as u8;
+            remainder = dividend % 10;
+        }
+        reversed.push(char::from(b'0' + remainder as u8));
+    }
+    reversed.chars().chain(is_negative.then_some('-')).rev().collect()
+}
+
+/// An integer divided by ten to the power of `scale`, as a number of JSON.
+fn with_point(integer: &str, scale: i32) -> String {
+    let (sign, digits) = integer.split_at(usize::from(integer.starts_with('-')));
+    let places = scale.unsigned_abs() as usize;
+    if scale <= 0 {
+        return format!("{integer}{}", "0".repeat(if digits == "0" { 0 } else { places }));
+    }
+    let padded = format!("{digits:0>width$}", width = places + 1);
+    let (whole, fraction) = padded.split_at(padded.len() - places);
+    format!("{sign}{whole}.{fraction}")
+}
