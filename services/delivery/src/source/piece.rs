@@ -38,7 +38,7 @@ pub(super) struct Piece {
     batches: Bytes,
     aborts: Aborts,
     /// The chunk of a piece that has no batches to unpack.
-    ready: Option<Chunk>,
+    ready: Option<Box<Chunk>>,
 }
 
 impl Piece {
@@ -73,7 +73,7 @@ impl Piece {
     /// The records of a redrive, on their way through the sieve.
     pub(super) fn ready(chunk: Chunk) -> Self {
         let empty = Self::new(chunk.partition, Position { offset: chunk.from, epoch: None }, Bytes::new(), &[], 0);
-        Self { end: chunk.next, ready: Some(chunk), ..empty }
+        Self { end: chunk.next, ready: Some(Box::new(chunk)), ..empty }
     }
 
     /// The stand-in for the records before `log_start`, which are deleted.
@@ -101,7 +101,7 @@ impl Piece {
     pub(super) fn unpack(&mut self, room: Room) -> Result<Option<Chunk>, RecordError> {
         if let Some(chunk) = self.ready.take() {
             self.position = chunk.next;
-            return Ok(Some(chunk));
+            return Ok(Some(*chunk));
         }
         let mut chunk = Chunk::empty(self.partition, self.position);
         if self.batches.is_empty() {

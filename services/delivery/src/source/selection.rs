@@ -36,7 +36,9 @@ pub(super) fn select(
         headers: Json::parse(&headers).map_or(Content::Null, Content::Json),
     };
     let mut verdict = filters.judge(parts, on_match);
-    if verdict != Verdict::Match && target.is_keyed() {
+    // A target topic may be compacted, but only a tombstone deletes there.
+    let may_delete = target.is_keyed() || matches!(target, Target::Topic(_)) && entry.record.value.is_none();
+    if verdict != Verdict::Match && may_delete {
         let removal = removal(parts.value).filter(|removal| match removal {
             Removal::Null if entry.record.value.is_none() => true,
             Removal::Null | Removal::Delete => entry.record.key.is_some(),
