@@ -22,6 +22,7 @@ missing_for() {
     for tool in ${tools[$part]}; do
       case $tool in
         root) is_root || echo root ;;
+        archives) [ -x ../shared/released/open.sh ] || echo "the archives in ../shared/released" ;;
         chromium) has chromium || may_use_apt || echo chromium ;;
         postgresql) has_postgres || may_use_apt || echo "postgresql (Debian's package)" ;;
         micromamba) has micromamba || echo "micromamba (https://mamba.readthedocs.io tells how to install it)" ;;
@@ -90,6 +91,8 @@ compile_java() {
 }
 
 part root root
+part archives archives
+part dpkg "dpkg dpkg-shlibdeps adduser unshare setpriv ip ss"
 part shell "curl jq"
 part valgrind "valgrind size"
 

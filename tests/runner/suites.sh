@@ -148,22 +148,18 @@ run_chart() { counted chart python3 tests/kubernetes/chart.py; }
 suite kubernetes run_kubernetes "helm kubernetes python seaweedfs"
 run_kubernetes() { counted kubernetes "$cache/python/bin/python" tests/kubernetes/suite.py "${@:2}"; }
 
-suite package run_package root
+suite package run_package "root dpkg"
 run_package() { counted package tests/package/run; }
 
-suite bench run_bench
+suite bench run_bench "" applications
 run_bench() { counted bench tests/bench/run; }
 
-suite bench-long run_bench_long "" seaweedfs
+suite bench-long run_bench_long "" "applications seaweedfs"
 run_bench_long() { counted bench tests/bench/run --release all; }
 
-suite released run_released python
+suite released run_released "archives python"
 # The archives lie outside the checkout, because they outlive each version of it. The script beside them knows their contents.
-run_released() {
-  local archives="$PWD/../shared/released"
-  [ -x "$archives/open.sh" ] || { leave_out "released needs the archives in $archives"; return; }
-  counted released open_released "$archives"
-}
+run_released() { counted released open_released "$PWD/../shared/released"; }
 
 open_released() {
   local all=("$1"/*.tar.xz "$1"/format-*/*.tar.xz) bad

@@ -30,6 +30,9 @@ use std::sync::atomic::AtomicBool;
 use weir_tests::bucket::Storage;
 use weir_tests::load::AnyError;
 
+/// The exit status that tells `tests/run` that a suite cannot run on this machine.
+const CANNOT_RUN: u8 = 77;
+
 fn main() -> Result<ExitCode, AnyError> {
     reset_interrupt()?;
     let mut arguments = env::args();

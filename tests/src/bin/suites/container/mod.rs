@@ -37,8 +37,6 @@ const OUTSIDE: &str = "127.0.0.1:19092";
 const TOPIC: &str = "zones";
 /// How long writes may take to go on without one zone.
 const FAILOVER_PATIENCE: Duration = Duration::from_secs(30);
-/// Exit status that tells `tests/run` that the suite cannot run here.
-const CANNOT_RUN: u8 = 77;
 /// Set in the process that has a network of its own.
 const IN_OWN_NETWORK: &str = "WEIR_CONTAINER_SUITE_IN_OWN_NETWORK";
 
@@ -51,7 +49,7 @@ pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
         Ok(engine) => engine,
         Err(error) if error.kind() == io::ErrorKind::Unsupported => {
             println!("container: {error}");
-            return Ok(ExitCode::from(CANNOT_RUN));
+            return Ok(ExitCode::from(crate::CANNOT_RUN));
         }
         Err(error) => return Err(error.into()),
     };

@@ -34,8 +34,6 @@ const PACE: Duration = Duration::from_micros(500);
 const SETTLE: Duration = Duration::from_secs(120);
 /// How long the cluster may take to be whole again, on a machine that others use too.
 pub(crate) const RECOVERY: Duration = Duration::from_secs(60);
-/// Exit status that `tests/run` counts as skipped.
-const SKIPPED: u8 = 77;
 
 pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCode, AnyError> {
     let rounds: usize = arguments.next().map_or(Ok(ROUNDS), |text| text.parse())?;
@@ -44,7 +42,7 @@ pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCod
     let outcome = match suite(dir.path(), storage, rounds, &mut verdict) {
         Err(error) if error.downcast_ref::<NoDisk>().is_some_and(|no_disk| !matches!(no_disk, NoDisk::Io(_))) => {
             println!("disks: {error}");
-            return Ok(ExitCode::from(SKIPPED));
+            return Ok(ExitCode::from(crate::CANNOT_RUN));
         }
         outcome => outcome,
     };

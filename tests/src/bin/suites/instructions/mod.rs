@@ -29,8 +29,6 @@ const MAX_GROWTH_PERCENT: f64 = 5.0;
 /// The cheapest of these rounds counts: timers and first uses only ever add instructions.
 const ROUNDS: usize = 5;
 const REQUESTS_PER_ROUND: u64 = 200;
-/// The exit status that tells `tests/run` that the suite cannot run here.
-const CANNOT_RUN: u8 = 77;
 const HOW_TO_RECORD: &str = "`tests/run instructions:record` records the new numbers";
 
 pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
@@ -41,7 +39,7 @@ pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
     };
     if !callgrind::is_installed() {
         println!("instructions: valgrind is missing: install it, on Debian and Ubuntu with `apt-get install valgrind`");
-        return Ok(ExitCode::from(CANNOT_RUN));
+        return Ok(ExitCode::from(crate::CANNOT_RUN));
     }
     let counted = count(TempDir::new()?.path())?;
     if is_recording {
@@ -51,7 +49,7 @@ pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
     if recorded.platform != counted.platform {
         print!("{counted}");
         println!("instructions: the recorded numbers are for {}; {HOW_TO_RECORD}", recorded.platform);
-        return Ok(ExitCode::from(CANNOT_RUN));
+        return Ok(ExitCode::from(crate::CANNOT_RUN));
     }
     Ok(compare(&counted, &recorded)?.finish())
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::symlink;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -74,6 +74,7 @@ impl Session {
     /// Runs a command with its output in a file, and returns a report if it failed.
     fn run_command(&self, command: &str, step: &Step, output: &Path) -> io::Result<Option<String>> {
         let mut process = Process::start(&mut self.shell(command), output)?;
+        let mut guard = guard_of(&process)?;
         let deadline = Instant::now() + PATIENCE;
         let mut is_interrupted = false;
         let status = loop {
@@ -89,6 +90,8 @@ impl Session {
             }
             thread::sleep(POLL);
         };
+        guard.kill()?;
+        guard.wait()?;
         let missing = missing_texts(step, output)?;
         if missing.is_empty() && (status.success() || is_interrupted) {
             return Ok(None);
@@ -119,6 +122,12 @@ impl Session {
 fn missing_texts<'a>(step: &'a Step, output: &Path) -> io::Result<Vec<&'a String>> {
     let output = with_single_blanks(&String::from_utf8_lossy(&fs::read(output)?));
     Ok(step.output.iter().filter(|text| !output.contains(text.as_str())).collect())
+}
+
+/// Starts a process that kills the group of `process` if this program ends first. The terminal's Ctrl-C misses that group.
+fn guard_of(process: &Process) -> io::Result<Child> {
+    let mut guard = Command::new("bash");
+    guard.args(["-c", "read -r; kill -KILL 0"]).stdin(Stdio::piped()).process_group(process.pid().cast_signed()).spawn()
 }
 
 /// Sends a signal to a running process and to those that it has started.

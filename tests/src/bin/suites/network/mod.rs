@@ -57,8 +57,6 @@ const CUT_OFF_LASTS: Duration = Duration::from_secs(8);
 /// How long the group may go without a commit meanwhile: the client may wait for that host three times, to commit, to
 /// connect again and to ask for the coordinator, and notices each timeout of a second up to a second late.
 const GROUP_GAP_MAX: Duration = Duration::from_secs(7);
-/// Exit status that tells `tests/run` that the suite cannot run here.
-const CANNOT_RUN: u8 = 77;
 /// Texts in a node's log that report a fault.
 const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
 const SETTINGS: [&str; 3] = ["default.replication.factor=3", "min.insync.replicas=2", "offsets.topic.num.partitions=4"];
@@ -71,7 +69,7 @@ pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCod
         Ok(network) => network,
         Err(error) => {
             println!("network: there can be no hosts of their own here: {error}");
-            return Ok(ExitCode::from(CANNOT_RUN));
+            return Ok(ExitCode::from(crate::CANNOT_RUN));
         }
     };
     println!("network: {faults} faults, seed {seed}");

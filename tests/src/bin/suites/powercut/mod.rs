@@ -51,8 +51,6 @@ const LIFE_MAX_MS: u64 = 700;
 const START_MAX_MS: u64 = 40;
 /// How long requests under way at the end may take.
 const SETTLE: Duration = Duration::from_secs(60);
-/// Exit status that `tests/run` counts as skipped.
-const SKIPPED: u8 = 77;
 /// Everything is flushed unless a topic's configs differ. Segments are small and checkpoints frequent, so that some
 /// cuts happen during them.
 const SETTINGS: [&str; 7] = [
@@ -78,7 +76,7 @@ pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCod
         Err(NoDisk::Io(error)) => return Err(error.into()),
         Err(reason) => {
             println!("powercut: skipped: {reason}");
-            return Ok(ExitCode::from(SKIPPED));
+            return Ok(ExitCode::from(crate::CANNOT_RUN));
         }
     };
     println!("powercut: {cuts} cuts, seed {seed}, mounted with {mounted_with}");
