@@ -191,9 +191,7 @@ impl Losses {
             };
             output.add_pages(&mut manifest);
             let at = output.finish(vec![manifest.encode()]).await?[0];
-            self.tiering.replace_pointer(key, before, pointer_to(&pointer, &manifest, at, end_epoch)).await?;
-            self.until_current(partition).await;
-            self.tiering.forget_manifest(key);
+            self.replace_pointer(partition, before, pointer_to(&pointer, &manifest, at, end_epoch)).await?;
         } else if order.searches && has_gap {
             self.tiering.note_searched(partition, local_start);
         }
@@ -220,6 +218,19 @@ impl Losses {
         let mut surveyed = survey.run(pointer, remembered.map_or(stored, Ok)).await?;
         surveyed.is_changed |= is_remembered;
         Ok(surveyed)
+    }
+
+    /// Has the controller replace the pointer of `partition`, and makes this broker's readers use the new manifest.
+    pub(super) async fn replace_pointer(
+        &self,
+        partition: &Partition,
+        before: Option<BucketPointer>,
+        after: BucketPointer,
+    ) -> Result<(), RepairError> {
+        self.tiering.replace_pointer(partition.key(), before, after).await?;
+        self.until_current(partition).await;
+        self.tiering.forget_manifest(partition.key());
+        Ok(())
     }
 
     /// Waits a moment for the pointer in the metadata to reach the partition, so that no report is made from a former one.

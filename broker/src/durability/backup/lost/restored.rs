@@ -180,9 +180,7 @@ impl Losses {
             let manifest = Manifest { entries, ..Manifest::new(key.0, key.1) }.encode();
             let at = output.finish(vec![manifest]).await?[0];
             let after = covering(pointer.start.offset, pointer.end.offset, Some(at));
-            self.tiering.replace_pointer(key, Some(pointer), after).await?;
-            self.until_current(partition).await;
-            self.tiering.forget_manifest(partition.key());
+            self.replace_pointer(partition, Some(pointer), after).await?;
         }
         Ok(Repaired { lost: losses(&pieces), recovered, skipped })
     }
