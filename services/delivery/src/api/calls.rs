@@ -10,7 +10,9 @@ use weir_admin::failure::reason;
 use weir_client::{Client, ClientConfig, ClientError};
 use weir_private::Refused;
 
-use super::{Alter, Asked, Changed, Command, Create, Description, RedriveAction, RedriveAnswer, TableListing};
+use super::{
+    Alter, Asked, Changed, Command, Create, Description, EraseAnswer, RedriveAction, RedriveAnswer, TableListing,
+};
 
 /// The least time for a command. The broker may try the target, and waits for the other nodes.
 const MIN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -57,6 +59,11 @@ pub async fn delete(client: &Client, name: &str, purge: bool) -> Result<Changed,
 /// Starts, previews or stops a redrive of a delivery's dead letters. [`describe`] shows its progress.
 pub async fn redrive(client: &Client, name: &str, action: RedriveAction) -> Result<RedriveAnswer, ApiError> {
     call(client, Command::Redrive { name: name.to_owned(), action }).await
+}
+
+/// Starts to erase the rows of these keys from a delivery's table. [`describe`] shows the outcome.
+pub async fn erase(client: &Client, name: &str, keys: Vec<String>) -> Result<EraseAnswer, ApiError> {
+    call(client, Command::Erase { name: name.to_owned(), keys }).await
 }
 
 /// Describes the deliveries whose topics the caller may describe, by name.

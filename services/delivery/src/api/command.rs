@@ -29,6 +29,10 @@ pub(crate) enum Command {
         name: String,
         action: RedriveAction,
     },
+    Erase {
+        name: String,
+        keys: Vec<String>,
+    },
     List,
     Describe {
         name: String,

@@ -4,7 +4,7 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Matching, Misfit, RedriveStatus};
+use super::{ErasureStatus, Matching, Misfit, RedriveStatus};
 use crate::halt::Halt;
 use crate::settings::Options;
 
@@ -34,6 +34,9 @@ pub struct Description {
     /// Its latest redrive.
     #[serde(default)]
     pub redrive: Option<RedriveStatus>,
+    /// Its latest erasure.
+    #[serde(default)]
+    pub erasure: Option<ErasureStatus>,
     /// Its state on all nodes together.
     pub status: Status,
     /// The reasons why it waits or has stopped.

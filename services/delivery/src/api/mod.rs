@@ -7,21 +7,24 @@
 //! | `redrive` | the letters that a redrive finds, and their outcome |
 //! | `matching` | the counts of its masks and filters |
 //! | `misfit` | a field whose values have not all fitted its column |
+//! | `erase` | an erasure and its outcome |
 //! | `tables` | the tables as `weir sql` needs them |
 //! | `calls` | the client's side, for `weir delivery` and the console |
 
 mod calls;
 mod command;
 mod description;
+mod erase;
 mod matching;
 mod misfit;
 mod redrive;
 mod tables;
 
-pub use calls::{ApiError, alter, create, delete, describe, list, pause, redrive, resume, table_names, tables};
+pub use calls::{ApiError, alter, create, delete, describe, erase, list, pause, redrive, resume, table_names, tables};
 pub use command::{Alter, Changed, Create};
 pub(crate) use command::{Asked, Command};
 pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};
+pub use erase::{EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, MAX_ERASED_KEYS, check_erased_keys};
 pub use matching::{MatchCount, Matching, Warning};
 pub use misfit::Misfit;
 pub use redrive::{FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveState, RedriveStatus};

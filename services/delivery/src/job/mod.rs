@@ -8,9 +8,11 @@
 //! | `misfits` | the counts of values that have fitted no column |
 //! | `redrive`, `fates` | the dead letters that are delivered again; their outcome, and the recent rejections |
 //! | `named_counts`, `matches` | its stored counts with names; those of masks and filters |
+//! | `erasure` | the keys whose rows leave its table, and the outcome |
 //! | `tally` | this node's positions, counts and halts |
 
 mod definition;
+mod erasure;
 mod fates;
 mod matches;
 mod misfits;
@@ -33,6 +35,7 @@ use weir_protocol::ordered::Ordered;
 use weir_table::rows::Fit;
 
 pub(crate) use definition::{DEFINITIONS, Definition};
+pub(crate) use erasure::{Erasure, KeySet};
 pub(crate) use fates::{Fate, Fates};
 use matches::PendingMatches;
 pub(crate) use matches::{Event, matching};

@@ -55,6 +55,7 @@ pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused
         | Command::Resume { name }
         | Command::Delete { name, .. }
         | Command::Redrive { name, .. }
+        | Command::Erase { name, .. }
         | Command::Describe { name } => Some(Err(unknown(name, &[]))),
     }
 }
@@ -78,6 +79,7 @@ impl Session {
                 | Command::Alter(_)
                 | Command::Resume { .. }
                 | Command::Redrive { .. }
+                | Command::Erase { .. }
                 | Command::Delete { purge: true, .. }
         );
         if changes_target && let Err(halt) = identity::check(&self.node) {
@@ -90,6 +92,7 @@ impl Session {
             Command::Resume { name } => encode(self.set_paused(&name, false).await),
             Command::Delete { name, purge } => encode(self.delete(&name, purge).await),
             Command::Redrive { name, action } => encode(self.redrive(&name, action).await),
+            Command::Erase { name, keys } => encode(self.erase(&name, &keys).await),
             Command::List => encode(self.list().await),
             Command::Describe { name } => encode(self.describe(&name).await),
             Command::TableNames => {

@@ -15,7 +15,7 @@
 //! | `rules`, `restart` | the definitions that are refused; a new start that repeats no record |
 //! | `mask_rules`, `mask_check` | the masks that are refused or warned of; their trial on schemas and records |
 //! | `commands`, `define`, `delete` | the commands and their rights; `create` and `alter`; `delete` |
-//! | `redrive` | `redrive` |
+//! | `redrive`, `erase` | the commands of these names |
 //!
 //! A change returns once all nodes follow it, or after 10 s with the names of the nodes that have not confirmed it. A
 //! pause gives the work in progress 4 s to finish. The other nodes take over from a killed or frozen node after 5 s.
@@ -25,6 +25,7 @@ mod board;
 mod commands;
 mod define;
 mod delete;
+mod erase;
 mod health;
 mod identity;
 mod mask_check;

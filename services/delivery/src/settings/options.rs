@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use weir_admin::text::nearest::{did_you_mean, nearest};
+use weir_admin::text::quantity;
 use weir_protocol::ordered::Ordered;
 
 use super::records::HASH_KEY;
@@ -102,6 +103,13 @@ impl Options {
         }
         self.check_masks(&altered)?;
         Ok(altered)
+    }
+
+    /// Returns a sentence about the rows that are lost if these options set or lower the `--keep-rows` of `before`.
+    pub fn row_loss(&self, before: &Self) -> Option<String> {
+        let keep = |options: &Self| quantity::duration(options.get("keep-rows")?).ok();
+        let age = keep(self).filter(|new| keep(before).is_none_or(|old| *new < old)).map(quantity::rough_duration)?;
+        Some(format!("All rows with a _timestamp more than {age} ago leave the table for good, now and from now on."))
     }
 
     /// A list replaces the stored one, so a user who means to add a mask would uncover the other fields.

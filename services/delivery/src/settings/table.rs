@@ -43,6 +43,7 @@ pub(super) const SECTION: Section = Section {
         ),
         Flag::new("keep-snapshots", Takes::One("DURATION"), TABLE, "Keep old snapshots and their files this long")
             .or("1h"),
+        Flag::new("keep-rows", Takes::One("DURATION"), TABLE, "Remove rows whose _timestamp is older than this"),
         Flag::new("catalog", Takes::Address, TABLE, "Commit to this REST catalog instead of Weir's").fixed(),
         Flag::new("warehouse", Takes::One("NAME"), TABLE, "The warehouse in that catalog").fixed(),
         Flag::new("oauth-client", Takes::One("ID"), TABLE, "Log in to the catalog as this OAuth client"),
@@ -72,6 +73,8 @@ pub struct TableSettings {
     pub declared: Declared,
     /// The age at which a snapshot expires.
     pub keep_snapshots: Duration,
+    /// The age at which a row is removed.
+    pub keep_rows: Option<Duration>,
     /// The place, if not the default.
     pub to: Option<String>,
     /// The access to S3, and the keys for a catalog that takes SigV4.
@@ -157,6 +160,11 @@ impl TableSettings {
         }
         values.at_most_one(&["upsert", "partition-by"])?;
         let is_mirror = values.0.has("upsert");
+        if is_mirror && values.0.has("keep-rows") {
+            return Err(
+                "--keep-rows would remove current rows from a mirror: leave out --keep-rows or --upsert".to_owned()
+            );
+        }
         let is_of_key = |path: &&String| matches!(path.split('.').next(), Some("key" | "_key"));
         if let Some(path) = values.all("omit").iter().find(is_of_key).filter(|_| is_mirror) {
             return Err(format!(
@@ -173,6 +181,7 @@ impl TableSettings {
             columns: values.choice("columns", &[Columns::Auto, Columns::Json, Columns::Schema, Columns::Bytes])?,
             declared: declared(values)?,
             keep_snapshots: values.get("keep-snapshots", seconds(1..=365 * DAY_SECONDS))?,
+            keep_rows: values.optional("keep-rows", seconds(3600..=36_500 * DAY_SECONDS))?,
             to: access::to(values)?,
             aws: Aws::read(values)?,
             catalog,

@@ -47,6 +47,8 @@ fn a_refusal_names_the_option_and_the_remedy() {
         ("table warehouse=w", "--warehouse needs --catalog"),
         ("table upsert omit=key.id", "would merge the rows"),
         ("table upsert partition-by=day", "do not go together"),
+        ("table upsert keep-rows=30d", "would remove current rows"),
+        ("table keep-rows=30m", "--keep-rows: give a duration from 1h"),
         ("table to=lake", "absolute path"),
         ("files to=s3://b endpoint=http://a", "--endpoint needs --access-key-id"),
         ("files prefix=a/../b", "--prefix: write"),
@@ -131,4 +133,13 @@ fn no_value_makes_a_parser_panic() {
             drop((Settings::parse("a", "a", &options), options.shown()));
         }
     }
+}
+
+#[test]
+fn only_a_new_or_lower_retention_loses_rows() {
+    let keeping = |age: &str| Options([("keep-rows".to_owned(), vec![age.to_owned()])].into());
+    assert!(keeping("7d").row_loss(&Options::default()).unwrap().contains("more than 7d ago"));
+    assert!(keeping("6d").row_loss(&keeping("1w")).is_some());
+    assert_eq!(["7d", "8d"].map(|age| keeping(age).row_loss(&keeping("1w"))), [None, None]);
+    assert_eq!(Options::default().row_loss(&keeping("1w")), None);
 }

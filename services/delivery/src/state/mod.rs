@@ -15,6 +15,7 @@
 //! | `delivery/NAME` | the definition; `revision` rises with each command, and `round` with each new start |
 //! | `job/ID/progress` | the round, each partition's offset and leader epoch, and the totals |
 //! | `job/ID/counts`, `job/ID/own-subjects` | the counts with names; the mark of a delivery that uses only its topic's schemas |
+//! | `job/ID/erasure` | the latest erasure: its outcome, and salted digests of its keys while it runs |
 //! | other keys below `job/ID/` | the files and the transactions that are being written; the partitions of a target topic |
 //! | `table/…` | a table, and the last delivery that has fed it |
 //! | `pointer/NAME` | the current metadata file of a table in Weir's catalog |

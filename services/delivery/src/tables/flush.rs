@@ -29,6 +29,7 @@ pub(super) async fn flush(
     buffer: Buffer,
 ) -> Result<Outcome, Halt> {
     let job = &table.job;
+    let _turn = if mirror.is_some() { Some(table.rewriting.lock().await) } else { None };
     let Some(base) = make_room(table, &buffer).await? else { return Ok(Outcome::Overtaken) };
     job.step("table-columns-added");
     letters.send(&buffer.letters).await?;

@@ -35,6 +35,9 @@ pub(super) struct Ledger {
     /// Absent in a table that appends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) mirror: Option<MirrorState>,
+    /// The start time of the latest erasure, and the rows that it has removed. Only its report depends on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) erased: Option<(i64, u64)>,
     /// Whether a rollback has made the property wrong. The next snapshot mends it.
     #[serde(skip)]
     pub(super) is_rewound: bool,
@@ -58,7 +61,18 @@ impl Ledger {
         let positions = definition.start.clone();
         let mirror = definition.is_mirror().then(MirrorState::default);
         let version = if mirror.is_some() { MIRROR_VERSION } else { VERSION };
-        Self { version, delivery, round, topic_id, sequence: 0, fence: 0, positions, mirror, is_rewound: false }
+        Self {
+            version,
+            delivery,
+            round,
+            topic_id,
+            sequence: 0,
+            fence: 0,
+            positions,
+            mirror,
+            erased: None,
+            is_rewound: false,
+        }
     }
 
     /// The ledger whose positions are those of the rows in the current snapshot.
@@ -71,8 +85,8 @@ impl Ledger {
         for snapshot in ancestors(table, table.current_snapshot_id()) {
             match Self::parse(&snapshot.summary) {
                 Err(NoLedger::Absent) => oldest = Some(snapshot),
-                Ok(Self { topic_id, sequence, positions, mirror, .. }) if topic_id == latest.topic_id => {
-                    return Ok(Self { positions, mirror, is_rewound: sequence != latest.sequence, ..latest });
+                Ok(Self { topic_id, sequence, positions, mirror, erased, .. }) if topic_id == latest.topic_id => {
+                    return Ok(Self { positions, mirror, erased, is_rewound: sequence != latest.sequence, ..latest });
                 }
                 _ => return Err(NoLedger::Detached),
             }
@@ -90,6 +104,11 @@ impl Ledger {
         let ledger = serde_json::from_str::<Self>(properties.get(KEY).ok_or(NoLedger::Absent)?);
         let is_known = |it: &Self| it.version == if it.mirror.is_some() { MIRROR_VERSION } else { VERSION };
         ledger.ok().filter(is_known).ok_or(NoLedger::Unreadable)
+    }
+
+    /// Whether Weir has written the snapshot with this summary.
+    pub(super) fn is_in(summary: &Properties) -> bool {
+        summary.contains_key(KEY)
     }
 
     /// The URLs of the files that the ledger in these properties needs.
@@ -122,8 +141,13 @@ impl Ledger {
             *self = Self::new(definition);
             return;
         }
-        let mut next =
-            Self { fence: self.fence, mirror: self.mirror.clone(), version: self.version, ..Self::new(definition) };
+        let mut next = Self {
+            fence: self.fence,
+            erased: self.erased,
+            mirror: self.mirror.clone(),
+            version: self.version,
+            ..Self::new(definition)
+        };
         if let Some(truncate) = next.mirror.as_mut().and_then(|state| state.truncate.as_mut())
             && self.is_restarted_by(definition)
         {
@@ -140,6 +164,10 @@ impl Ledger {
             next.positions = definition.start_after(&self.positions);
         }
         *self = next;
+    }
+
+    pub(super) fn rows_erased_by(&self, started_ms: i64) -> u64 {
+        self.erased.filter(|(erasure, _)| *erasure == started_ms).map_or(0, |(_, rows)| rows)
     }
 
     pub(super) fn position(&self, partition: i32) -> Position {

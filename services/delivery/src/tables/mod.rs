@@ -11,9 +11,9 @@
 //! | `layout` | a table's partitions, and the checks of a table that a user has made |
 //! | `notes` | the remarks of `create` and `alter` |
 //! | `positions` | a table's offsets, for a new start |
-//! | `rewrite` | data files as one new file, without some of their rows |
+//! | `projection`, `rewrite` | a few columns of a file; data files as one new file, without some of their rows |
 //! | `mirror` | the commits and rewrites of a table that has the current row of each key |
-//! | `upkeep` | merges, expiry and the deletion of files |
+//! | `upkeep` | merges, the retention of rows, erasures, expiry and the deletion of files |
 //! | `purge`, `listing`, `served` | `delete --purge`; the tables for `weir sql`, and for the web listener's catalog |
 
 mod attempts;
@@ -29,6 +29,7 @@ mod mirror;
 pub(crate) mod notes;
 mod pace;
 mod positions;
+mod projection;
 mod purge;
 mod register;
 mod rewrite;

@@ -27,6 +27,8 @@ pub(super) struct Table {
     pub(super) job: Arc<Job>,
     pub(super) catalog: Catalog,
     pub(super) store: Store,
+    /// The turn to replace files, so that the job's own tasks do not undo each other's work. Appends do not take it.
+    pub(super) rewriting: tokio::sync::Mutex<()>,
     uuid: Uuid,
     last_seen: Mutex<Arc<Metadata>>,
 }
@@ -57,6 +59,7 @@ impl Table {
             job: job.clone(),
             catalog,
             store,
+            rewriting: tokio::sync::Mutex::default(),
             uuid: loaded.metadata.table_uuid,
             last_seen: loaded.metadata.into(),
         })

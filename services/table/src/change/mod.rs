@@ -3,6 +3,7 @@
 //! | file | owns |
 //! |---|---|
 //! | `key` | the one form of a key |
+//! | `lookup` | the comparison of a key that a user names with those of rows |
 //! | `json`, `typed` | the fields of a change event in JSON; in Avro and Protobuf |
 //! | `toast` | the placeholder for a value that PostgreSQL has not sent |
 //!
@@ -10,6 +11,7 @@
 
 mod json;
 mod key;
+mod lookup;
 #[cfg(test)]
 mod tests;
 mod toast;
@@ -20,6 +22,7 @@ use weir_schema::Format;
 
 pub use self::json::is_null;
 pub use self::key::write_key;
+pub use self::lookup::{comparable_key, key_forms};
 use self::typed::Layouts;
 use crate::entry::{BadRecord, Entry, Part};
 use crate::mask::Mask;

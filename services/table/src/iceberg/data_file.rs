@@ -72,6 +72,11 @@ impl DataFile {
         Self { content: Content::PositionDeletes, target: Some(self.url.clone()), ..file }
     }
 
+    /// Whether it deletes rows by their values, and so holds those values.
+    pub fn holds_equality_deletes(&self) -> bool {
+        self.content == Content::EqualityDeletes
+    }
+
     pub(super) fn holds_deletes(&self) -> bool {
         self.content != Content::Data
     }

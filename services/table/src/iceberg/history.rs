@@ -21,6 +21,12 @@ pub fn ancestors(table: &Metadata, id: Option<i64>) -> impl Iterator<Item = &Sna
     std::iter::successors(id.and_then(|id| by_id.remove(&id)), move |child| by_id.remove(&child.parent_snapshot_id?))
 }
 
+/// Whether the head descends from an earlier snapshot than the one with this sequence number, and not from that one.
+pub fn is_rolled_back(table: &Metadata, sequence: i64) -> bool {
+    let mut line = ancestors(table, table.current_snapshot_id()).map(|snapshot| snapshot.sequence_number);
+    line.find(|number| *number <= sequence).is_some_and(|number| number < sequence)
+}
+
 /// The snapshots that may be removed. Those of tags and of other branches stay, and so do those that the settings of the
 /// main branch ask for. Age counts from the commit of a snapshot's child, since readers were given it until then.
 pub fn expired(table: &Metadata, keep_ms: i64, now_ms: i64) -> Vec<i64> {

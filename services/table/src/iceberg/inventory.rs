@@ -65,7 +65,8 @@ impl Inventory {
     /// `keeps_rows` if readers see no difference.
     pub fn change(&self, table: &Metadata, added: Vec<DataFile>, removed: HashSet<String>, keeps_rows: bool) -> Change {
         let listed = self.0.iter().filter(|(manifest, _)| manifest.live_files() > 0);
-        let basis = Basis { manifests: listed.clone().map(|(manifest, _)| manifest.url.clone()).collect(), keeps_rows };
+        let manifests = listed.clone().map(|(manifest, _)| manifest.url.clone()).collect();
+        let basis = Basis { manifests, keeps_rows, is_partial: false };
         let writable = listed.filter(|(it, _)| table.is_writable(it.spec_id));
         let is_small = |manifest: &Manifest| manifest.live_files() < MAX_MANIFEST_ENTRIES / 2;
         let joins = writable.clone().filter(|(manifest, _)| is_small(manifest)).count() >= MAX_SMALL_MANIFESTS;
@@ -77,6 +78,13 @@ impl Inventory {
             }
         }
         Change { removed, ..change }
+    }
+
+    /// The same for a change that only takes rows out of files, and so also fits after appends. The inventory needs all
+    /// delete files, but only the data files that change.
+    pub fn removal(&self, table: &Metadata, added: Vec<DataFile>, removed: HashSet<String>) -> Change {
+        let change = self.change(table, added, removed, false);
+        Change { basis: change.basis.map(|basis| Basis { is_partial: true, ..basis }), ..change }
     }
 
     fn live(&self) -> impl Iterator<Item = &ManifestEntry> {

@@ -151,6 +151,11 @@ impl Metadata {
         self.snapshot(self.current_snapshot_id()?)
     }
 
+    /// The sequence number of that head, or 0.
+    pub fn current_sequence(&self) -> i64 {
+        self.current_snapshot().map_or(0, |snapshot| snapshot.sequence_number)
+    }
+
     /// The snapshot with this id, unless it has expired.
     pub fn snapshot(&self, id: i64) -> Option<&Snapshot> {
         self.snapshots.iter().rfind(|snapshot| snapshot.snapshot_id == id)

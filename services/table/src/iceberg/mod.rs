@@ -6,6 +6,7 @@
 //! | `transform`, `terms` | the functions from columns to partitions; the partitioning that a user asks for |
 //! | `partition`, `division` | the specs that Weir writes; the rows of a commit by partition |
 //! | `merging`, `history` | the choice of files to merge, and of snapshots to expire |
+//! | `aging` | the choice of files to drop or rewrite for a retention |
 //! | `avro`, `schemas` | container files, read by field id; the two schemas that Weir writes |
 //! | `data_file`, `manifest_list`, `manifest` | the files of a snapshot |
 //! | `snapshot` | appends, replaces and overwrites |
@@ -13,6 +14,7 @@
 //!
 //! The crate `iceberg` cannot replace files, and applies an append to whatever head it finds, which rules out exactly once.
 
+pub mod aging;
 mod avro;
 mod data_file;
 mod division;

@@ -36,6 +36,8 @@ pub struct Basis {
     /// The URLs of the manifests that have live files.
     pub(super) manifests: HashSet<String>,
     pub(super) keeps_rows: bool,
+    /// Whether the change depends only on the manifests that it rewrites, and on the delete files.
+    pub(super) is_partial: bool,
 }
 
 /// A change whose manifests are written.
@@ -124,14 +126,17 @@ impl Change {
 
 impl Draft {
     /// Whether the change is valid on a head with these manifests: its inputs are live, and no delete applies to them.
-    /// With a basis, no file may have come or gone.
+    /// With a basis, no file may have come or gone. With a partial one, no delete file may have come.
     pub fn fits(&self, head: &[Manifest]) -> bool {
-        if let Some(Basis { manifests, .. }) = &self.basis {
+        let has_inputs = head.iter().filter(|it| self.rewritten.contains(&it.url)).count() == self.rewritten.len();
+        if let Some(Basis { manifests, is_partial, .. }) = &self.basis {
             let mut live = head.iter().filter(|manifest| manifest.live_files() > 0);
+            if *is_partial {
+                return has_inputs && live.all(|it| !it.holds_deletes || manifests.contains(&it.url));
+            }
             return live.clone().count() == manifests.len() && live.all(|manifest| manifests.contains(&manifest.url));
         }
-        head.iter().filter(|manifest| self.rewritten.contains(&manifest.url)).count() == self.rewritten.len()
-            && self.oldest_removed.is_none_or(|oldest| oldest > last_delete(head))
+        has_inputs && self.oldest_removed.is_none_or(|oldest| oldest > last_delete(head))
     }
 
     /// Returns the snapshot after the head of `table`, which has the manifests `head`, and the content of its list.

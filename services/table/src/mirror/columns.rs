@@ -12,7 +12,7 @@ pub(super) const INDEXED: [(&str, Primitive); 4] = [
 
 /// The field ids of the indexed columns that `schema` has.
 pub fn indexed_columns(schema: &Schema) -> [Option<i32>; 4] {
-    INDEXED.map(|(source, _)| schema.fields.iter().find(|field| field.source() == source).map(|field| field.id))
+    INDEXED.map(|(source, _)| schema.id_of(source))
 }
 
 /// The columns of a mirror that records fill.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parquet::column::reader::ColumnReaderImpl;
-use parquet::data_type::DataType;
+use parquet::data_type::{ByteArray, ByteArrayType, DataType, Int64Type};
 use parquet::errors::ParquetError as LibraryError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::file::reader::{ChunkReader, Length};
@@ -15,6 +15,7 @@ use super::ParquetError;
 
 /// The footer's length and the magic bytes, with which a file ends.
 const TRAILER_BYTES: usize = 8;
+const ROWS_PER_VISIT: usize = 4096;
 
 /// The metadata of a file.
 pub struct Footer(ParquetMetaData);
@@ -38,6 +39,7 @@ impl Footer {
             let find = |id: &Option<i32>| group.columns().iter().find(|it| id.is_some() && id_of(it) == *id);
             Ok(Projection {
                 rows: group.num_rows().try_into().map_err(|_| ParquetError::Damaged)?,
+                has_ids: group.columns().iter().any(|column| id_of(column).is_some()),
                 chunks: ids.iter().map(|id| find(id).map(Chunk::of).transpose()).collect::<Result<_, _>>()?,
             })
         };
@@ -48,6 +50,8 @@ impl Footer {
 /// Some columns of one row group.
 pub struct Projection {
     rows: usize,
+    /// Whether the file has field ids. Without them, engines find its columns by name.
+    has_ids: bool,
     chunks: Vec<Option<Chunk>>,
 }
 
@@ -67,6 +71,21 @@ impl Projection {
     /// Takes the content of those parts.
     pub fn fill(&mut self, parts: Vec<Bytes>) {
         self.chunks.iter_mut().flatten().zip(parts).for_each(|(chunk, bytes)| chunk.bytes = bytes);
+    }
+
+    /// Calls `visit` for each row of the first column, which has strings.
+    pub fn visit_texts(&self, visit: &mut dyn FnMut(Option<&[u8]>)) -> Result<(), ParquetError> {
+        self.visit::<ByteArrayType>(|text| visit(text.map(ByteArray::data)))
+    }
+
+    /// The same for a column of 64-bit integers or times.
+    pub fn visit_numbers(&self, visit: &mut dyn FnMut(Option<i64>)) -> Result<(), ParquetError> {
+        self.visit::<Int64Type>(|number| visit(number.copied()))
+    }
+
+    fn visit<T: DataType>(&self, mut visit: impl FnMut(Option<&T::T>)) -> Result<(), ParquetError> {
+        let mut cursor = if self.has_ids { self.cursor::<T>(0)? } else { return Err(ParquetError::Foreign) };
+        self.steps(ROWS_PER_VISIT).try_for_each(|rows| cursor.read(rows).map(|values| values.for_each(&mut visit)))
     }
 
     /// Divides its rows into steps of at most `most`.

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use super::{Field, Primitive, Type};
+use super::{Field, Primitive, Schema, Type};
 
 /// The record's partition: `int`. Iceberg reserves the name `_partition`.
 pub const PARTITION: &str = "_kafka_partition";
@@ -75,6 +75,13 @@ impl Content {
             Self::Text => "Text or JSON. ",
             Self::Json => "JSON. ",
         }
+    }
+}
+
+impl Schema {
+    /// The id of the outermost column with this source.
+    pub fn id_of(&self, source: &str) -> Option<i32> {
+        self.fields.iter().find(|field| field.source() == source).map(|field| field.id)
     }
 }
 

@@ -10,6 +10,7 @@ use super::shown;
 use crate::admin::deliveries::failed;
 use crate::connection::{ClusterOptions, candidates};
 use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 
 /// Change a delivery's options. It then acts with your rights.
@@ -26,17 +27,24 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "OPTION", allow_hyphen_values = true, add = option_names())]
     unset: Vec<String>,
     #[command(flatten)]
+    confirmation: Confirmation,
+    #[command(flatten)]
     flags: Flags,
 }
 
 pub(super) async fn run(
     cluster: &ClusterOptions,
-    Arguments { name, unset, flags }: Arguments,
+    Arguments { name, unset, confirmation, flags }: Arguments,
 ) -> Result<(), CommandError> {
     let unset = unset.iter().map(|option| option.trim_start_matches('-').to_owned()).collect();
     let alter = Alter { name: name.clone(), set: flags.read_files()?, unset };
-    let altered = api::alter(&cluster.connect().await?, alter).await;
-    let altered = altered.map_err(|error| failed(format!("alter delivery {name}"), error))?;
+    let client = cluster.connect().await?;
+    let failure = |error| failed(format!("alter delivery {name}"), error);
+    if alter.set.has("keep-rows") {
+        let before = api::describe(&client, &name).await.map_err(failure)?.options;
+        shown::confirm_row_loss(alter.set.row_loss(&before), confirmation)?;
+    }
+    let altered = api::alter(&client, alter).await.map_err(failure)?;
     shown::print_change(&altered, "altered", "has these options already", cluster.output)
 }
 

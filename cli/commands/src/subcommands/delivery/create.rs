@@ -15,6 +15,7 @@ use super::shown;
 use crate::admin::deliveries::{failed, sql_name};
 use crate::connection::{ClusterOptions, candidates};
 use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 
@@ -40,14 +41,18 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = quantity::duration)]
     wait: Duration,
     #[command(flatten)]
+    confirmation: Confirmation,
+    #[command(flatten)]
     flags: Flags,
 }
 
 pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Result<(), CommandError> {
-    let Arguments { name, topic, wait, flags } = arguments;
+    let Arguments { name, topic, wait, confirmation, flags } = arguments;
     let options = flags.read_files()?;
     Settings::parse(&name, topic.as_ref().unwrap_or(&name), &options).map_err(CommandError::Usage)?;
     let client = cluster.connect().await?;
+    // The delivery may continue a table that has old rows.
+    shown::confirm_row_loss(options.row_loss(&Default::default()), confirmation)?;
     let created =
         api::create(&client, Create { name: name.clone(), topic: topic.clone(), options: options.clone() }).await;
     let created = created.map_err(|error| failed(format!("create delivery {name}"), error))?;

@@ -33,6 +33,10 @@ fn head(delivery: &Description) -> String {
     ];
     lines.extend(delivery.advanced_ms.map(|time_ms| format!("it last advanced {} ago", shown::age(time_ms))));
     lines.extend(delivery.redrive.as_ref().map(shown::redrive));
+    if let Some(erasure) = &delivery.erasure {
+        lines.push(erasure.to_string());
+        lines.extend(erasure.remains.iter().map(|cause| format!("  {cause}")));
+    }
     if delivery.letters_to_redrive > 0 {
         let letters = counted(delivery.letters_to_redrive as usize, "dead letter");
         lines.push(format!("`weir delivery redrive {name}` retries {letters}, unless retention deletes them first"));

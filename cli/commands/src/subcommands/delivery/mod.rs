@@ -4,12 +4,13 @@
 //! |---|---|
 //! | `flags` | the options of `create` and `alter`, made from the deliveries' table |
 //! | `shown` | a delivery and its changes as text and as JSON |
-//! | `create`, `list`, `describe`, `alter`, `redrive`, `delete` | one action each |
+//! | `create`, `list`, `describe`, `alter`, `redrive`, `erase`, `delete` | one action each |
 
 mod alter;
 mod create;
 mod delete;
 mod describe;
+mod erase;
 mod flags;
 mod list;
 mod redrive;
@@ -53,6 +54,8 @@ enum Action {
     Alter(alter::Arguments),
     /// Deliver a delivery's dead letters again, to its target alone.
     Redrive(redrive::Arguments),
+    /// Erase the rows of some keys from all files of a delivery's table.
+    Erase(erase::Arguments),
     /// Delete deliveries. Their tables and files stay.
     #[command(alias = "rm")]
     Delete(delete::Arguments),
@@ -83,6 +86,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
         }
         Action::Alter(alter) => alter::run(&cluster, alter).await,
         Action::Redrive(redrive) => redrive::run(&cluster.connect().await?, redrive, format).await,
+        Action::Erase(erase) => erase::run(&cluster, erase).await,
         Action::Delete(delete) => delete::run(&cluster.connect().await?, &delete, format).await,
     }
 }

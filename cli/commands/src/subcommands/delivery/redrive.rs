@@ -109,12 +109,7 @@ async fn watch(client: &Client, name: &str, latest: &mut RedriveStatus) -> Resul
             }
             Err(_) => continue,
         };
-        for obstacle in &delivery.obstacles {
-            if !told.contains(&obstacle.halt) {
-                told.push(obstacle.halt.clone());
-                output::remark(&shown::obstacle(obstacle));
-            }
-        }
+        shown::tell_new_obstacles(&delivery, &mut told);
         if let Some(redrive) = delivery.redrive.filter(|redrive| redrive.number >= latest.number) {
             *latest = redrive;
         }

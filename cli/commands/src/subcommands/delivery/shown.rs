@@ -5,10 +5,12 @@ use std::time::Duration;
 use serde::Serialize;
 use weir_admin::text::quantity::rough_duration;
 use weir_delivery::api::{Changed, Description, Obstacle, RedriveStatus, Warning};
+use weir_delivery::halt::Halt;
 use weir_delivery::settings::Kind;
 use weir_protocol::clock;
 
 use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
 use crate::output::{self, Format};
 
 /// A delivery in JSON.
@@ -52,6 +54,23 @@ pub(super) fn obstacle(Obstacle { halt, partitions, since_ms }: &Obstacle) -> St
 /// Returns the finding, and below it the remedy.
 pub(super) fn warning(Warning { what, effect, next }: Warning) -> String {
     format!("{what}. {effect}\n  {next}")
+}
+
+/// Prints the obstacles that are not `told` yet.
+pub(super) fn tell_new_obstacles(delivery: &Description, told: &mut Vec<Halt>) {
+    for new in &delivery.obstacles {
+        if !told.contains(&new.halt) {
+            told.push(new.halt.clone());
+            output::remark(&obstacle(new));
+        }
+    }
+}
+
+/// Says which rows a retention removes, and asks.
+pub(super) fn confirm_row_loss(loss: Option<String>, confirmation: Confirmation) -> Result<(), CommandError> {
+    let Some(loss) = loss else { return Ok(()) };
+    output::remark(&loss);
+    confirmation.ask("remove these rows?")
 }
 
 pub(super) fn age(time_ms: i64) -> String {

@@ -42,7 +42,9 @@ fn creation(visit: &Visit, fields: &OptionFields<'_>) -> Result<Plan<Create>, Pr
         return Err(Problem::input(format_args!("Fill in --{}.", fields.kind.name())));
     }
     let command = with_options(Command::new("delivery create").word(name).options("topic", &topic), &options);
-    Ok(Plan::new(Create { name: name.to_owned(), topic, options }, command))
+    let loss = options.row_loss(&Default::default());
+    let plan = Plan::new(Create { name: name.to_owned(), topic, options }, command);
+    Ok(loss.into_iter().fold(plan, Plan::destroys))
 }
 
 pub(crate) async fn alter(visit: &Visit) -> Result<Reply, Problem> {
@@ -57,11 +59,9 @@ pub(crate) async fn alter(visit: &Visit) -> Result<Reply, Problem> {
 fn alteration(name: &str, fields: &OptionFields<'_>) -> Plan<Alter> {
     let (set, unset) = (fields.set(), fields.unset());
     let command = with_options(Command::new("delivery alter").word(name), &set).options("unset", &unset);
-    let moves = set.has("from");
+    let moves = set.has("from").then_some("Move the delivery's position in the topic, which skips or repeats records.");
+    let row_loss = fields.present.and_then(|before| set.row_loss(before));
+    let losses: Vec<_> = moves.into_iter().chain(row_loss.as_deref()).collect();
     let plan = Plan::new(Alter { name: name.to_owned(), set, unset }, command);
-    if moves {
-        plan.destroys("Move the delivery's position in the topic, which skips or repeats records.")
-    } else {
-        plan
-    }
+    if losses.is_empty() { plan } else { plan.destroys(losses.join(" ")) }
 }

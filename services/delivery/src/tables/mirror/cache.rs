@@ -10,16 +10,13 @@ use futures_util::future::try_join_all;
 use weir_table::iceberg::inventory::{Inventory, LiveFile};
 use weir_table::iceberg::manifest::ManifestEntry;
 use weir_table::mirror::{Index, IndexError, Indexer, StoredRows, indexed_columns};
-use weir_table::parquet::{DELETED_POSITION_ID, Footer, ParquetError, Projection, RowSet, read_deletes};
+use weir_table::parquet::{DELETED_POSITION_ID, Projection, RowSet, read_deletes};
 use weir_table::types::Schema;
 
 use crate::halt::Halt;
+use crate::tables::projection;
 use crate::tables::store::MAX_REQUESTS;
 use crate::tables::table::{Head, Table};
-
-/// The end of a file that is read first. It holds most footers, and the whole of a small file.
-const TAIL_BYTES: u64 = 256 << 10;
-const MAX_FOOTER_BYTES: u64 = 32 << 20;
 
 pub(super) struct Cache<'a> {
     table: &'a Table,
@@ -105,42 +102,16 @@ impl<'a> Cache<'a> {
         url: &str,
         bytes: u64,
         ids: &[Option<i32>],
-        mut state: S,
+        state: S,
         add: impl Fn(&mut S, &Projection) -> Result<(), IndexError> + Copy + Send + 'static,
     ) -> Result<S, Halt> {
-        let node = &self.table.job.node;
-        let store = &self.table.store;
-        let unreadable = |cause: ParquetError| {
-            let next = "put the file back from a copy, or rewrite it as Parquet";
-            Halt::wait(format_args!("{url:.300} cannot be read ({cause})"), next)
-        };
-        let mut tail = store.get_range(url, bytes.saturating_sub(TAIL_BYTES)..bytes).await?;
-        let footer_bytes = Footer::length(&tail).map_err(unreadable)?.min(MAX_FOOTER_BYTES);
-        if footer_bytes > tail.len() as u64 {
-            tail = store.get_range(url, bytes.saturating_sub(footer_bytes)..bytes).await?;
-        }
-        let tail_start = bytes - tail.len() as u64;
-        for mut group in Footer::parse(&tail).and_then(|footer| footer.project(ids)).map_err(unreadable)? {
-            let ranges = group.ranges();
-            if ranges.iter().any(|range| range.end > bytes) {
-                return Err(unreadable(ParquetError::Damaged));
+        projection::fold(self.table, url, bytes, ids, state, add).await?.map_err(|error| match error {
+            IndexError::File(cause) => {
+                let next = "put the file back from a copy, or rewrite it as Parquet";
+                Halt::wait(format_args!("{url:.300} cannot be read ({cause})"), next)
             }
-            let _memory = node.memory.reserve(ranges.iter().map(|it| (it.end - it.start) as usize).sum()).await;
-            let mut parts = Vec::new();
-            for range in ranges {
-                parts.push(match range.start.checked_sub(tail_start) {
-                    Some(start) => tail.slice(start as usize..(range.end - tail_start) as usize),
-                    None => store.get_range(url, range).await?,
-                });
-            }
-            group.fill(parts);
-            state =
-                node.compute(move || add(&mut state, &group).map(|()| state)).await.map_err(|error| match error {
-                    IndexError::File(cause) => unreadable(cause),
-                    IndexError::Scratch(cause) => no_scratch(cause),
-                })?;
-        }
-        Ok(state)
+            IndexError::Scratch(cause) => no_scratch(cause),
+        })
     }
 }
 

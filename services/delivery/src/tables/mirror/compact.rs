@@ -48,6 +48,7 @@ impl Mirror<'_> {
     /// Makes at most one commit, and returns whether more may be left to do.
     async fn rewrite(&mut self, activity: Activity) -> Result<bool, Halt> {
         let table = self.table;
+        let _turn = table.rewriting.lock().await;
         let head = table.head().await?;
         let base = &*head.metadata;
         let inventory = self.cache.inventory(&head).await?;

@@ -16,7 +16,7 @@ pub(in crate::tables) struct MirrorState {
 pub(in crate::tables) struct TombstoneFile {
     pub(in crate::tables) url: String,
     pub(super) rows: u64,
-    pub(super) bytes: u64,
+    pub(in crate::tables) bytes: u64,
     /// The time of its last delete.
     pub(super) last_micros: i64,
 }

@@ -17,7 +17,16 @@ use crate::tables::table::{Head, Table};
 
 /// Returns the URLs of files that the expired snapshots have used. Others may still use them.
 pub(super) async fn once(table: &Table) -> Result<HashSet<String>, Halt> {
-    let (keep_ms, mut attempts) = (table.settings().keep_snapshots.as_millis() as i64, Attempts::default());
+    let keep_ms = table.settings().keep_snapshots.as_millis() as i64;
+    chosen(table, &|metadata| history::expired(metadata, keep_ms, now_ms())).await
+}
+
+/// The same for the snapshots whose ids `choose` returns.
+pub(super) async fn chosen(
+    table: &Table,
+    choose: &(dyn Fn(&Metadata) -> Vec<i64> + Sync),
+) -> Result<HashSet<String>, Halt> {
+    let mut attempts = Attempts::default();
     loop {
         let Head { metadata, ledger, .. } = table.head().await?;
         if ledger.is_rewound {
@@ -25,7 +34,7 @@ pub(super) async fn once(table: &Table) -> Result<HashSet<String>, Halt> {
             table.commit(&metadata, Change::default(), &|ledger| ledger.is_rewound).await?;
             return Ok(HashSet::new());
         }
-        let expired = history::expired(&metadata, keep_ms, now_ms());
+        let expired = choose(&metadata);
         if expired.is_empty() || !metadata.may_be_cleaned() {
             return Ok(HashSet::new());
         }

@@ -19,6 +19,7 @@ const MAX_SMALL_MANIFESTS: usize = 100;
 
 /// Makes at most one commit, and returns whether more may be left to do.
 pub(super) async fn once(table: &Table, survey: &mut Survey) -> Result<bool, Halt> {
+    let _turn = table.rewriting.lock().await;
     let (job, store, base) = (&table.job, &table.store, table.head().await?.metadata);
     let target_bytes = target_bytes(table);
     let manifests = store.manifests(base.current_snapshot()).await?;

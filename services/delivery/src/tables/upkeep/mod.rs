@@ -1,10 +1,12 @@
-//! The upkeep of a table, by the job that has partition 0. It holds no lock, so appends never wait for it, and it is safe
+//! The upkeep of a table, by the job that has partition 0. Appends never wait for it, and it is safe
 //! beside the upkeep of a former owner.
 //!
 //! | file | owns |
 //! |---|---|
 //! | `survey` | the small files of the current snapshot, and the groups that are merged next |
 //! | `merge` | the `replace` of small files and small manifests |
+//! | `removal`, `retention` | a commit that takes rows out of files; the rows that are older than `--keep-rows` |
+//! | `erase`, `erase_rows` | the steps of an erasure; the search for its keys, and the removal of their rows |
 //! | `expire` | the removal of old snapshots |
 //! | `sweep` | the deletion of files that no snapshot needs |
 //!
@@ -17,21 +19,27 @@
 //!   of failed commits are deleted after an hour, and metadata files after 100 later versions.
 //! - The sweep lists the table's whole folder, in memory beyond `delivery.memory.bytes`.
 
+mod erase;
+mod erase_rows;
 mod expire;
 mod merge;
+mod removal;
+mod retention;
 mod survey;
 mod sweep;
 
 use std::convert::Infallible;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout};
 use weir_protocol::backoff::Backoff;
 
+use self::retention::Retention;
 use self::survey::Survey;
 use self::sweep::Sweeper;
 use super::table::Table;
 use crate::halt::Halt;
+use crate::job::Erasure;
 
 /// The partition whose job does the upkeep.
 const PARTITION: i32 = 0;
@@ -48,7 +56,7 @@ pub(super) async fn run(table: &Table) -> Halt {
     if !table.job.partitions.contains(&PARTITION) {
         return std::future::pending().await;
     }
-    let Err(halt) = tokio::try_join!(keep_merging(table), keep_cleaning(table));
+    let Err(halt) = tokio::try_join!(keep_merging(table), keep_retention(table), keep_cleaning(table));
     halt
 }
 
@@ -64,12 +72,39 @@ async fn keep_merging(table: &Table) -> Result<Infallible, Halt> {
     }
 }
 
+async fn keep_retention(table: &Table) -> Result<Infallible, Halt> {
+    let Some(keep) = table.settings().keep_rows else { return std::future::pending().await };
+    let mut retention = Retention::default();
+    let mut failures = Failures(0);
+    loop {
+        let began = Instant::now();
+        let has_more = failures.note(table, "old rows are not removed", retention.once(table, keep).await)?;
+        // A backlog takes at most half of the time, and leaves the rest to merges and to other deliveries.
+        let pause = if has_more == Some(true) { began.elapsed() } else { table.settings().interval.min(MAX_PAUSE) };
+        sleep(failures.stretch(pause)).await;
+    }
+}
+
+/// An erasure takes turns with the expiry, so that the files of the snapshot that it searches stay.
 async fn keep_cleaning(table: &Table) -> Result<Infallible, Halt> {
     let settings = table.settings();
     let pause = (settings.interval * INTERVALS_PER_EXPIRY).min(settings.keep_snapshots).clamp(MIN_PAUSE, MAX_PAUSE);
     let (mut sweeper, mut failures) = (Sweeper::new(settings.keep_snapshots), Failures(0));
+    let mut erase_failures = Failures(0);
+    let state = &table.job.node.state;
+    let key = Erasure::key(&table.job.definition);
+    let mut changes = state.changes();
     loop {
-        sleep(failures.stretch(pause)).await;
+        let seen = state.stamp(&key);
+        let erased = Box::pin(erase::once(table, &mut sweeper)).await;
+        let pause = match erase_failures.note(table, "the erasure does not go on", erased)? {
+            Some(()) => failures.stretch(pause),
+            None => erase_failures.stretch(MIN_PAUSE),
+        };
+        let command = async { while state.stamp(&key) == seen && changes.changed().await.is_ok() {} };
+        if timeout(pause, command).await.is_ok() {
+            continue;
+        }
         let cleaning = async {
             sweeper.release(table, expire::once(table).await?);
             sweeper.sweep_if_due(table).await

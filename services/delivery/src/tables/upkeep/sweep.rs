@@ -2,11 +2,13 @@
 //!
 //! - Only two kinds of files are considered: those of snapshots that Weir has expired, and old orphans with our names. So a
 //!   file that another engine is about to commit is never touched.
-//! - A file goes after two sweeps in a row have found it unused. Readers have the time between them to finish.
+//! - A file goes after two sweeps in a row have found it unused. Readers have the time between them to finish. Only an
+//!   erasure does not wait.
 //! - Before an orphan goes, a commit raises the ledger's fence above its birth. So its writer cannot commit it afterwards,
 //!   however long that node was frozen and whatever the clocks say.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
@@ -26,6 +28,8 @@ const MAX_GRACE: Duration = Duration::from_secs(15 * 60);
 const ORPHAN_AGE: Duration = Duration::from_secs(3600);
 /// The most names that are kept between sweeps. Our other files are found as orphans.
 const MAX_NAMES: usize = 50_000;
+/// The endings of metadata files, hints and checksums, which hold no value of a row.
+const WITHOUT_ROWS: [&str; 4] = [".metadata.json", ".metadata.json.gz", "version-hint.text", ".crc"];
 
 /// The names of files, with the birth of those that a writer may still try to commit.
 type Files = HashMap<String, Option<i64>>;
@@ -74,6 +78,31 @@ impl Sweeper {
         (self.released, self.unused) = (Files::new(), files.into_iter().take(MAX_NAMES).collect());
         self.last_sweep = Some(Instant::now());
         Ok(())
+    }
+
+    /// Deletes at once all unused files that were released, or are ours and were born before the fence. Returns the table,
+    /// and the URL of an unused file of another writer that may hold rows or their bounds.
+    pub(super) async fn sweep_now(&mut self, table: &Table) -> Result<(Arc<Metadata>, Option<String>), Halt> {
+        let store = &table.store;
+        let mut files = Files::new();
+        for folder in ["data", "metadata"] {
+            for file in store.folder.list(folder).await? {
+                if !WITHOUT_ROWS.iter().any(|ending| file.name.ends_with(ending)) {
+                    let birth = store.birth(&file.name);
+                    files.insert(file.name, birth);
+                }
+            }
+        }
+        let head = table.head().await?;
+        remove_used(store, &head.metadata, &mut files).await?;
+        let is_doomed = |name: &String, birth: &mut Option<i64>| match birth {
+            Some(birth) => *birth < head.ledger.fence,
+            None => self.released.contains_key(name) || self.unused.contains_key(name),
+        };
+        let doomed: Vec<_> = files.extract_if(is_doomed).map(|(name, _)| name).collect();
+        store.folder.delete(&doomed).await?;
+        let foreign = files.iter().find(|(_, birth)| birth.is_none()).map(|(name, _)| store.folder.url_of(name));
+        Ok((head.metadata, foreign))
     }
 
     async fn raise_fence(&self, table: &Table) -> Result<(), Halt> {

@@ -96,14 +96,14 @@ pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-pub(super) struct Decoder<'a> {
+pub(crate) struct Decoder<'a> {
     rest: &'a [u8],
     /// The values of the current record so far.
     values: usize,
 }
 
 impl<'a> Decoder<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> Self {
+    pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes, values: 0 }
     }
 
@@ -154,7 +154,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads one record of a file.
-    pub(super) fn record(&mut self, shape: &Shape) -> Result<Datum<'a>, Unreadable> {
+    pub(crate) fn record(&mut self, shape: &Shape) -> Result<Datum<'a>, Unreadable> {
         let before = self.rest.len();
         self.values = 0;
         let record = self.value(shape, 0)?;

@@ -13,7 +13,7 @@ mod datum;
 mod shape;
 
 pub(super) use container::{Writer, read};
-pub(super) use datum::{Datum, put_bytes, put_long, put_optional};
+pub(super) use datum::{Datum, Decoder, put_bytes, put_long, put_optional};
 pub(super) use shape::Shape;
 
 /// The flaw of a manifest or a manifest list.

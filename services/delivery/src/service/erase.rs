@@ -1,0 +1,67 @@
+//! `erase`: stores the order that the table's upkeep carries out. No message and no log line has a key.
+//!
+//! A delivery has one erasure at a time, so repeating the command joins an unfinished one.
+
+use weir_admin::finding::counted;
+use weir_private::Refused;
+use weir_protocol::acl::Operation;
+use weir_protocol::clock::now_ms;
+use weir_table::change::key_forms;
+use weir_table::mask::Mask;
+
+use super::commands::{Session, invalid, overtaken};
+use super::identity;
+use crate::api::{EraseAnswer, check_erased_keys};
+use crate::job::{Definition, Erasure};
+use crate::settings::Kind;
+
+impl Session {
+    pub(super) async fn erase(&self, name: &str, keys: &[String]) -> Result<EraseAnswer, Refused> {
+        let definition = self.find(name).await?;
+        self.need(Operation::Read, &definition.topic)?;
+        check_erased_keys(keys).map_err(invalid)?;
+        if definition.options.kind() != Ok(Kind::Table) {
+            return Err(invalid(format!("delivery {name} has no table: erase the records in its target yourself")));
+        }
+        if definition.is_paused || definition.stop.is_some() || identity::step_back(&self.node, &definition).is_some() {
+            let next = format!("run `weir delivery resume {name}` first");
+            return Err(invalid(format!("delivery {name} is not running, so nothing was erased: {next}")));
+        }
+        let mut notes = vec![format!(
+            "Not erased: topic {} with its undelivered records, the dead letters in topic {}, other deliveries, and \
+             copies of the table's files, such as the versions in a versioned bucket.",
+            definition.topic, definition.dead_letters
+        )];
+        let mut mask = definition.settings(&*self.node.host)?.mask;
+        let is_of_key = |path: &String| matches!(path.split('.').next(), Some("key" | "_key"));
+        if definition.options.0.get("omit").is_some_and(|paths| paths.iter().any(is_of_key)) {
+            // Without the omitted fields, a key would also match the rows of other keys.
+            mask = Mask::default();
+            notes.push("Because of --omit, a key matches only as the column _key shows it.".to_owned());
+        }
+        let forms: Vec<_> = keys.iter().map(|key| key_forms(key, &mask)).collect();
+
+        let previous = Erasure::load(&self.node.state, &definition)?;
+        if let Some(running) = previous.as_ref().filter(|it| it.is_running()) {
+            if running.has_keys(&forms) {
+                return Ok(EraseAnswer { erasure: running.status.clone(), notes });
+            }
+            let next = format!("repeat the command when `weir delivery describe {name}` shows its end");
+            return Err(invalid(format!("an erasure of other keys is running: {next}")));
+        }
+        let erasure = Erasure::new(previous.as_ref(), &definition, &forms, now_ms());
+        let key = Erasure::key(&definition);
+        let line =
+            format!("started erasure {} of {} in delivery {name}", erasure.status.number, counted(keys.len(), "key"));
+        self.change(&line, &|transaction| {
+            let is_as_seen = transaction.get(&Definition::key_of(name))?.as_ref() == Some(&definition);
+            if !is_as_seen || transaction.get(&key)? != previous {
+                return Err(overtaken());
+            }
+            transaction.put(&key, &erasure);
+            Ok(())
+        })
+        .await?;
+        Ok(EraseAnswer { erasure: erasure.status, notes })
+    }
+}

@@ -1,0 +1,108 @@
+//! Compares the key that a user names with the `_key` of a row.
+//!
+//! A table that appends shows a key as it was written, so one key can have several spellings. Both sides are therefore
+//! brought into the [form of a mirror's keys](super::write_key).
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+use weir_json::Json;
+use weir_protocol::records::{Record, TimestampType};
+
+use super::write_key;
+use crate::entry::{Entry, Part};
+use crate::mask::Mask;
+use crate::rows::readable;
+
+/// The form in which a value of `_key` is compared.
+pub fn comparable_key(shown: &[u8]) -> Cow<'_, [u8]> {
+    let mut canonical = Vec::new();
+    if shown.starts_with(b"{") && write_key(&entry(shown), &Mask::default(), &mut canonical).is_ok() {
+        return canonical.into();
+    }
+    shown.into()
+}
+
+/// The comparable forms of a key that is `given` as `_key` shows it, or as it was before `mask`.
+pub fn key_forms(given: &str, mask: &Mask) -> Vec<Vec<u8>> {
+    let written = from_hex(given).unwrap_or_else(|| given.into());
+    // The hash of a key with a schema covers its JSON without spaces.
+    let compact = Json::parse(&written).filter(|_| written.starts_with(b"{")).map(|json| {
+        let mut compact = Vec::new();
+        json.write(&mut compact);
+        compact
+    });
+    let masked = [&written].into_iter().chain(&compact).filter_map(|key| entry(key).text(Part::Key, mask).ok()?);
+    let texts = masked.chain([Bytes::copy_from_slice(&written)]);
+    let mut shown: Vec<_> = texts.map(|text| readable(&text, &mut Vec::new()).to_vec()).collect();
+    let mut in_mirror = Vec::new();
+    if write_key(&entry(&written), mask, &mut in_mirror).is_ok() {
+        shown.push(in_mirror);
+    }
+    let mut forms: Vec<_> = shown.iter().map(|key| comparable_key(key).into_owned()).collect();
+    forms.sort();
+    forms.dedup();
+    forms
+}
+
+fn entry(key: &[u8]) -> Entry {
+    let key = Some(Bytes::copy_from_slice(key));
+    Entry::new(Record { offset: 0, timestamp: 0, key, value: None, headers: Vec::new() }, TimestampType::CreateTime)
+}
+
+/// Reads `\x00ff`, as `_key` shows bytes that are no text.
+fn from_hex(text: &str) -> Option<Vec<u8>> {
+    let (pairs, []) = text.strip_prefix("\\x")?.as_bytes().as_chunks::<2>() else { return None };
+    let digit = |byte: u8| char::from(byte).to_digit(16);
+    pairs.iter().map(|[high, low]| Some((digit(*high)? * 16 + digit(*low)?) as u8)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn matches(given: &str, mask: &Mask, shown: &str) -> bool {
+        key_forms(given, mask).iter().any(|form| **form == *comparable_key(shown.as_bytes()))
+    }
+
+    fn hashing(path: &str) -> (Mask, impl Fn(&[u8]) -> String) {
+        let mask = Mask::new(&[], &[path.to_owned()], Some(b"secret")).unwrap();
+        (mask.clone(), move |text: &[u8]| String::from_utf8(mask.hash(text).to_vec()).unwrap())
+    }
+
+    #[test]
+    fn a_key_matches_its_other_spellings_and_no_other_key() {
+        let wrapped = r#"{"schema":{"type":"struct"},"payload":{"id":7,"area":"eu"}}"#;
+        let cases = [
+            ("ann", "ann", true),
+            ("ann", "Ann", false),
+            ("ann", "anna", false),
+            ("ann", r#""ann""#, false),
+            ("", "", true),
+            ("ann", r#"{"schema":{"type":"string"},"payload":"ann"}"#, true),
+            (r#"{"area": "eu", "id": 7}"#, wrapped, true),
+            (wrapped, r#"{"area":"eu","id":7}"#, true),
+            (r#"{"id":7}"#, wrapped, false),
+            (r#"{"id":7}"#, r#"{"id":"7"}"#, false),
+            ("{broken", "{broken", true),
+            (r"\x00FF", r"\x00ff", true),
+            (r"\x00ff", r"\x00fe", false),
+        ];
+        for (given, shown, expected) in cases {
+            assert_eq!(matches(given, &Mask::default(), shown), expected, "{given} and {shown}");
+        }
+    }
+
+    #[test]
+    fn a_hashed_key_matches_as_it_was_written_and_as_it_is_shown() {
+        let (mask, hash) = hashing("key");
+        assert!(matches("ann", &mask, &hash(b"ann")) && matches(&hash(b"ann"), &mask, &hash(b"ann")));
+        assert!(!matches("bob", &mask, &hash(b"ann")));
+        assert!(matches(r"\x00ff", &mask, &hash(&[0, 255])));
+        for hashed in [r#"{"b": 1, "a": 2}"#, r#"{"b":1,"a":2}"#, r#"{"a":2,"b":1}"#] {
+            assert!(matches(r#"{"b": 1, "a": 2}"#, &mask, &hash(hashed.as_bytes())), "{hashed}");
+        }
+        let (mask, hash) = hashing("key.id");
+        assert!(matches(r#"{"id": 7}"#, &mask, &format!(r#"{{"id":"{}"}}"#, hash(b"7"))));
+    }
+}
