@@ -52,11 +52,11 @@ impl Logical {
         })
     }
 
-    /// The form of its column. A decimal without one scale is the text of its number.
+    /// The form of its column. A decimal without one scale is the text of its number. A time is text too, because Spark
+    /// rejects a whole Iceberg table with a column of the type `time`.
     pub fn form(self) -> Form {
         match self {
             Self::Date => Form::Date,
-            Self::Time(_) => Form::Time,
             Self::Timestamp(_) | Self::ZonedTimestamp => Form::Timestamp,
             Self::LocalTimestamp(_) => Form::LocalTimestamp,
             Self::Decimal { precision, scale: Some(scale @ ..=MAX_PRECISION) } => {
@@ -64,7 +64,7 @@ impl Logical {
                 let digits = precision.unwrap_or(MAX_PRECISION).saturating_sub(scale.min(0));
                 Form::Decimal { precision: digits.clamp(scale.max(1), MAX_PRECISION) as u8, scale: scale.max(0) as u8 }
             }
-            Self::Decimal { .. } => Form::String,
+            Self::Decimal { .. } | Self::Time(_) => Form::String,
         }
     }
 }

@@ -10,14 +10,19 @@ use weir_schema::shape::{Form, Value};
 use super::json;
 use super::plan::kind_of;
 use super::row::Row;
-use super::times::{self, DAY_MICROS, READABLE_DAYS, READABLE_MICROS};
+use super::times::{self, READABLE_DAYS, READABLE_MICROS};
 use super::tree::Kind;
 use crate::entry::BadRecord;
 use crate::types::Primitive;
 
-/// The numbers that Debezium sends for PostgreSQL's `infinity` and `-infinity`, whatever the unit.
+/// The numbers that Debezium sends for PostgreSQL's `infinity` and `-infinity`, whatever the unit. For its own types, newer
+/// releases send the largest and smallest integers.
 const INFINITY: i64 = 9_223_372_036_825_200_000;
 const MINUS_INFINITY: i64 = -9_223_372_036_832_400_000;
+const INFINITE_TIMESTAMPS: [i64; 4] = [INFINITY, MINUS_INFINITY, i64::MAX, i64::MIN];
+/// The same for dates. Older releases send the second number.
+const INFINITY_DAYS: [i64; 2] = [2_146_033_979, -2_147_472_692];
+const MINUS_INFINITY_DAYS: i64 = -2_147_472_691;
 /// The longest decimal that is converted, and the largest scale. Conversion takes quadratic time.
 const MAX_DECIMAL_BYTES: usize = 512;
 const MAX_SCALE: u32 = 1000;
@@ -72,8 +77,11 @@ pub(super) fn put_logical(
 ) -> Result<(), BadRecord> {
     let integer = value.text().parse::<i64>().ok();
     let (converted, is_exact) = match (logical, integer) {
-        (Logical::Timestamp(_) | Logical::LocalTimestamp(_), Some(end @ (INFINITY | MINUS_INFINITY))) => {
+        (Logical::Timestamp(_) | Logical::LocalTimestamp(_), Some(end)) if INFINITE_TIMESTAMPS.contains(&end) => {
             return put_infinity(row, node, end > 0);
+        }
+        (Logical::Date, Some(end)) if INFINITY_DAYS.contains(&end) || end == MINUS_INFINITY_DAYS => {
+            return put_infinity(row, node, end != MINUS_INFINITY_DAYS);
         }
         (Logical::ZonedTimestamp, _) if let end @ (r#""infinity""# | r#""-infinity""#) = value.text() => {
             return put_infinity(row, node, !end.contains('-'));
@@ -82,9 +90,9 @@ pub(super) fn put_logical(
             return json::read_value(row, node, number.as_bytes());
         }
         (Logical::Date, _) => (integer.or_else(|| days_of(value)).filter(|days| READABLE_DAYS.contains(days)), true),
-        (Logical::Time(unit), _) => {
-            let (micros, is_exact) = micros(integer.or_else(|| nanos_of(value)), unit);
-            (micros.filter(|micros| (0..DAY_MICROS).contains(micros)), is_exact)
+        (Logical::Time(unit), _) if let Some(count) = integer.or_else(|| nanos_of(value)) => {
+            let text = times::clock(i128::from(count) * i128::from(unit));
+            return json::read_value(row, node, format!("\"{text}\"").as_bytes());
         }
         (Logical::Timestamp(unit) | Logical::LocalTimestamp(unit), _) => {
             let (micros, is_exact) = micros(integer, unit);
@@ -100,10 +108,12 @@ pub(super) fn put_logical(
 /// Stores the last or first time that readers can hold, so that comparisons stay right. `_rest` has the word.
 fn put_infinity(row: &mut Row<'_>, node: usize, is_future: bool) -> Result<(), BadRecord> {
     let word = if is_future { r#""infinity""# } else { r#""-infinity""# };
-    if !matches!(row.tree[node].kind, Kind::Primitive(Primitive::Timestamp | Primitive::Timestamptz)) {
-        return json::read_value(row, node, word.as_bytes());
-    }
-    row.put(node, Value::Integer(if is_future { *READABLE_MICROS.end() } else { *READABLE_MICROS.start() }))?;
+    let readable = match row.tree[node].kind {
+        Kind::Primitive(Primitive::Timestamp | Primitive::Timestamptz) => READABLE_MICROS,
+        Kind::Primitive(Primitive::Date) => READABLE_DAYS,
+        _ => return json::read_value(row, node, word.as_bytes()),
+    };
+    row.put(node, Value::Integer(if is_future { *readable.end() } else { *readable.start() }))?;
     row.keep(node, word)
 }
 

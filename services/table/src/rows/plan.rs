@@ -129,6 +129,8 @@ impl Binding<'_> {
             _ => return unmaskable("the path of a masked field leads through a value that is no object"),
         };
         let logical = logical.filter(|it| rule.is_keep() && !self.has_plain_column(parent, source, plain, it.form()));
+        // A mirror is for every engine, and Spark rejects a table with a column of the type `time`.
+        let plain = if self.tree.is_mirror && *form == Form::Time { Kind::Primitive(Primitive::String) } else { plain };
         let needs = masked.or(logical.and_then(|logical| kind_of(logical.form()))).unwrap_or(plain);
         let Some((node, fits)) = self.column(parent, source, needs) else {
             return Target::NoColumn(parent, source.to_owned(), rule.clone());

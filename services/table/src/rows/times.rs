@@ -99,16 +99,24 @@ pub(super) fn text(value: i64, column: Primitive) -> Option<String> {
             let date = Date::from_julian_day((value + JULIAN_DAY_OF_1970) as i32).ok()?;
             Some(format!("{:04}-{:02}-{:02}", date.year(), u8::from(date.month()), date.day()))
         }
-        Primitive::Time if (0..DAY_MICROS).contains(&value) => {
-            let seconds = value / SECOND_MICROS;
-            let clock = format!("{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
-            Some(if value % SECOND_MICROS == 0 { clock } else { format!("{clock}.{:06}", value % SECOND_MICROS) })
-        }
+        Primitive::Time if (0..DAY_MICROS).contains(&value) => Some(clock(i128::from(value) * 1000)),
         Primitive::Timestamp | Primitive::Timestamptz => {
             let date = text(value.div_euclid(DAY_MICROS), Primitive::Date)?;
             let time = text(value.rem_euclid(DAY_MICROS), Primitive::Time)?;
             Some(format!("{date}T{time}{}", if column == Primitive::Timestamptz { "Z" } else { "" }))
         }
         _ => None,
+    }
+}
+
+/// The text for the time since midnight. PostgreSQL also has `24:00:00`, and MySQL has negative times and longer ones.
+pub(super) fn clock(nanos: i128) -> String {
+    let sign = if nanos < 0 { "-" } else { "" };
+    let seconds = nanos.abs() / 1_000_000_000;
+    let whole = format!("{sign}{:02}:{:02}:{:02}", seconds / 3600, seconds / 60 % 60, seconds % 60);
+    match nanos.abs() % 1_000_000_000 {
+        0 => whole,
+        fraction if fraction % 1000 == 0 => format!("{whole}.{:06}", fraction / 1000),
+        fraction => format!("{whole}.{fraction:09}"),
     }
 }

@@ -21,10 +21,16 @@ bytes | org.apache.kafka.connect.data.Decimal | "parameters":{"scale":"2"} | -1.
 bytes | org.apache.kafka.connect.data.Decimal | "parameters":{"scale":"-2","connect.decimal.precision":"3"} | "/w==" | decimal(5, 0) | -100 | null
 struct | io.debezium.data.VariableScaleDecimal | | {"scale":5,"value":"Jw8="} | string | "0.09999" | null
 int32 | org.apache.kafka.connect.data.Date | | 7306 | date | 7306 | null
-int32 | io.debezium.time.Date | | -2147472692 | date | null | -2147472692
-int32 | io.debezium.time.Time | | 1 | time | 1000 | null
-int64 | io.debezium.time.MicroTime | | 86400000000 | time | null | 86400000000
-int64 | io.debezium.time.NanoTime | | 2000 | time | 2 | null
+int32 | io.debezium.time.Date | | 2932897 | date | null | 2932897
+int32 | io.debezium.time.Date | | 2146033979 | date | 2932896 | "infinity"
+int32 | io.debezium.time.Date | | -2147472692 | date | 2932896 | "infinity"
+int32 | io.debezium.time.Date | | -2147472691 | date | -719162 | "-infinity"
+int32 | io.debezium.time.Time | | 1 | string | "00:00:00.001000" | null
+int64 | io.debezium.time.MicroTime | | 86400000000 | string | "24:00:00" | null
+int64 | io.debezium.time.MicroTime | | -3020399000000 | string | "-838:59:59" | null
+int64 | io.debezium.time.NanoTime | | 2001 | string | "00:00:00.000002001" | null
+int64 | io.debezium.time.MicroTimestamp | | 9223372036854775807 | timestamp | 253402300799999999 | "infinity"
+int64 | io.debezium.time.NanoTimestamp | | -9223372036854775808 | timestamp | -62135596800000000 | "-infinity"
 int64 | org.apache.kafka.connect.data.Timestamp | | -1 | timestamptz | -1000 | null
 int64 | io.debezium.time.MicroTimestamp | | 253402300799999999 | timestamp | 253402300799999999 | null
 int64 | io.debezium.time.MicroTimestamp | | 9223372036825200000 | timestamp | 253402300799999999 | "infinity"
@@ -64,8 +70,8 @@ fn the_messages_of_confluents_converter_have_their_types() {
     let value = r#"{"d":{"value":"Jw8=","scale":2},"day":{"year":1970,"month":1,"day":2},"time":{"minutes":1}}"#;
     let mut table = Table::default();
     let rows = table.write(&[encoded(&parsed(Format::Protobuf, text), value)]);
-    assert_eq!(table.columns(), "d: decimal(10, 2), day: date, time: time");
-    assert_eq!(rows, json!([{"d": 9999, "day": 1, "time": 60_000_000}]));
+    assert_eq!(table.columns(), "d: decimal(10, 2), day: date, time: string");
+    assert_eq!(rows, json!([{"d": 9999, "day": 1, "time": "00:01:00"}]));
 }
 
 #[test]
@@ -111,4 +117,11 @@ fn a_mirror_has_the_masked_fields_of_after() {
         encoded(&avro(&[("__deleted", "string")]), r#"{"__deleted":"false"}"#),
     ];
     assert_eq!(Table { is_mirror: true, ..Table::default() }.write(&unwrapped), json!([{"id": 2}, {}]));
+}
+
+#[test]
+fn a_mirror_has_no_column_that_spark_rejects() {
+    let entry = encoded(&avro(&[("at", r#"{"type":"int","logicalType":"time-millis"}"#)]), r#"{"at":60000}"#);
+    let mut table = Table { is_mirror: true, ..Table::default() };
+    assert_eq!((table.write(&[entry]), table.columns().as_str()), (json!([{"at": "00:01:00"}]), "at: string"));
 }

@@ -30,7 +30,7 @@ bytes | "ab" | binary | "ab"
 {"type":"fixed","name":"D","size":20,"logicalType":"decimal","precision":38} | -300 | decimal(38, 0) | "-300"
 {"type":"bytes","logicalType":"decimal","precision":39,"scale":2} | 1.5 | string | "1.50"
 {"type":"int","connect.name":"io.debezium.time.Date"} | -1 | date | -1
-["null",{"type":"long","connect.name":"io.debezium.time.MicroTime"}] | 5 | time | 5
+["null",{"type":"long","connect.name":"io.debezium.time.MicroTime"}] | 5 | string | "00:00:00.000005"
 {"type":"long","connect.name":"io.debezium.time.Timestamp"} | 5 | timestamp | 5000
 {"type":"long","logicalType":"timestamp-millis"} | 9223372036825200000 | timestamptz | 253402300799999999
 {"type":"string","connect.name":"io.debezium.time.ZonedTimestamp"} | "1970-01-01T00:00:01Z" | timestamptz | 1000000
