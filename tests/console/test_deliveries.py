@@ -25,7 +25,7 @@ def as_sent(page):
 
 def test_a_table_is_created_from_its_topic_shows_its_letters_and_is_purged(cluster):
     topic, visitor = cluster.topic(), cluster.visitor()
-    cluster.produce(topic, ['{"total": 1}', '{"total": {"cents": 1}}'])
+    cluster.produce(topic, ['{"total": 1}', '{"total": '])
     fields = as_sent(visitor.get(visitor.get(f"topics/{topic}").link("Create a delivery"))) | {"interval": "1s"}
     assert visitor.preview("new-delivery", fields).commands == [f"weir delivery create {topic} --interval 1s --table"]
     assert visitor.act("new-delivery", fields).status == 200

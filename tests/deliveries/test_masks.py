@@ -23,23 +23,23 @@ def lines(cluster, name, count):
     return sorted(found, key=lambda line: line["offset"])
 
 
-def test_matches_are_counted_once_over_nodes_and_restarts_and_a_mask_without_any_is_named(new_cluster):
-    cluster = new_cluster(nodes=2)
+def test_matches_are_counted_once_over_nodes_and_restarts_and_a_mask_without_any_is_named(new_cluster, tmp_path):
+    cluster = new_cluster(nodes=2, settings={"delivery.directories": tmp_path})
     topic, pattern = cluster.topic("counted", 4), '{"headers": {"tenant": ["a"]}}'
     event = {"schema": None, "payload": {"op": "u", "before": {"email": "secret"}, "after": {"email": "secret", "n": 1}}}
     records = [{"value": json.dumps(event), "partition": n % 4, "headers": {"tenant": "b" if n % 3 else "a"}} for n in range(300)]
     cluster.produce(topic, records)
-    options = ["--files", "--interval=1s", "--prefix={value.n}", "--filter", pattern, "--omit=after.email", "--hash=phone"]
-    assert "checked): --hash phone." in cluster.weir("delivery", "create", topic, *options).stderr
+    options = ["--files", "--to", tmp_path / "out", "--interval=1s", "--filter", pattern, "--omit=after.email", "--hash=phone"]
+    assert "checked): --hash phone." in cluster.weir("delivery", "create", topic, *options, check=False).stderr
     counts(cluster, topic, {"after.email": (100, 100), "phone": (0, 100), pattern: (100, 300)})
     assert "secret" not in json.dumps(lines(cluster, topic, 100))
-    assert "--hash phone has matched no record" in cluster.weir("delivery", "describe", topic).stdout
+    assert "--hash phone has matched no record" in cluster.weir("delivery", "describe", topic)
     eventually(lambda: "--hash phone has matched no record" in cluster.weir("health", check=False).stdout)
 
     cluster.nodes[2].stop()
     cluster.nodes[2].start()
     cluster.settle()
-    assert "delivered earlier keep" in cluster.weir("delivery", "alter", topic, "--hash=phone", "--hash=n").stderr
+    assert "delivered earlier keep" in cluster.weir("delivery", "alter", topic, "--hash=phone", "--hash=n", check=False).stderr
     cluster.produce(topic, records)
     counts(cluster, topic, {"after.email": (200, 200), "phone": (0, 200), "n": (100, 100), pattern: (200, 600)})
 
@@ -66,7 +66,7 @@ def test_only_schemas_of_the_topic_decode_and_a_named_format_reads_numbers(lapto
 
     def delivered(*options):
         name = unique()
-        said = laptop.weir("delivery", "create", name, "--topic", topic, "--files", "--interval=1s", *options).stderr
+        said = laptop.weir("delivery", "create", name, "--topic", topic, "--files", "--interval=1s", *options, check=False).stderr
         (line,) = lines(laptop, name, 1)
         return line["key"], line["value"], "not registered for the topic" in said
 

@@ -3,11 +3,8 @@
 //! Names whose plain type already is the right one are not listed: `Json`, `Uuid`, `Enum`, `Xml`, `Interval` and
 //! `ZonedTime` are strings, `Bits` are bytes, and `Year` and `MicroDuration` are integers.
 
-use crate::shape::Form;
-
 const MILLI_NANOS: i64 = 1_000_000;
 const MICRO_NANOS: i64 = 1000;
-const MAX_PRECISION: i32 = 38;
 
 /// The meaning of a value. The number in a variant is its unit, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,21 +47,5 @@ impl Logical {
             "io.debezium.data.VariableScaleDecimal" => Self::Decimal { precision: None, scale: None },
             _ => return None,
         })
-    }
-
-    /// The form of its column. A decimal without one scale is the text of its number. A time is text too, because Spark
-    /// rejects a whole Iceberg table with a column of the type `time`.
-    pub fn form(self) -> Form {
-        match self {
-            Self::Date => Form::Date,
-            Self::Timestamp(_) | Self::ZonedTimestamp => Form::Timestamp,
-            Self::LocalTimestamp(_) => Form::LocalTimestamp,
-            Self::Decimal { precision, scale: Some(scale @ ..=MAX_PRECISION) } => {
-                // A negative scale stands for zeros before the point.
-                let digits = precision.unwrap_or(MAX_PRECISION).saturating_sub(scale.min(0));
-                Form::Decimal { precision: digits.clamp(scale.max(1), MAX_PRECISION) as u8, scale: scale.max(0) as u8 }
-            }
-            Self::Decimal { .. } | Self::Time(_) => Form::String,
-        }
     }
 }

@@ -9,6 +9,8 @@ use crate::terms::{BadPayload, InvalidSchema};
 pub const ROOT: usize = 0;
 /// The deepest shape. A type that would reach further has the form [`Form::Json`].
 pub const MAX_DEPTH: usize = 19;
+/// The most digits of a decimal column.
+const MAX_PRECISION: i32 = 38;
 /// The longest name of a field.
 pub const MAX_NAME_BYTES: usize = 255;
 /// The most shapes of a schema. A named type counts at each use, so a short text can have very many.
@@ -152,4 +154,22 @@ pub(crate) fn add(shapes: &mut Vec<Shape>, parent: Option<usize>, name: &str) ->
         shapes[parent].children.push(index);
     }
     Ok(index)
+}
+
+impl Logical {
+    /// The form of its column. A decimal without one scale is the text of its number. A time is text too, because Spark
+    /// rejects a whole Iceberg table with a column of the type `time`.
+    pub fn form(self) -> Form {
+        match self {
+            Self::Date => Form::Date,
+            Self::Timestamp(_) | Self::ZonedTimestamp => Form::Timestamp,
+            Self::LocalTimestamp(_) => Form::LocalTimestamp,
+            Self::Decimal { precision, scale: Some(scale @ ..=MAX_PRECISION) } => {
+                // A negative scale stands for zeros before the point.
+                let digits = precision.unwrap_or(MAX_PRECISION).saturating_sub(scale.min(0));
+                Form::Decimal { precision: digits.clamp(scale.max(1), MAX_PRECISION) as u8, scale: scale.max(0) as u8 }
+            }
+            Self::Decimal { .. } | Self::Time(_) => Form::String,
+        }
+    }
 }

@@ -69,7 +69,9 @@ impl Declared {
 /// Refuses a new mask that could give different records the same key.
 pub(super) fn check_new(option: &str, path: &str, target: &Target) -> Result<(), String> {
     match Root::split(path) {
-        (Root::Key, names) if option == "omit" && target.is_keyed() && !matches!(names[..], [] | ["schema"]) => {
+        (Root::Key, names)
+            if option == "omit" && may_replace_by_key(target) && !matches!(names[..], [] | ["schema"]) =>
+        {
             Err(format!(
                 "--omit {path} could make different keys equal, and their records would replace each other: use --hash \
              {path}, or --omit value.{path} for a field of the value"
@@ -77,6 +79,11 @@ pub(super) fn check_new(option: &str, path: &str, target: &Target) -> Result<(),
         }
         _ => Ok(()),
     }
+}
+
+/// A target topic may be compacted, now or later.
+fn may_replace_by_key(target: &Target) -> bool {
+    target.is_keyed() || matches!(target, Target::Topic(_))
 }
 
 /// The options of a delivery before or after `alter`.
@@ -89,7 +96,7 @@ pub(super) struct Version<'a> {
 /// Refuses a change after which a key would no longer replace or delete its earlier records. Returns warnings.
 pub(super) fn check_change(old: Version<'_>, new: Version<'_>) -> Result<Vec<String>, String> {
     let mut notes = Vec::new();
-    let has_keys = new.settings.target.is_keyed() && *new.settings.mask.key() != Rule::Omit;
+    let has_keys = may_replace_by_key(&new.settings.target) && *new.settings.mask.key() != Rule::Omit;
     let refusal = |change: &str| {
         Err(format!("{change} would change the form of keys, so each would be there twice: create another delivery"))
     };

@@ -7,7 +7,7 @@
 //! that passes only for that reason becomes a tombstone, because it holds a row that the filter does not want.
 
 use bytes::Bytes;
-use weir_json::Json;
+use weir_json::{Json, Kind};
 use weir_table::connect::Wrapper;
 use weir_table::entry::{BadRecord, Entry, Part, PartFormat};
 
@@ -39,7 +39,8 @@ pub(super) fn select(
     // A target topic may be compacted, but only a tombstone deletes there.
     let may_delete = target.is_keyed() || matches!(target, Target::Topic(_)) && entry.record.value.is_none();
     if verdict != Verdict::Match && may_delete {
-        let removal = removal(parts.value).filter(|removal| match removal {
+        let is_readable = entry.record.value.is_none() || entry.format(Part::Value).may_be_object();
+        let removal = removal(parts.value).filter(|_| is_readable).filter(|removal| match removal {
             Removal::Null if entry.record.value.is_none() => true,
             Removal::Null | Removal::Delete => entry.record.key.is_some(),
             Removal::Truncate => matches!(target, Target::Table(_)),
@@ -96,7 +97,10 @@ fn removal(value: Content<'_>) -> Option<Removal> {
         Content::Json(json) => Wrapper::of(json).map_or(json, |wrapper| wrapper.payload),
         Content::Opaque | Content::Ignored => return None,
     };
-    let is_event = || ["before", "source"].iter().any(|name| json.get(name).is_some());
+    // A mirror's test must not be stricter, or it would store a record that has passed as a delete.
+    let is_row = |name| json.get(name).is_some_and(|row| matches!(row.kind(), Kind::Object | Kind::Null));
+    let is_event =
+        || is_row("before") || is_row("after") || json.get("source").and_then(|it| it.get("connector")).is_some();
     match (json.get("op").map(Json::text), json.get("__deleted").map(Json::text)) {
         _ if json.text() == "null" => Some(Removal::Null),
         (Some(r#""d""#), _) if is_event() => Some(Removal::Delete),
@@ -148,7 +152,8 @@ mod tests {
             (r#"{"schema": null, "payload": null}"#, ["passes", "filtered", "filtered"]),
             (r#"{"op": "d", "before": {"tenant": "b"}}"#, ["tombstone", "filtered", "filtered"]),
             (r#"{"tenant": "b", "__deleted": "true"}"#, ["tombstone", "filtered", "filtered"]),
-            (r#"{"op": "t", "source": {}}"#, ["passes", "filtered", "filtered"]),
+            (r#"{"op": "t", "source": {"connector": "c"}}"#, ["passes", "filtered", "filtered"]),
+            (r#"{"tenant": "b", "op": "t", "source": "web"}"#, ["filtered"; 3]),
             (r#"{"op": "d"}"#, ["filtered"; 3]),
         ] {
             assert_eq!(fates(Some(value), false), expected, "{value}");

@@ -8,7 +8,7 @@ use std::mem::take;
 use std::ops::Range;
 
 use weir_table::change::is_null;
-use weir_table::entry::{BadRecord, Entry};
+use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
 use weir_table::mirror::without_stamps;
 use weir_table::rows::{Mode, Rows};
@@ -106,7 +106,8 @@ impl Buffer {
         if let Some(intake) = &mut self.intake {
             return intake.push(Some(&mut self.rows), partition, entry);
         }
-        if entry.record.key.is_some() && !self.takes_bytes && entry.record.value.as_deref().is_some_and(is_null) {
+        let is_json = !self.takes_bytes && entry.format(Part::Value).may_be_object();
+        if entry.record.key.is_some() && is_json && entry.record.value.as_deref().is_some_and(is_null) {
             let mut tombstone = entry.clone();
             tombstone.record.value = None;
             return self.rows.push_in(file, partition, &tombstone);

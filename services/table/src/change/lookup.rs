@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use weir_json::Json;
+use weir_json::{Json, tokens};
 use weir_protocol::records::{Record, TimestampType};
 
 use super::write_key;
@@ -27,11 +27,9 @@ pub fn comparable_key(shown: &[u8]) -> Cow<'_, [u8]> {
 pub fn key_forms(given: &str, mask: &Mask) -> Vec<Vec<u8>> {
     let written = from_hex(given).unwrap_or_else(|| given.into());
     // The hash of a key with a schema covers its JSON without spaces.
-    let compact = Json::parse(&written).filter(|_| written.starts_with(b"{")).map(|json| {
-        let mut compact = Vec::new();
-        json.write(&mut compact);
-        compact
-    });
+    let compact = Json::parse(&written)
+        .filter(|_| written.starts_with(b"{"))
+        .map(|json| String::from_iter(tokens(json.text())).into_bytes());
     let masked = [&written].into_iter().chain(&compact).filter_map(|key| entry(key).text(Part::Key, mask).ok()?);
     let texts = masked.chain([Bytes::copy_from_slice(&written)]);
     let mut shown: Vec<_> = texts.map(|text| readable(&text, &mut Vec::new()).to_vec()).collect();

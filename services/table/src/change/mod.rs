@@ -24,7 +24,7 @@ pub use self::json::is_null;
 pub use self::key::write_key;
 pub use self::lookup::{comparable_key, key_forms};
 use self::typed::Layouts;
-use crate::entry::{BadRecord, Entry, Part};
+use crate::entry::{BadRecord, Entry, Part, without_mark};
 use crate::mask::Mask;
 use crate::types::timestamp_micros;
 
@@ -89,7 +89,8 @@ impl Classifier {
             (Some(payload), Some(framing)) if framing.schema.format() != Format::Json => {
                 self.layouts.read(framing, payload)
             }
-            (Some(payload), _) => json::read(payload),
+            _ if !entry.format(Part::Value).may_be_object() => Fields::default(),
+            (Some(payload), _) => json::read(without_mark(payload)),
         };
         let action = match fields.op {
             Some(Action::Upsert) if !fields.has_after => {

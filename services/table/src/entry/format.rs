@@ -29,6 +29,11 @@ pub enum PartFormat {
 }
 
 impl PartFormat {
+    /// Whether a part may be any JSON, and so a change event or the `null` of a delete.
+    pub fn may_be_object(self) -> bool {
+        matches!(self, Self::Auto | Self::Json)
+    }
+
     /// Whether a key or value of this format is one string or number.
     pub fn is_scalar(self) -> bool {
         !matches!(self, Self::Auto | Self::Bytes | Self::Json)

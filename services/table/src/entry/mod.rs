@@ -24,6 +24,7 @@ use weir_schema::Schema;
 use weir_schema::frame::SchemaId;
 
 pub use self::format::PartFormat;
+pub use crate::mask::Part;
 use crate::mask::{Layouts, Mask, Matches, Rule, SchemaRule};
 
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
@@ -63,15 +64,6 @@ pub struct Framing {
     pub payload_start: usize,
     /// The delivery's mask for this schema. Without it, fields are masked by the names in the paths alone.
     pub rule: Option<Arc<SchemaRule>>,
-}
-
-/// A part of a record that may have a schema.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
-    /// The key.
-    Key,
-    /// The value.
-    Value,
 }
 
 impl Part {

@@ -41,6 +41,15 @@ use crate::types;
 pub const MAX_PATHS: usize = 1000;
 const MAX_PATH_NAMES: usize = 32;
 
+/// A part of a record that may have a schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// The key.
+    Key,
+    /// The value.
+    Value,
+}
+
 /// The rules for all parts of a record. The default changes nothing.
 ///
 /// A path is identified by its index: the omitted fields come first, and then the hashed ones.

@@ -12,8 +12,7 @@ use weir_schema::{Schema, Walker};
 
 use super::probe::Probe;
 use super::rule::{Field, Rule, is_same};
-use super::{Layouts, Mask, Rewrite};
-use crate::entry::Part;
+use super::{Layouts, Mask, Part, Rewrite};
 
 /// The rule for the keys or values that have one schema and message.
 pub struct SchemaRule {

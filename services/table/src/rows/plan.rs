@@ -64,6 +64,17 @@ impl Target {
 /// Adds and widens columns, and returns the target of each shape.
 pub(super) fn bind(tree: &mut Tree, shapes: &[Shape], rule: &Rule, is_json: bool) -> Vec<Target> {
     let content = content(shapes, tree.is_mirror);
+    bind_content(tree, shapes, content, rule, is_json)
+}
+
+/// The same, with the fields of the shape `content` as the outermost columns.
+pub(super) fn bind_content(
+    tree: &mut Tree,
+    shapes: &[Shape],
+    content: usize,
+    rule: &Rule,
+    is_json: bool,
+) -> Vec<Target> {
     let mut binding = Binding { tree, shapes, targets: vec![Target::Skip; shapes.len()], is_json };
     let mut rule = rule;
     if content != ROOT {

@@ -137,7 +137,7 @@ impl ValueReader {
                     if self.keeps_wrapper {
                         read_with_wrapper(row, text, &mut self.unescaped)?;
                     } else if payload.kind() != JsonKind::Null && !schema.shapes.is_empty() {
-                        read_payload(row, schema, payload)?;
+                        read_payload(row, schema, payload, || was_envelope(entry, text))?;
                     } else if payload.kind() != JsonKind::Null {
                         self.plain(row, entry, payload.text().as_bytes())?;
                     }
@@ -203,11 +203,20 @@ fn was_envelope(entry: &Entry, masked: &[u8]) -> bool {
 }
 
 /// Reads the payload of a wrapper that is masked already, with its schema.
-fn read_payload(row: &mut Row<'_>, schema: &mut ConnectSchema, payload: Json<'_>) -> Result<(), BadRecord> {
-    let ConnectSchema { shapes, defaults, targets, .. } = schema;
-    let targets = targets.get_or_insert_with(|| plan::bind(row.tree, shapes, &Rule::Keep, false));
+fn read_payload(
+    row: &mut Row<'_>,
+    schema: &mut ConnectSchema,
+    payload: Json<'_>,
+    was_envelope: impl FnOnce() -> bool,
+) -> Result<(), BadRecord> {
+    let ConnectSchema { shapes, defaults, targets, content, .. } = schema;
+    let targets = targets.get_or_insert_with(|| {
+        let after = envelope::field(shapes, envelope::AFTER).filter(|_| row.tree.is_mirror && was_envelope());
+        *content = after.unwrap_or_else(|| plan::content(shapes, row.tree.is_mirror));
+        plan::bind_content(row.tree, shapes, *content, &Rule::Keep, false)
+    });
     row.follow_tree();
-    let shape = plan::content(shapes, row.tree.is_mirror);
+    let shape = *content;
     let content = if shape == ROOT { Some(payload) } else { payload.get(envelope::AFTER) };
     let Some(content) = content.filter(|content| content.kind() != JsonKind::Null) else { return Ok(()) };
     match targets[shape].node() {

@@ -28,6 +28,8 @@ pub(super) struct ConnectSchema {
     pub(super) defaults: Vec<(usize, String)>,
     /// `None` until it is bound.
     pub(super) targets: Option<Vec<Target>>,
+    /// The shape whose fields were bound as the outermost columns.
+    pub(super) content: usize,
 }
 
 impl Wrappers {
@@ -61,8 +63,13 @@ impl Wrappers {
         if json.kind() != Kind::Null && form_of(json) == Form::Null {
             return None;
         }
-        let mut schema =
-            ConnectSchema { text: json.text().to_owned(), shapes: Vec::new(), defaults: Vec::new(), targets: None };
+        let mut schema = ConnectSchema {
+            text: json.text().to_owned(),
+            shapes: Vec::new(),
+            defaults: Vec::new(),
+            targets: None,
+            content: 0,
+        };
         if json.kind() != Kind::Null {
             schema.unfold(json, "", 0);
         }

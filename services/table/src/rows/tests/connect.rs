@@ -112,6 +112,11 @@ fn a_mirror_has_the_masked_fields_of_after() {
         let mut table = Table { is_mirror: true, ..masked("after.email op", "") };
         assert_eq!((table.write(&[entry]), table.columns().as_str()), (json!([{"id": 2}]), "id: long"));
     }
+    let audit = plain(r#"{"op":"update","after":{"x":1}}"#);
+    assert_eq!(
+        Table { is_mirror: true, ..Table::default() }.write(&[audit]),
+        json!([{"op": "update", "after": {"x": 1}}])
+    );
     let unwrapped = [
         plain(r#"{"id":2,"__deleted":"false"}"#),
         encoded(&avro(&[("__deleted", "string")]), r#"{"__deleted":"false"}"#),

@@ -37,7 +37,7 @@ fn object(depth: usize, random: &mut Rng) -> Value {
 
 fn rebuilt_fields(fields: &[Field], row: &Value, is_outer: bool) -> Value {
     let fields =
-        fields.iter().filter(|field| !(is_outer && names::is_ours(field.source())) && !row[&field.name].is_null());
+        fields.iter().filter(|field| !(row[&field.name].is_null() || is_outer && names::is_ours(field.source())));
     let name = |source| if is_outer { names::outer_field(source) } else { source };
     fields.map(|field| (name(field.source()), rebuilt(&field.kind, &row[&field.name]))).collect()
 }
