@@ -136,7 +136,7 @@ impl Writer {
         let changes = (0..self.random.random_range(1..=RECORDS_MAX)).map(|_| {
             let (key, is_tombstone) = (self.random.random_range(0..KEYS), self.random.random_ratio(1, 4));
             let generation = self.generations.entry((partition, key)).or_default();
-            let key = format!("{key}.{generation}");
+            let key = format!("{partition}.{key}.{generation}");
             *generation += u32::from(is_tombstone && self.random.random_ratio(3, 4));
             (key, is_tombstone)
         });

@@ -39,6 +39,10 @@ pub(crate) const STREAM: Topic = Topic { name: "stream", partitions: 2, replicas
 pub(crate) const SCRATCH: Topic = Topic { name: "scratch", partitions: 2, replicas: 2, policy: "compact" };
 /// Keyed; its tiering is switched off and on. It exists only in a cluster with a bucket.
 pub(crate) const SWITCHED: Topic = Topic { name: "switched", partitions: 1, replicas: 2, policy: "delete" };
+/// Keyed; mirrored in a table and copied to [`RELAYED`]. Nothing removes its records.
+pub(crate) const CHANGES: Topic = Topic { name: "changes", partitions: 2, replicas: 2, policy: "delete" };
+/// Written only by a delivery.
+pub(crate) const RELAYED: Topic = Topic { name: "relayed", ..CHANGES };
 /// Written over HTTP, with schemas. Nothing removes its records.
 pub(crate) const NOTES: Topic = Topic { name: "notes", partitions: 1, replicas: 2, policy: "delete" };
 
@@ -70,13 +74,15 @@ impl Topic {
     }
 }
 
-/// Creates the keyed topics, and begins to write to them.
+/// Creates the keyed topics and [`RELAYED`], and begins to write to the former.
 pub(crate) fn begin_keyed(cluster: &Cluster, has_bucket: bool, seed: u64) -> Result<Vec<KeyedLoad>, AnyError> {
     let begin = |(number, topic): (u64, Topic)| {
         topic.create(cluster, &KEYED_CONFIGS)?;
         Ok(KeyedLoad::begin(cluster, topic.name, topic.policy.contains("compact"), seed ^ number))
     };
-    (0..).zip([TABLE, WINDOW, STREAM, SCRATCH].into_iter().chain(has_bucket.then_some(SWITCHED))).map(begin).collect()
+    RELAYED.create(cluster, &[])?;
+    let topics = [TABLE, WINDOW, STREAM, SCRATCH, CHANGES].into_iter().chain(has_bucket.then_some(SWITCHED));
+    (0..).zip(topics).map(begin).collect()
 }
 
 /// Creates [`NOTES`] and the registry's topic, while all nodes are there.

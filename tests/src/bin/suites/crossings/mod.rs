@@ -9,7 +9,8 @@
 //! - `schedule`: the moments of a round; `run`: the rounds of one cluster; `checks`: the rules after each round.
 //! - `stage`: the cluster as operations see it; `site`: one of its nodes; `fleet`: the brokers that it adds;
 //!   `commands`: the `weir` commands; `loads`: topics and clients; `notes`: records over HTTP;
-//!   `deliveries`: a table, files and an endpoint; `links`: copies of a second cluster; `journal`: what happened when.
+//!   `deliveries`: tables, files, a topic and an endpoint; `links`: copies of a second cluster;
+//!   `journal`: what happened when.
 //!
 //! A cluster with a bucket is encrypted, tiers half of its topics, and ends with two restores: from a
 //! copy of the bucket that was taken in a round, and from the bucket after the load has ended. A cluster in

@@ -142,7 +142,8 @@ impl Stage {
             let of_loads = transactions::topics().chain(queue_load::TOPICS).filter(|_| loads.is_some());
             // The plain topic stays on disk, or none of its moves would last long enough to be crossed. Serverless mode
             // tiers it by itself.
-            let others = [loads::STREAM, loads::SWITCHED, loads::NOTES].map(|topic| topic.name);
+            let others =
+                [loads::STREAM, loads::SWITCHED, loads::NOTES, loads::CHANGES, loads::RELAYED].map(|it| it.name);
             tiering.switch_on(&cluster.bootstrap(), of_loads.chain(others))?;
         }
         let (watch, commands) = (cluster.watch(), Commands::new(dir, cluster.bootstrap())?);
@@ -171,6 +172,7 @@ impl Stage {
         for target in Target::ALL {
             stage.insist(&stage.destinations.create(target, target.lasting()))?;
         }
+        stage.destinations.create_keyed().iter().try_for_each(|line| stage.insist(line))?;
         LASTING.iter().try_for_each(|link| link.establish(&stage))?;
         stage.tiering.iter().try_for_each(|tiering| tiering.switch_on(&stage.bootstrap(), [FAR_LEDGER]))?;
         if let Some(fleet) = &stage.fleet {

@@ -13,7 +13,7 @@ use weir_wait::{PATIENCE, try_until};
 
 use super::violations;
 use crate::crossings::links::promoted::PROMOTED;
-use crate::crossings::loads::{NOTES, PLAIN};
+use crate::crossings::loads::{NOTES, PLAIN, RELAYED};
 use crate::crossings::stage::{Stage, require};
 
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
@@ -44,8 +44,8 @@ fn all_serve(stage: &Stage, first_ends: &mut HashMap<(String, i32), Option<i64>>
         let served = stage.replica(&topic, &state, state.leader).and_then(|leader| {
             let offsets = leader.offsets()?;
             // Clients cannot write to an internal topic, and no coordinator may use this partition.
-            // The check of links writes to a promoted topic.
-            if topic.starts_with("__") || topic.starts_with(PROMOTED) {
+            // The check of links writes to a promoted topic, and that of deliveries judges their target topic.
+            if topic.starts_with("__") || topic.starts_with(PROMOTED) || topic == RELAYED.name {
                 return Ok(());
             }
             let first_end = first_ends.entry(key.clone()).or_insert(Some(offsets.high_watermark)).unwrap_or_default();

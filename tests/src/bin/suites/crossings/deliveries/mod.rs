@@ -1,10 +1,11 @@
-//! Deliveries of the plain topic. One of each target lasts as long as the cluster, and operations add others.
+//! Three deliveries of the plain topic, and a mirror and a copy of a keyed topic, last as long as the cluster. Operations add
+//! others.
 //!
-//! - `reading`: the records that have reached a target; `rules`: their order and their number.
+//! - `reading`: the records that have reached a target; `rules`: their order, their number and their content.
 //!
-//! They leave the values out, since no object of an encrypted cluster's bucket may show one. The key has the sequence too.
+//! No object of an encrypted cluster's bucket may show a value of a load. A key or a header tells the records apart instead.
 
-mod reading;
+pub(crate) mod reading;
 pub(crate) mod rules;
 
 use std::path::{Path, PathBuf};
@@ -16,7 +17,11 @@ use weir_tests::services::http::Server;
 use weir_tests::web::Web;
 
 use self::reading::Endpoint;
-use crate::crossings::loads::PLAIN;
+use crate::crossings::loads::{CHANGES, PLAIN, RELAYED};
+
+/// The deliveries of [`CHANGES`].
+pub(crate) const MIRROR: &str = "current";
+pub(crate) const RELAY: &str = "relay";
 
 /// The place of a record, and its sequence.
 pub(crate) type Record = (Place, u64);
@@ -63,14 +68,32 @@ impl Destinations {
 
     /// The command that creates a delivery.
     pub(crate) fn create(&self, target: Target, name: &str) -> String {
-        let to =
-            |kind| if self.is_bucket { String::new() } else { format!(" --to {}/{kind}/{name}", self.root.display()) };
         let options = match target {
-            Target::Table => format!("--table --interval 1s{}", to("tables")),
-            Target::Files => format!("--files --interval 1s{}", to("files")),
+            Target::Table => self.table_options(name),
+            Target::Files => format!("--files --interval 1s{}", self.to("files", name)),
             Target::Http => format!("--http {}/{name} --event json --window 200ms", self.endpoint.address()),
         };
         format!("delivery create {name} --topic {} --from beginning --omit value --wait 0s {options}", PLAIN.name)
+    }
+
+    /// The commands that create [`MIRROR`] and [`RELAY`].
+    pub(crate) fn create_keyed(&self) -> [String; 2] {
+        let mirror = format!("{MIRROR} {} --upsert --hash value", self.table_options(MIRROR));
+        let relay = format!("{RELAY} --to-topic {}", RELAYED.name);
+        [mirror, relay].map(|options| format!("delivery create {options} --topic {} --wait 0s", CHANGES.name))
+    }
+
+    /// The options of a delivery to the table in [`Self::table_folder`].
+    pub(crate) fn table_options(&self, name: &str) -> String {
+        format!("--table --interval 1s{}", self.to("tables", name))
+    }
+
+    pub(crate) fn table_folder(&self, name: &str) -> PathBuf {
+        self.root.join("tables").join(name)
+    }
+
+    fn to(&self, kind: &str, name: &str) -> String {
+        if self.is_bucket { String::new() } else { format!(" --to {}/{kind}/{name}", self.root.display()) }
     }
 
     /// The records of the verified load that a delivery has brought; for an endpoint, in the order of their arrival.

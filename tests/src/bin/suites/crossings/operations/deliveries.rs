@@ -8,7 +8,7 @@ use weir_wait::{PATIENCE, try_until};
 
 use super::queues::kill_midway;
 use super::{Outcome, effect, linger, one_of};
-use crate::crossings::deliveries::{Target, rules};
+use crate::crossings::deliveries::{MIRROR, RELAY, Target, rules};
 use crate::crossings::stage::{Stage, require};
 
 /// Options that change the work of a delivery, and not its records.
@@ -25,6 +25,15 @@ pub(super) fn pause(stage: &Stage, random: &mut StdRng) -> Outcome {
     let is_paused = stage.attempt(&format!("delivery pause {}", target.lasting()))?;
     linger(random, 1_500);
     revive(stage, target)?;
+    effect(is_paused)
+}
+
+/// The mirror then rebuilds its index, and the copy gets a new producer.
+pub(super) fn pause_keyed(stage: &Stage, random: &mut StdRng) -> Outcome {
+    let name = one_of(random, [MIRROR, RELAY]);
+    let is_paused = stage.attempt(&format!("delivery pause {name}"))?;
+    linger(random, 1_500);
+    stage.insist(&format!("delivery resume {name}"))?;
     effect(is_paused)
 }
 

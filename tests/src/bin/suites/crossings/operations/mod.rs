@@ -20,6 +20,7 @@ mod move_replicas;
 mod queues;
 mod read;
 mod restore;
+mod rows;
 mod scaling;
 mod schemas;
 mod share_groups;
@@ -115,9 +116,13 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     row("console-send-again", 1, 2, console::send_again),
     row("console-trim", 1, 1, console::trim),
     row("delivery-pause", 1, 2, deliveries::pause),
+    row("delivery-pause-keyed", 1, 2, deliveries::pause_keyed),
     row("delivery-alter", 1, 2, deliveries::alter),
     row("delivery-recreate", 1, 1, deliveries::recreate),
     row("delivery-taken-back", 1, 2, deliveries::taken_back),
+    row("delivery-redrive", 1, 1, rows::redrive),
+    row("delivery-erase", 1, 1, rows::erase),
+    row("delivery-keep-rows", 1, 1, rows::keep),
     row("link-pause", 1, 1, links::pause),
     row("link-throttle", 1, 1, links::throttle),
     row("link-recreate", 1, 1, links::recreate),
