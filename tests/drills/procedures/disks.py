@@ -98,14 +98,14 @@ def lost_disk(scene, mistake):
         node.wipe()
         shutil.rmtree(node.folder / "bucket", ignore_errors=True)
         oracles.nothing_vanished(scene)
-        eventually(lambda node=node: _replace(node))
+        eventually(lambda node=node: replace(node))
         scene.live.start()
         oracles.judge(scene)
         if not scene.plan.is_unshared:
             remedies.recover(scene)
 
 
-def _replace(node):
+def replace(node):
     """Starts a node on an empty disk. For a moment after the crash, the quorum still counts its predecessor as alive."""
     try:
         node.start()
