@@ -71,3 +71,13 @@ def test_a_form_changes_only_what_was_edited_and_shows_no_secret(cluster):
     assert visitor.act(path, as_sent(form) | {"omit": "b", "window": "", "unset-bearer-token-file": "on"}).status == 200
     del before["window"], before["bearer-token-file"]
     assert options(cluster, topic) == before | {"omit": ["b"]}
+
+
+def test_a_pattern_is_created_and_shows_its_topics(cluster):
+    topic, visitor = cluster.topic(), cluster.visitor()
+    cluster.produce(topic, ['{"total": 1}'])
+    assert visitor.act("new-delivery", {"name": "all", "topic-pattern": f"{topic}*", "interval": "1s"}).status == 200
+    eventually(lambda: [(row["Delivery"], row["Delivered"]) for row in visitor.get("deliveries/all").rows("topics")] == [(f"all.{topic}", "1")])
+    assert visitor.get(f"deliveries/all.{topic}").facts["Pattern"] == "all"
+    assert visitor.act("deliveries/all/delete", purge="on", sure=True).status == 200
+    assert visitor.get(f"deliveries/all.{topic}").status == 404

@@ -43,6 +43,8 @@ pub(crate) enum Command {
     },
     /// Asks for the node's own share of each delivery. Nodes send it to each other.
     Report,
+    /// Has an empty answer. A node of an earlier release refuses it.
+    KnowsPatterns,
 }
 
 /// A command whose answer is an `A`.

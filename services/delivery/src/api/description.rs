@@ -4,7 +4,7 @@ use std::ops::AddAssign;
 
 use serde::{Deserialize, Serialize};
 
-use super::{ErasureStatus, Matching, Misfit, RedriveStatus};
+use super::{ErasureStatus, Matching, Misfit, PatternTopic, RedriveStatus};
 use crate::halt::Halt;
 use crate::settings::Options;
 
@@ -16,7 +16,7 @@ const MAX_OBSTACLES: usize = 5;
 pub struct Description {
     /// Its name.
     pub name: String,
-    /// Its topic.
+    /// Its topic, or the globs of a pattern.
     pub topic: String,
     /// The user with whose rights it acts.
     pub owner: String,
@@ -57,6 +57,12 @@ pub struct Description {
     pub partitions: Vec<PartitionProgress>,
     /// The nodes that have not answered.
     pub silent_nodes: Vec<i32>,
+    /// The topics of a pattern. Its figures are the sums of theirs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topics: Option<Vec<PatternTopic>>,
+    /// The pattern that has created it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<String>,
 }
 
 /// The state of a delivery.

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `command` | the body of a request |
 //! | `description` | a delivery as users see it |
+//! | `pattern` | one topic of a pattern |
 //! | `redrive` | the letters that a redrive finds, and their outcome |
 //! | `matching` | the counts of its masks and filters |
 //! | `misfit` | a field whose values have not all fitted its column |
@@ -17,6 +18,7 @@ mod description;
 mod erase;
 mod matching;
 mod misfit;
+mod pattern;
 mod redrive;
 mod tables;
 
@@ -27,5 +29,6 @@ pub use description::{Counts, Description, Obstacle, PartitionProgress, Status};
 pub use erase::{EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, MAX_ERASED_KEYS, check_erased_keys};
 pub use matching::{MatchCount, Matching, Warning};
 pub use misfit::Misfit;
+pub use pattern::PatternTopic;
 pub use redrive::{FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveState, RedriveStatus};
 pub use tables::{FileWithDeletes, TableListing, TableVersion};

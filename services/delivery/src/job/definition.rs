@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_client::host::{DELIVERY_GROUP_PREFIX, DeliveryHost, Owner};
@@ -97,6 +98,19 @@ impl Definition {
     /// A key that is deleted with the delivery.
     pub(crate) fn key(&self, rest: &str) -> String {
         format!("job/{}/{rest}", self.id)
+    }
+
+    /// Deletes all keys of [`Self::key`].
+    pub(crate) fn delete_keys(&self, transaction: &mut Transaction<'_>) -> Result<(), Halt> {
+        for (key, IgnoredAny) in transaction.scan(&self.key(""))? {
+            transaction.delete(key);
+        }
+        Ok(())
+    }
+
+    /// A value that each command changes.
+    pub(crate) fn version(&self) -> (Uuid, u64) {
+        (self.id, self.revision)
     }
 
     /// Makes a new delivery decode only with the schemas of its topic.

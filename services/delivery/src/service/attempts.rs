@@ -87,7 +87,7 @@ impl Attempts<'_> {
     }
 }
 
-async fn contain(run: impl Future<Output = Result<(), Halt>>) -> Result<(), Halt> {
+pub(super) async fn contain(run: impl Future<Output = Result<(), Halt>>) -> Result<(), Halt> {
     let failed = |_| Err(Halt::wait("its task has failed", "report the panic in the node's log as a bug"));
     AssertUnwindSafe(run).catch_unwind().await.unwrap_or_else(failed)
 }

@@ -90,3 +90,10 @@ pub(super) struct Report {
     pub(super) partitions: Vec<i32>,
     pub(super) obstacles: Vec<Obstacle>,
 }
+
+impl Report {
+    /// Whether the node runs this revision of the delivery, or a later one.
+    pub(super) fn follows(&self, definition: &Definition) -> bool {
+        self.id == definition.id && self.revision >= definition.revision
+    }
+}

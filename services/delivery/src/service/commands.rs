@@ -17,6 +17,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::board::{Board, Report};
 use super::identity;
+use super::patterns::Pattern;
 use super::{rules, survey};
 use crate::api::{Asked, Changed, Command, Description, Obstacle};
 use crate::halt::Halt;
@@ -36,7 +37,12 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
     };
     let is_question = matches!(
         command,
-        Command::List | Command::Describe { .. } | Command::TableNames | Command::Tables { .. } | Command::Report
+        Command::List
+            | Command::Describe { .. }
+            | Command::TableNames
+            | Command::Tables { .. }
+            | Command::Report
+            | Command::KnowsPatterns
     );
     if !is_question && !caller.authorise(Operation::Alter, Resource::Cluster) {
         let message = format!("{} needs Alter on the cluster to change deliveries", caller.name());
@@ -49,7 +55,9 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
 pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused>> {
     match command {
         Command::Create(_) => None,
-        Command::List | Command::TableNames | Command::Tables { .. } | Command::Report => Some(Ok(Vec::new())),
+        Command::List | Command::TableNames | Command::Tables { .. } | Command::Report | Command::KnowsPatterns => {
+            Some(Ok(Vec::new()))
+        }
         Command::Alter(alter) => Some(Err(unknown(&alter.name, &[]))),
         Command::Pause { name }
         | Command::Resume { name }
@@ -85,6 +93,9 @@ impl Session {
         if changes_target && let Err(halt) = identity::check(&self.node) {
             return encode(Err::<(), _>(invalid(halt.to_string())));
         }
+        if let Some(outcome) = Box::pin(self.change_pattern(&command)).await.transpose() {
+            return encode(outcome);
+        }
         match command {
             Command::Create(create) => encode(self.create(&create).await),
             Command::Alter(alter) => encode(self.alter(&alter).await),
@@ -108,18 +119,22 @@ impl Session {
                 reports.retain(|report| self.sees(&report.topic));
                 encode(Ok(reports))
             }
+            Command::KnowsPatterns => encode(Ok(Vec::<()>::new())),
         }
     }
 
     async fn list(&self) -> Result<Vec<Description>, Refused> {
         let outage = self.catch_up_or_outage().await?;
-        Ok(survey::describe(&self.node, &*self.caller, self.visible()?, outage).await?)
+        self.descriptions(None, outage).await
     }
 
     async fn describe(&self, name: &str) -> Result<Description, Refused> {
         let outage = self.catch_up_or_outage().await?;
-        let found = self.known(name).map_err(|unknown| outage.clone().map_or(unknown, |it| it.halt.into()))?;
-        Ok(survey::describe(&self.node, &*self.caller, vec![found], outage).await?.remove(0))
+        if self.known_pattern(name)?.is_none() {
+            self.known(name).map_err(|unknown| outage.clone().map_or(unknown, |it| it.halt.into()))?;
+        }
+        let described = self.descriptions(Some(name), outage).await?;
+        described.into_iter().find(|description| description.name == name).ok_or_else(|| unknown(name, &[]))
     }
 
     /// A description is needed most while the state is away. This node's copy then serves, together with the cause.
@@ -136,22 +151,27 @@ impl Session {
         }
     }
 
-    /// Resuming also ends a stop, and makes a delivery that waits try at once.
     pub(super) async fn set_paused(&self, name: &str, is_paused: bool) -> Result<Changed, Refused> {
         let old = self.find(name).await?;
         self.need(Operation::Read, &old.topic)?;
-        let mut new = Definition { is_paused, ..old.clone() };
-        if !is_paused {
-            (new.stop, new.restores) = (None, self.node.host.restores());
-        }
-        if !is_paused && identity::step_back(&self.node, &old).is_some() {
-            new.date_round(weir_protocol::clock::now_ms());
-        }
+        let mut new = self.paused(&old, is_paused);
         let is_changed = new != old;
         new.revision += 1;
         let line = format!("{} delivery {name}", if is_paused { "paused" } else { "resumed" });
         self.change(&line, &|transaction| replace(transaction, Some(&old), &new)).await?;
         Ok(self.settle(&new, is_changed).await)
+    }
+
+    /// Resuming also ends a stop. The new revision makes a delivery that waits try at once.
+    pub(super) fn paused(&self, old: &Definition, is_paused: bool) -> Definition {
+        let mut new = Definition { is_paused, ..old.clone() };
+        if !is_paused {
+            (new.stop, new.restores) = (None, self.node.host.restores());
+        }
+        if !is_paused && identity::step_back(&self.node, old).is_some() {
+            new.date_round(weir_protocol::clock::now_ms());
+        }
+        new
     }
 
     /// Makes an update, and tells the audit log unless it has surely failed.
@@ -167,7 +187,7 @@ impl Session {
 
     /// Waits until no node runs an earlier revision than that of `definition`.
     pub(super) async fn settle(&self, definition: &Definition, is_changed: bool) -> Changed {
-        let is_current = |report: &Report| report.id == definition.id && report.revision >= definition.revision;
+        let is_current = |report: &Report| report.follows(definition);
         let notes = survey::settle(&*self.caller, &|reports| reports.iter().any(is_current)).await;
         Changed { name: definition.name.clone(), is_changed, notes }
     }
@@ -194,7 +214,7 @@ impl Session {
         Ok(Definition::all(&self.node.state)?.into_iter().filter(|definition| self.sees(&definition.topic)).collect())
     }
 
-    fn sees(&self, topic: &str) -> bool {
+    pub(super) fn sees(&self, topic: &str) -> bool {
         self.caller.may(Operation::Describe, Resource::Topic(topic))
     }
 }
@@ -210,9 +230,12 @@ pub(super) fn replace(
 ) -> Result<(), Refused> {
     let all = transaction.scan::<Definition>(DEFINITIONS)?.into_iter().map(|(_, definition)| definition);
     let (stored, others): (Vec<_>, Vec<_>) = all.partition(|definition| definition.name == new.name);
-    let version = |definition: &Definition| (definition.id, definition.revision);
-    if stored.first().map(version) != old.map(version) {
+    if stored.first().map(Definition::version) != old.map(Definition::version) {
         return Err(overtaken());
+    }
+    if old.is_none() && transaction.get::<Pattern>(&Pattern::key_of(&new.name))?.is_some() {
+        let message = format!("delivery {} exists, with a pattern of topics: give another name and --topic", new.name);
+        return Err(refused(ErrorCode::DuplicateResource, message));
     }
     rules::check_among(new, &others).map_err(invalid)?;
     transaction.put(Definition::key_of(&new.name), new);

@@ -1,6 +1,7 @@
 //! `create` and `alter`: they check a definition with the caller's rights, and fix its start as offsets.
 
 use std::collections::BTreeSet;
+use std::slice;
 use std::time::Duration;
 
 use uuid::Uuid;
@@ -22,9 +23,10 @@ use crate::api::{Alter, Changed, Create};
 use crate::job::{DEFINITIONS, Definition, Progress};
 use crate::position::Position;
 use crate::settings::{Kind, Options, Settings, Start};
+use crate::state::Transaction;
 
 /// The most times that a creation begins again because another one has come between.
-const MAX_RACES: usize = 20;
+pub(super) const MAX_RACES: usize = 20;
 /// Looks for the topic within about a second. One that was just created may not have reached this node.
 const TOPIC_ATTEMPTS: u32 = 5;
 /// Time for the leaders to tell the start offsets.
@@ -65,20 +67,11 @@ impl Session {
         self.fix_start(&mut new, settings.from).await?;
         self.complete(&mut new, options, &settings).await?;
         let on_existing = targets::notes_on_existing(&self.node, &new, &settings).await;
-        let mask_notes = self.check_masks(None, &new, &settings).await?;
+        let mask_notes = self.check_masks(None, &new, &settings, slice::from_ref(topic)).await?;
         host.create_state_topic().await.map_err(failed)?;
         let line = format!("created delivery {} of topic {topic} with {options:?}", new.name);
         let checked = writers(&known);
-        self.change(&line, &|transaction| {
-            // The target's check has made sure that none of these has the same place.
-            if owns_place(&new) && !writers(&transaction.scan(DEFINITIONS)?).is_subset(&checked) {
-                return Err(overtaken());
-            }
-            replace(transaction, None, &new)?;
-            new.keep_to_own_subjects(transaction);
-            Ok(())
-        })
-        .await?;
+        self.change(&line, &|transaction| insert(transaction, &new, &checked)).await?;
         let mut changed = self.settle(&new, true).await;
         changed.notes.extend(on_existing);
         changed.notes.extend(targets::notes(&new, &settings));
@@ -89,14 +82,7 @@ impl Session {
     pub(super) async fn alter(&self, Alter { name, set, unset }: &Alter) -> Result<Changed, Refused> {
         let (host, old) = (&*self.node.host, self.find(name).await?);
         self.need(Operation::Read, &old.topic)?;
-        let owner = host.owner(&*self.caller);
-        let mut new = Definition { owner, revision: old.revision + 1, stop: None, ..old.clone() };
-        let before = old.open(host).or_else(|_| {
-            // After the loss of a key, the secrets can still be replaced.
-            new.sealed.0.retain(|option, _| !set.has(option) && !unset.contains(option));
-            new.open(host)
-        })?;
-        let options = before.altered(set, unset).map_err(invalid)?;
+        let (mut new, options) = self.altered(&old, set, unset)?;
         let settings = Settings::parse(name, &old.topic, &options).map_err(invalid)?;
         if set.has("from") {
             new.round += 1;
@@ -104,7 +90,7 @@ impl Session {
             self.fix_start(&mut new, settings.from).await?;
         }
         self.complete(&mut new, &options, &settings).await?;
-        let mask_notes = self.check_masks(Some(&old), &new, &settings).await?;
+        let mask_notes = self.check_masks(Some(&old), &new, &settings, slice::from_ref(&old.topic)).await?;
         let is_restored = old.topic_id != new.topic_id && host.is_restored_from(new.topic_id, old.topic_id);
         if old.topic_id != new.topic_id {
             new.former_topic_id = is_restored.then_some(old.topic_id);
@@ -132,6 +118,24 @@ impl Session {
         Ok(changed)
     }
 
+    /// The next revision with the caller as its owner, and the options that still have to be put into it.
+    pub(super) fn altered(
+        &self,
+        old: &Definition,
+        set: &Options,
+        unset: &[String],
+    ) -> Result<(Definition, Options), Refused> {
+        let host = &*self.node.host;
+        let mut new =
+            Definition { owner: host.owner(&*self.caller), revision: old.revision + 1, stop: None, ..old.clone() };
+        let before = old.open(host).or_else(|_| {
+            // After the loss of a key, the secrets can still be replaced.
+            new.sealed.0.retain(|option, _| !set.has(option) && !unset.contains(option));
+            new.open(host)
+        })?;
+        Ok((new, before.altered(set, unset).map_err(invalid)?))
+    }
+
     fn patient_client(&self) -> Client {
         Client::new(ClientConfig {
             max_attempts: TOPIC_ATTEMPTS,
@@ -140,7 +144,7 @@ impl Session {
         })
     }
 
-    async fn fix_start(&self, definition: &mut Definition, from: Start) -> Result<(), Refused> {
+    pub(super) async fn fix_start(&self, definition: &mut Definition, from: Start) -> Result<(), Refused> {
         let (client, name) = (self.patient_client(), definition.topic.as_str());
         let _ = client.retry(|_| client.metadata_of(name)).await;
         let topic = topic::find(&client, name).await.map_err(|error| failed(reason(&error)))?;
@@ -167,7 +171,7 @@ impl Session {
     }
 
     /// Puts the options into `definition`, and checks the dead-letter topic and the target.
-    async fn complete(
+    pub(super) async fn complete(
         &self,
         definition: &mut Definition,
         options: &Options,
@@ -189,6 +193,20 @@ impl Session {
     }
 }
 
+/// Stores a new delivery. The target's check has made sure that none of the `checked` [`writers`] has the same place.
+pub(super) fn insert(
+    transaction: &mut Transaction<'_>,
+    new: &Definition,
+    checked: &BTreeSet<Uuid>,
+) -> Result<(), Refused> {
+    if owns_place(new) && !writers(&transaction.scan(DEFINITIONS)?).is_subset(checked) {
+        return Err(overtaken());
+    }
+    replace(transaction, None, new)?;
+    new.keep_to_own_subjects(transaction);
+    Ok(())
+}
+
 fn writes_once(definition: &Definition) -> bool {
     matches!(definition.options.kind(), Ok(Kind::Table | Kind::Files | Kind::Topic))
 }
@@ -198,6 +216,6 @@ fn owns_place(definition: &Definition) -> bool {
 }
 
 /// The ids of the deliveries to tables, files and indexes.
-fn writers(definitions: &[(String, Definition)]) -> BTreeSet<Uuid> {
+pub(super) fn writers(definitions: &[(String, Definition)]) -> BTreeSet<Uuid> {
     definitions.iter().filter(|(_, it)| owns_place(it)).map(|(_, it)| it.id).into_set()
 }

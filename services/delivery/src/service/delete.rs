@@ -1,6 +1,6 @@
 //! `delete`. The table, the files and the dead letters stay, unless the table is purged.
 
-use serde::de::IgnoredAny;
+use uuid::Uuid;
 use weir_client::Admin;
 use weir_client::host::Resource;
 use weir_private::Refused;
@@ -22,19 +22,22 @@ impl Session {
             Ok(definition) if purge && definition.options.kind() != Ok(Kind::Table) => {
                 return Err(invalid(format!("--purge removes a table, and delivery {name} has none: leave it out")));
             }
-            Ok(definition) => notes = self.remove(definition).await?,
+            Ok(definition) => {
+                self.check_child_deletion(definition).await?;
+                notes = self.remove(definition).await?;
+            }
             Err(refused) if refused.code == ErrorCode::ResourceNotFound => {}
             Err(refused) => return Err(refused.clone()),
         }
         // A table can be purged long after its delivery has gone.
-        if !(purge && self.purge(name, found.as_ref().ok()).await?) {
+        if !(purge && self.purge(name, found.as_ref().ok().map(|it| it.id)).await?) {
             found?;
         }
         Ok(Changed { name: name.to_owned(), is_changed: true, notes })
     }
 
     /// Returns warnings.
-    async fn remove(&self, definition: &Definition) -> Result<Vec<String>, Refused> {
+    pub(super) async fn remove(&self, definition: &Definition) -> Result<Vec<String>, Refused> {
         self.need(Operation::Read, &definition.topic)?;
         let mut notes = Vec::new();
         if definition.options.kind() == Ok(Kind::Files) {
@@ -52,9 +55,7 @@ impl Session {
             if transaction.get::<Definition>(&key)?.is_none_or(|stored| stored.id != definition.id) {
                 return Err(overtaken());
             }
-            for (key, IgnoredAny) in transaction.scan(&definition.key(""))? {
-                transaction.delete(key);
-            }
+            definition.delete_keys(transaction)?;
             transaction.delete(&key);
             Ok(())
         })
@@ -69,9 +70,9 @@ impl Session {
     }
 
     /// Returns whether there was a table.
-    async fn purge(&self, name: &str, deleted: Option<&Definition>) -> Result<bool, Refused> {
+    pub(super) async fn purge(&self, name: &str, deleted: Option<Uuid>) -> Result<bool, Refused> {
         let may_read = |topic: &str| self.caller.authorise(Operation::Read, Resource::Topic(topic));
-        let outcome = tables::purge(&self.node, name, deleted.map(|it| it.id), &may_read).await;
+        let outcome = tables::purge(&self.node, name, deleted, &may_read).await;
         if outcome != Ok(false) {
             let doubt = if outcome.is_ok() { "" } else { " (not confirmed)" };
             self.caller.note_change(&format!("purged the table of delivery {name}{doubt}"));

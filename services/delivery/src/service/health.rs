@@ -102,7 +102,7 @@ fn of_share(slot: &Slot, now_ms: i64) -> Option<Trouble> {
     })
 }
 
-fn held_up(subject: &str, Obstacle { halt, since_ms, .. }: &Obstacle, now_ms: i64) -> Trouble {
+pub(super) fn held_up(subject: &str, Obstacle { halt, since_ms, .. }: &Obstacle, now_ms: i64) -> Trouble {
     Trouble {
         facts: Facts::default(),
         severity: if halt.is_final || age(*since_ms, now_ms) >= MAX_WAIT { Severity::Problem } else { Severity::Note },

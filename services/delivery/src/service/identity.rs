@@ -53,6 +53,11 @@ pub(super) async fn while_sole(node: &Node, work: impl Future<Output = Result<()
     }
 }
 
+/// The stop for a reason of [`step_back`].
+pub(super) fn stop_after_step_back(name: &str, cause: &str) -> Halt {
+    Halt::stop(cause, format!("make sure that no other cluster delivers there, and run `weir delivery resume {name}`"))
+}
+
 /// The reason why a delivery needs an operator's word, if the cluster has gone back in time since it last had one.
 pub(super) fn step_back(node: &Node, definition: &Definition) -> Option<&'static str> {
     let is_outside = definition.options.kind() == Ok(Kind::Table) && definition.options.has("to");

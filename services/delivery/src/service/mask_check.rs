@@ -16,14 +16,17 @@ use crate::source::{Sample, Sampler};
 
 /// Time for the sample and the schemas. A check that takes longer is left out, with a warning.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for all topics of a pattern.
+const PATTERN_TIMEOUT: Duration = Duration::from_secs(25);
 
 impl Session {
-    /// `old` is the delivery before `alter`. Returns warnings.
+    /// `old` is the delivery before `alter`. A path must fit any one of the `topics`. Returns warnings.
     pub(super) async fn check_masks(
         &self,
         old: Option<&Definition>,
         new: &Definition,
         settings: &Settings,
+        topics: &[String],
     ) -> Result<Vec<String>, Refused> {
         let mut notes = Vec::new();
         // Options whose secrets are lost cannot be compared, and must stay replaceable.
@@ -45,7 +48,21 @@ impl Session {
         } else {
             false
         };
-        let inspection = timeout(TIMEOUT, self.inspect(&new.topic, settings, takes_any_subject)).await;
+        let inspection = async {
+            let mut sample = Sample::default();
+            let mut declared = Vec::new();
+            for topic in topics {
+                let (more, fields) = self.inspect(topic, settings, takes_any_subject).await?;
+                sample.records += more.records;
+                sample.matched.extend(more.matched);
+                declared.push(fields);
+                if added.iter().all(|(index, ..)| sample.matched.contains(index)) {
+                    break;
+                }
+            }
+            Ok::<_, Halt>((sample, declared))
+        };
+        let inspection = timeout(if topics.len() > 1 { PATTERN_TIMEOUT } else { TIMEOUT }, inspection).await;
         let inspection =
             inspection.map_or_else(|_| Err("it takes too long".to_owned()), |it| it.map_err(|halt| halt.cause));
         let (sample, declared) = inspection.unwrap_or_else(|cause| {
@@ -55,7 +72,8 @@ impl Session {
         });
         let mut unmatched = Vec::new();
         for (index, option, path) in added.into_iter().filter(|(index, ..)| !sample.matched.contains(index)) {
-            declared.check(index, option, path).map_err(invalid)?;
+            let outcome = declared.iter().map(|fields| fields.check(index, option, path)).reduce(Result::or);
+            outcome.unwrap_or_else(|| Declared::default().check(index, option, path)).map_err(invalid)?;
             unmatched.push(format!("--{option} {}", path.escape_debug()));
         }
         if sample.records > 0 && !unmatched.is_empty() {

@@ -16,6 +16,7 @@
 //! | `mask_rules`, `mask_check` | the masks that are refused or warned of; their trial on schemas and records |
 //! | `commands`, `define`, `delete` | the commands and their rights; `create` and `alter`; `delete` |
 //! | `redrive`, `erase` | the commands of these names |
+//! | `patterns` | a delivery for each topic that matches a pattern |
 //!
 //! A change returns once all nodes follow it, or after 10 s with the names of the nodes that have not confirmed it. A
 //! pause gives the work in progress 4 s to finish. The other nodes take over from a killed or frozen node after 5 s.
@@ -31,6 +32,7 @@ mod identity;
 mod mask_check;
 mod mask_rules;
 mod member;
+mod patterns;
 mod redrive;
 mod restart;
 mod rules;

@@ -77,9 +77,7 @@ impl Runner {
                 store_instead(&self.node, definition, Definition { is_paused: true, ..definition.clone() }).await;
             }
         } else if let Some(cause) = step_back.filter(|_| definition.stop.is_none()) {
-            let name = &definition.name;
-            let next = format!("make sure that no other cluster delivers there, and run `weir delivery resume {name}`");
-            store_stop(&self.node, definition, Halt::stop(cause, next)).await;
+            store_stop(&self.node, definition, identity::stop_after_step_back(&definition.name, cause)).await;
         }
         loop {
             let found = topic::find(&self.client, &definition.topic).await.ok().flatten();

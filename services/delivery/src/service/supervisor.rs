@@ -17,6 +17,7 @@ use weir_protocol::clock::now_ms;
 use weir_protocol::ordered::Ordered;
 
 use super::board::{Board, Slot, View};
+use super::patterns::{self, Pattern};
 use super::runner::Runner;
 use super::{health, topic};
 use crate::halt::Halt;
@@ -28,9 +29,11 @@ const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 /// Runs until the node stops and all runners have ended.
 pub(super) async fn run(node: Arc<Node>, board: Arc<Board>, mut is_stopping: watch::Receiver<bool>) {
     let client = topic::quick_client(node.host.own_client());
+    let discovery = Box::pin(patterns::discover(node.clone(), board.clone(), client.clone()));
     let mut supervisor = Supervisor { node, board, client, orders: BTreeMap::new(), runners: JoinSet::new() };
     tokio::select! {
         () = supervisor.supervise() => {}
+        () = discovery => {}
         _ = is_stopping.wait_for(|is_stopping| *is_stopping) => {}
     }
     supervisor.orders.clear();
@@ -95,6 +98,7 @@ impl Supervisor {
 
     fn publish(&self, definitions: &[Definition]) -> Result<(), Halt> {
         let (mut holds, mut troubles) = (Vec::new(), Vec::new());
+        let patterns = Pattern::all(&self.node.state)?;
         for definition in definitions {
             let progress = Progress::load(&self.node.state, definition)?;
             let offsets = progress.positions.range(0..).map(|(&partition, position)| (partition, position.offset));
@@ -103,8 +107,12 @@ impl Supervisor {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
                 let fates = Fates::load(&self.node.state, definition)?;
                 troubles.extend(health::of_letters(definition, &progress, &fates, now_ms()));
-                troubles.extend(health::of_matches(definition, &NamedCounts::load(&self.node.state, definition)?));
+                let counts = NamedCounts::load(&self.node.state, definition)?;
+                troubles.extend(health::of_matches(&patterns::without_shared_masks(definition, &patterns), &counts));
             }
+        }
+        for pattern in patterns.iter().filter(|_| topic::is_first_broker(&self.client, &*self.node.host)) {
+            troubles.extend(patterns::troubles(&self.node, pattern, definitions, now_ms())?);
         }
         self.node.host.hold(holds);
         *self.board.shared_troubles.lock() = troubles;

@@ -111,5 +111,7 @@ async fn describe_one(
         misfits: progress.misfits.described(),
         partitions,
         silent_nodes: reports.missing.keys().map(|broker| broker.0).collect(),
+        topics: None,
+        parent: None,
     })
 }

@@ -8,6 +8,7 @@
 //! | `values` | reads single options, with their defaults and ranges |
 //! | `address`, `template` | URLs, which may hold a secret; the templates of `--prefix` and `--index` |
 //! | `records`, `access` | the options that targets share: the choice of records; places and credentials |
+//! | `pattern` | the options of a pattern of topics, and those of its children |
 //! | `table`, `files`, `calls`, `search` | the options of each target |
 
 mod access;
@@ -17,6 +18,7 @@ mod files;
 mod flag;
 mod kind;
 mod options;
+mod pattern;
 mod records;
 mod search;
 mod table;
@@ -32,8 +34,8 @@ pub use files::{Compression, FileFormat, FilesSettings, MAX_FOLDER_VALUE_BYTES};
 pub use flag::{Flag, Section, Takes};
 pub use kind::Kind;
 pub use options::{MAX_VALUE_BYTES, Options};
-pub(crate) use records::ANY_SUBJECT;
 pub use records::Start;
+pub(crate) use records::{ANY_SUBJECT, is_internal};
 pub use search::{DocumentId, SearchLogin, SearchSettings};
 pub use table::{CatalogLogin, CatalogSettings, Columns, NAMESPACE, OAuth, TableSettings};
 pub use template::{Field, Part, Template};
@@ -44,8 +46,9 @@ use weir_table::mask::Mask;
 use crate::filter::Filter;
 
 /// The table of all options, in the order of the help.
-pub const SECTIONS: [Section; 8] = [
+pub const SECTIONS: [Section; 9] = [
     kind::SECTION,
+    pattern::SECTION,
     records::SECTION,
     access::PLACE_SECTION,
     table::SECTION,
@@ -109,7 +112,8 @@ impl Settings {
         records::check_name(name)?;
         let kind = options.kind()?;
         options.check(kind)?;
-        let values = &Values(options);
+        let options = pattern::for_parsing(options)?;
+        let values = &Values(&options);
         let mask = records::mask(values)?;
         Ok(Self {
             from: records::start(values, kind)?,

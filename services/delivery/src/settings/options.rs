@@ -9,7 +9,7 @@ use weir_admin::text::quantity;
 use weir_protocol::ordered::Ordered;
 
 use super::records::HASH_KEY;
-use super::{Address, Flag, Kind, Takes, flag, flags};
+use super::{Address, Flag, Kind, Takes, flag, flags, pattern};
 
 /// Most bytes in the values of one option.
 pub const MAX_VALUE_BYTES: usize = 64 * 1024;
@@ -102,6 +102,7 @@ impl Options {
             }
         }
         self.check_masks(&altered)?;
+        pattern::check_change(self, &altered)?;
         Ok(altered)
     }
 

@@ -13,7 +13,7 @@ use crate::filter::Filter;
 pub(super) const HASH_KEY: &str = "hash-key-file";
 /// Longest name of a delivery. It leaves room for the names of its group and its dead-letter topic.
 pub(super) const MAX_NAME_BYTES: usize = 200;
-const MAX_TOPIC_BYTES: usize = 249;
+pub(super) const MAX_TOPIC_BYTES: usize = 249;
 /// The value of `--schema-subject` that stands for all subjects.
 pub(crate) const ANY_SUBJECT: &str = "*";
 const FORMATS: Takes = Takes::Choice(&["auto", "bytes", "string", "json", "int", "long", "double", "uuid"]);
@@ -105,7 +105,7 @@ pub(super) fn target_topic(values: &Values<'_>, name: &str, topic: &str) -> Resu
     Err(format!("{target} is {obstacle}: give another --to-topic"))
 }
 
-pub(super) fn is_internal(topic: &str) -> bool {
+pub(crate) fn is_internal(topic: &str) -> bool {
     topic.starts_with("__") || topic == SCHEMAS_TOPIC
 }
 

@@ -1,7 +1,7 @@
 use super::*;
 
 /// Reads `table interval=5s`.
-fn options(line: &str) -> Options {
+pub(super) fn options(line: &str) -> Options {
     let mut options = Options::default();
     for word in line.split_whitespace() {
         let (name, value) = word.split_once('=').map_or((word, None), |(name, value)| (name, Some(value.to_owned())));

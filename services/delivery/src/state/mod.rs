@@ -13,6 +13,7 @@
 //! | key | value |
 //! |---|---|
 //! | `delivery/NAME` | the definition; `revision` rises with each command, and `round` with each new start |
+//! | `pattern/NAME` | a pattern of topics: its definition, the ids of its children, and why a topic has none |
 //! | `job/ID/progress` | the round, each partition's offset and leader epoch, and the totals |
 //! | `job/ID/counts`, `job/ID/own-subjects` | the counts with names; the mark of a delivery that uses only its topic's schemas |
 //! | `job/ID/erasure` | the latest erasure: its outcome, and salted digests of its keys while it runs |

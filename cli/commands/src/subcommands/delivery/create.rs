@@ -11,7 +11,7 @@ use weir_delivery::api::{self, Create, Description, Status};
 use weir_delivery::settings::{Settings, Start, Target};
 
 use super::flags::Flags;
-use super::shown;
+use super::{pattern, shown};
 use crate::admin::deliveries::{failed, sql_name};
 use crate::connection::{ClusterOptions, candidates};
 use crate::error::CommandError;
@@ -29,13 +29,14 @@ const GRACE: Duration = Duration::from_secs(2);
     "weir delivery create orders --table",
     "weir delivery create orders --http https://shop.example/hook",
     "weir delivery create archive --topic orders --files --compression zstd",
+    "weir delivery create shop --topic-pattern 'shop.public.*' --table --upsert",
 ])]
 pub(super) struct Arguments {
     /// Its name, and by default that of its topic.
     #[arg(add = candidates::topics())]
     name: String,
     /// The topic to deliver.
-    #[arg(long, add = candidates::topics())]
+    #[arg(long, conflicts_with = "topic-pattern", add = candidates::topics())]
     topic: Option<String>,
     /// Longest wait for the first delivered records or the first error.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = quantity::duration)]
@@ -57,6 +58,9 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
         api::create(&client, Create { name: name.clone(), topic: topic.clone(), options: options.clone() }).await;
     let created = created.map_err(|error| failed(format!("create delivery {name}"), error))?;
     shown::print_change(&created, "created", "exists already with these options", cluster.output)?;
+    if options.is_pattern() {
+        return pattern::after_create(&client, &name, wait, cluster.output).await;
+    }
     let tell = |line: &str| if cluster.output == Format::Table { output::print(line) } else { Ok(()) };
     if created.name != name {
         tell(&format!("the name {name} is taken by a delivery to another kind of target"))?;

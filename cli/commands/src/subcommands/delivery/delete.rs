@@ -20,7 +20,7 @@ pub(super) struct Arguments {
     /// Their names.
     #[arg(required = true, add = candidates::deliveries())]
     names: Vec<String>,
-    /// Delete the table too, also that of a delivery which was deleted earlier.
+    /// Delete the table too, or all tables of a pattern; also the table of a delivery which was deleted earlier.
     #[arg(long)]
     purge: bool,
     /// Succeed if a delivery does not exist.
@@ -32,7 +32,8 @@ pub(super) struct Arguments {
 
 /// Deletes every delivery that can be deleted, and reports the failures at the end.
 pub(super) async fn run(client: &Client, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let data = if arguments.purge { "and the table with all its rows" } else { "but keep the delivered data" };
+    let data =
+        if arguments.purge { "and every table that it feeds, with all rows" } else { "but keep the delivered data" };
     arguments.confirmation.ask(&format!("delete delivery {}, {data}?", arguments.names.join(", ")))?;
     let (mut deletions, mut notes) = (Deletions::of("delivery"), Vec::new());
     for name in &arguments.names {

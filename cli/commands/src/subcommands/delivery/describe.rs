@@ -5,6 +5,7 @@ use weir_client::Client;
 use weir_delivery::api::{self, Description, Status};
 use weir_delivery::settings::{self, Options, Takes};
 
+use super::pattern;
 use super::shown::{self, Shown};
 use crate::admin::deliveries::failed;
 use crate::error::CommandError;
@@ -16,7 +17,8 @@ pub(super) async fn run(client: &Client, name: &str, format: Format) -> Result<(
     match format {
         Format::Json => output::print_json(&Shown::from(delivery)),
         Format::Table => {
-            let mut sections = vec![head(delivery), partitions(delivery)];
+            let mut sections =
+                vec![head(delivery), delivery.topics.as_deref().map_or_else(|| partitions(delivery), pattern::table)];
             sections.extend(matches(delivery));
             sections.push(options(&delivery.options));
             output::print(&sections.join("\n\n"))
@@ -26,11 +28,13 @@ pub(super) async fn run(client: &Client, name: &str, format: Format) -> Result<(
 
 fn head(delivery: &Description) -> String {
     let Description { name, topic, owner, status, .. } = delivery;
+    let source = if delivery.topics.is_some() { "each topic that matches" } else { "topic" };
     let mut lines = vec![
         format!("delivery {name} is {}", status.name()),
-        format!("from topic {topic} to {}, with the rights of {owner}", shown::destination(delivery)),
+        format!("from {source} {topic} to {}, with the rights of {owner}", shown::destination(delivery)),
         shown::totals(delivery),
     ];
+    lines.extend(delivery.parent.as_ref().map(|parent| format!("it belongs to the pattern of delivery {parent}")));
     lines.extend(delivery.advanced_ms.map(|time_ms| format!("it last advanced {} ago", shown::age(time_ms))));
     lines.extend(delivery.redrive.as_ref().map(shown::redrive));
     if let Some(erasure) = &delivery.erasure {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `flags` | the options of `create` and `alter`, made from the deliveries' table |
 //! | `shown` | a delivery and its changes as text and as JSON |
+//! | `pattern` | the topics of a pattern |
 //! | `create`, `list`, `describe`, `alter`, `redrive`, `erase`, `delete` | one action each |
 
 mod alter;
@@ -13,6 +14,7 @@ mod describe;
 mod erase;
 mod flags;
 mod list;
+mod pattern;
 mod redrive;
 mod shown;
 

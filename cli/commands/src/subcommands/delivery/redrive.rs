@@ -61,7 +61,20 @@ impl Failure for RedriveError {
     }
 }
 
+/// Redrives a delivery, or the children of a pattern one after the other.
 pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -> Result<(), CommandError> {
+    let Some(topics) = api::describe(client, &arguments.name).await.ok().and_then(|it| it.topics) else {
+        return run_one(client, arguments, format).await;
+    };
+    let mut failures = Vec::new();
+    for name in topics.into_iter().filter(|topic| !topic.is_excluded).filter_map(|topic| topic.delivery) {
+        output::remark(&format!("delivery {name}:"));
+        failures.extend(run_one(client, Arguments { name, ..arguments }, format).await.err());
+    }
+    CommandError::all(failures)
+}
+
+async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Result<(), CommandError> {
     let Arguments { name, dry_run, stop, wait } = arguments;
     let action = if dry_run {
         RedriveAction::DryRun

@@ -58,14 +58,16 @@ pub(crate) async fn redrive(visit: &Visit) -> Result<Reply, Problem> {
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
     let delivery = find(visit).await?;
+    let tables = if delivery.topics.is_some() { "tables" } else { "table" };
+    let label = format!("Delete the {tables} too");
     let fields = html! {
         p { "The topic, the dead letters and the delivered records stay." }
-        @if delivery.options.has(Kind::Table.name()) { (Field::new(visit, "purge", "Delete the table too").checkbox()) }
+        @if delivery.options.has(Kind::Table.name()) { (Field::new(visit, "purge", &label).checkbox()) }
     };
     let name = &delivery.name;
     let command = Command::new("delivery delete").word(name);
     let plan = if visit.field("purge").is_some() {
-        Plan::new(true, command.flag("purge")).destroys(format!("Delete {name} and all rows of its table for good."))
+        Plan::new(true, command.flag("purge")).destroys(format!("Delete {name} and all rows of its {tables} for good."))
     } else {
         Plan::new(false, command).destroys(format!("Delete {name} with its options and its position in the topic."))
     };

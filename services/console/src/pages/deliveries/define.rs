@@ -20,7 +20,7 @@ pub(crate) async fn create(visit: &Visit) -> Result<Reply, Problem> {
         div { (parts::choices("Target", targets)) }
         (Field::hidden(visit, "target"))
         div.row {
-            (Field::new(visit, "topic", "Topic").hint("The delivery reads it with your rights.").required().text())
+            (Field::new(visit, "topic", "Topic").hint("The delivery reads it with your rights. Leave it empty for a --topic-pattern.").text())
             (Field::new(visit, "name", "Name").example("that of the topic").text())
         }
         (options.show())
@@ -35,9 +35,14 @@ pub(crate) async fn create(visit: &Visit) -> Result<Reply, Problem> {
 }
 
 fn creation(visit: &Visit, fields: &OptionFields<'_>) -> Result<Plan<Create>, Problem> {
-    let topic = visit.field("topic").ok_or_else(|| Problem::input("Name the topic."))?.trim();
-    let name = visit.field("name").map(str::trim);
-    let (name, topic, options) = (name.unwrap_or(topic), name.map(|_| topic.to_owned()), fields.set());
+    let options = fields.set();
+    let (name, topic) = match ["name", "topic"].map(|field| visit.field(field).map(str::trim)) {
+        [Some(name), None] if options.is_pattern() => (name, None),
+        _ if options.is_pattern() => return Err(Problem::input("For a --topic-pattern, give a name and no topic.")),
+        [Some(name), Some(topic)] => (name, Some(topic.to_owned())),
+        [None, Some(topic)] => (topic, None),
+        [_, None] => return Err(Problem::input("Name the topic.")),
+    };
     if !options.has(fields.kind.name()) {
         return Err(Problem::input(format_args!("Fill in --{}.", fields.kind.name())));
     }

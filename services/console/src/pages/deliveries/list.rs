@@ -3,7 +3,7 @@
 use maud::Render;
 use weir_delivery::api::{self, Description};
 
-use super::{can_change, status, target};
+use super::{can_change, source, status, target};
 use crate::pages::groups::cells;
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Listing, Page, figures, parts};
@@ -12,7 +12,7 @@ use crate::visit::Visit;
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let deliveries = api::list(visit.client()).await?;
     let name = |it: &Description| parts::named(visit.link("deliveries"), &it.name);
-    let topic = |it: &Description| parts::named(visit.link("topics"), &it.topic);
+    let topic = |it: &Description| source(visit, it);
     let records = |it: &Description| figures::count(it.counts.records);
     let letters = |it: &Description| figures::count(it.counts.dead_letters);
     let listing = Listing::new(visit, "deliveries", &deliveries)

@@ -22,7 +22,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use crate::link::Link;
 use crate::problem::Problem;
-use crate::ui::{Form, Page, Reply, Tone, parts};
+use crate::ui::{Form, Page, Reply, Tone, parts, text};
 use crate::visit::Visit;
 
 /// Whether the user is offered the forms.
@@ -59,14 +59,26 @@ fn outcome(changed: &Changed, next: Link) -> Reply {
     Page::new(&changed.name).content(content).into()
 }
 
+/// A link to the topic, or the globs of a pattern.
+fn source(visit: &Visit, delivery: &Description) -> Markup {
+    if delivery.topics.is_some() {
+        return html! { code { (text::name(&delivery.topic)) } };
+    }
+    parts::named(visit.link("topics"), &delivery.topic)
+}
+
 fn status(delivery: &Description) -> Markup {
-    let tone = match delivery.status {
+    badge(delivery.status)
+}
+
+fn badge(status: Status) -> Markup {
+    let tone = match status {
         Status::Starting | Status::Paused => Tone::Plain,
         Status::Running => Tone::Good,
         Status::Waiting => Tone::Warning,
         Status::Stopped => Tone::Bad,
     };
-    parts::badge(tone, delivery.status.name())
+    parts::badge(tone, status.name())
 }
 
 fn label(kind: Kind) -> &'static str {

@@ -55,7 +55,10 @@ impl OptionFields<'_> {
     }
 
     fn offers(&self, flag: &Flag) -> bool {
-        flag.kinds.contains(&self.kind) && (self.present.is_none() || !flag.fixed_for.contains(&self.kind))
+        let can_alter = |present: &Options| {
+            !flag.fixed_for.contains(&self.kind) && (present.is_pattern() || !flag.selects_topics())
+        };
+        flag.kinds.contains(&self.kind) && self.present.is_none_or(can_alter)
     }
 
     fn is_present(&self, flag: &Flag) -> bool {

@@ -2,11 +2,11 @@
 
 use maud::{Markup, html};
 use weir_client::host::Resource;
-use weir_delivery::api::{Description, MatchCount, Obstacle, PartitionProgress, Status};
+use weir_delivery::api::{Description, MatchCount, Obstacle, PartitionProgress, PatternTopic, Status};
 use weir_delivery::settings::{self, Takes};
 use weir_protocol::acl::Operation;
 
-use super::{can_change, find, home, status, target};
+use super::{badge, can_change, find, home, source, status, target};
 use crate::pages::groups::cells;
 use crate::problem::Problem;
 use crate::ui::{Column, Listing, Page, Tone, figures, parts, text};
@@ -21,12 +21,13 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         visit.note_gap(format!("Broker {node} has not answered, so the state of its partitions is missing."));
     }
     let (can_change, rests) = (can_change(visit), matches!(delivery.status, Status::Paused | Status::Stopped));
+    let has_letters = delivery.counts.dead_letters > 0 && delivery.topics.is_none();
     let page = Page::new(&delivery.name)
         .below("Deliveries", visit.link("deliveries"))
         .remark(status(delivery))
         .button(can_change && rests, "Resume", home(visit).join("resume"))
         .button(can_change && !rests, "Pause", home(visit).join("pause"))
-        .button(can_change && !rests && delivery.counts.dead_letters > 0, "Redrive", home(visit).join("redrive"))
+        .button(can_change && !rests && has_letters, "Redrive", home(visit).join("redrive"))
         .button(can_change, "Alter", home(visit).join("alter"))
         .button(can_change, "Delete", home(visit).join("delete"));
     Ok(page.refreshed().content(html! {
@@ -41,7 +42,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             (parts::section("Values that fit no column", html! { ul { @for it in &delivery.misfits { li { (it.to_string()) } } } }))
         }
         (parts::section("Definition", definition(visit, delivery)))
-        (partitions(visit, delivery))
+        @if let Some(all) = &delivery.topics { (topics(visit, all)) } @else { (partitions(visit, delivery)) }
     }))
 }
 
@@ -58,7 +59,7 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
     let Description { counts, dead_letter_topic, .. } = delivery;
     let advanced = html! { @if let Some(ms) = delivery.advanced_ms { "advanced " (figures::ago(ms)) } };
     let letters = html! {
-        @if counts.dead_letters > 0 && visit.caller.may(Operation::Read, Resource::Topic(dead_letter_topic)) {
+        @if counts.dead_letters > 0 && delivery.topics.is_none() && visit.caller.may(Operation::Read, Resource::Topic(dead_letter_topic)) {
             a href=(visit.link("topics").join(dead_letter_topic).join("dead-letters")) { "Show their causes" }
         }
     };
@@ -88,7 +89,8 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
     let code = |value: &str| html! { code { (text::line(value.as_bytes(), MAX_OPTION_BYTES)) } };
     html! {
         dl.facts {
-            (parts::fact("Topic", parts::named(visit.link("topics"), &delivery.topic)))
+            (parts::fact("Topic", source(visit, delivery)))
+            @if let Some(parent) = &delivery.parent { (parts::fact("Pattern", parts::named(visit.link("deliveries"), parent))) }
             (parts::fact("Target", target(delivery)))
             @if let Some(place) = &delivery.place { (parts::fact("Location", code(place))) }
             (parts::fact("Runs as", text::name(&delivery.owner)))
@@ -100,6 +102,24 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
             }
         }
     }
+}
+
+fn topics(visit: &Visit, topics: &[PatternTopic]) -> Markup {
+    type Row = PatternTopic;
+    let delivery =
+        |it: &Row| html! { @if let Some(name) = &it.delivery { (parts::named(visit.link("deliveries"), name)) } };
+    let listing = Listing::new(visit, "topics", topics)
+        .column(Column::text("Topic", |it: &Row| parts::named(visit.link("topics"), &it.topic)))
+        .column(Column::text("Delivery", delivery))
+        .column(Column::text("State", |it: &Row| badge(it.status)).sorted_by(|it| it.status.name()))
+        .column(Column::number("Delivered", |it: &Row| figures::count(it.counts.records)).minor())
+        .column(Column::number("Dead letters", |it: &Row| figures::count(it.counts.dead_letters)).minor())
+        .column(Column::number("Lag", |it: &Row| cells::count(it.lag)).sorted_by(|it| it.lag))
+        .column(
+            Column::text("Remarks", |it: &Row| html! { (text::line(it.remarks().as_bytes(), MAX_OPTION_BYTES)) })
+                .minor(),
+        );
+    parts::section("Topics", listing)
 }
 
 fn partitions(visit: &Visit, delivery: &Description) -> Markup {
