@@ -143,6 +143,16 @@ def test_no_table_gets_the_rows_of_two_topics(laptop):
     shop.has_ids("A", [4, 5, 6])
 
 
+def test_a_change_overtakes_the_creation_of_the_children_and_reaches_them_all(laptop):
+    shop, stems = Shop(laptop), [f"t{n}" for n in range(30)]
+    for stem in stems:
+        laptop.weir("topic", "create", shop.topic(stem))
+    shop.create("--table")
+    shop.command("alter", "--omit", "email", "--interval", "1m")
+    shop.has_states(dict.fromkeys(stems, "running"))
+    assert [it["options"]["omit"] for it in laptop.json("delivery", "list", shop.name)] == [["email"]] * 31
+
+
 def test_a_mask_must_fit_one_of_the_schemas(laptop):
     shop = Shop(laptop)
     for stem, field in {"customers": "email", "orders": "total"}.items():

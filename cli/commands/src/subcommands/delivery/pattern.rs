@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use weir_client::Client;
 use weir_delivery::api::{self, PatternTopic, Status};
 
@@ -10,7 +10,7 @@ use super::shown;
 use crate::error::CommandError;
 use crate::output::{self, Format, numbers, or_dash, words};
 
-/// Each description asks all nodes about all children.
+/// The least pause between descriptions. Each asks all nodes about all children, so a slow one lengthens the pause.
 const POLL: Duration = Duration::from_millis(300);
 
 pub(super) fn table(topics: &[PatternTopic]) -> String {
@@ -42,12 +42,13 @@ pub(super) async fn after_create(
     let mut latest = None;
     let watch = async {
         loop {
+            let began = Instant::now();
             if let Ok(pattern) = api::describe(client, name).await
                 && !latest.insert(pattern).topics.iter().flatten().any(is_busy)
             {
                 return;
             }
-            sleep(POLL).await;
+            sleep(POLL.max(began.elapsed() * 4)).await;
         }
     };
     // The pattern exists, however the wait ends.

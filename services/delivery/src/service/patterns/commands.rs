@@ -60,7 +60,23 @@ impl Session {
                 "delivery {name} has a pattern of topics: name the delivery of one topic, {name}.TOPIC"
             ))),
         };
+        let has_lost_race = changed.as_ref().is_err_and(|refused| *refused == overtaken());
+        if has_lost_race || pattern.held_ms.is_some() {
+            self.hold_children(name, has_lost_race.then(now_ms)).await;
+        }
         changed.map(Some)
+    }
+
+    /// Suspends or continues the creation of children. A command would otherwise lose each race until the last is created.
+    async fn hold_children(&self, name: &str, held_ms: Option<i64>) {
+        let update = self.node.state.update(|transaction| {
+            if let Some(stored) = transaction.get::<Pattern>(&Pattern::key_of(name))? {
+                Pattern { held_ms, ..stored }.store(transaction);
+            }
+            Ok(())
+        });
+        // A hold ends by itself.
+        let _ = update.await;
     }
 
     /// A delivery of the same name, which only an earlier release can create, hides the pattern.

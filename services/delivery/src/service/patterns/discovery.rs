@@ -72,7 +72,7 @@ impl Discovery<'_> {
         }
         self.attempts.retain(|_, at| at.elapsed() < ATTEMPT_MEMORY);
         let mut patterns = Pattern::all(&self.node.state)?;
-        patterns.retain(|pattern| !pattern.is_deleted);
+        patterns.retain(|pattern| !pattern.is_deleted && !pattern.is_held(now_ms()));
         let definitions = Definition::all(&self.node.state)?;
         let topics = eligible_topics(self.node, &definitions).await?;
         for pattern in &patterns {
@@ -175,6 +175,9 @@ impl Session {
         let checked = writers(&known);
         self.change(&line, &|transaction| {
             let mut stored = pattern.reread(transaction)?;
+            if stored.is_held(now_ms()) {
+                return Err(overtaken());
+            }
             insert(transaction, &child, &checked)?;
             stored.children.insert(topic.to_owned(), child.id);
             stored.rejected.remove(topic);

@@ -21,6 +21,8 @@ use crate::state::{State, Transaction};
 pub(super) const PATTERNS: &str = "pattern/";
 /// The most topics of a pattern. It leaves room for other deliveries within the cluster's limit.
 pub(super) const MAX_TOPICS: usize = 150;
+/// The longest time for which a command keeps new children away.
+const HOLD_MS: u64 = 60_000;
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(in crate::service) struct Pattern {
@@ -34,11 +36,20 @@ pub(in crate::service) struct Pattern {
     pub(super) obstacle: Option<Obstacle>,
     /// Whether its deletion has begun.
     pub(super) is_deleted: bool,
+    /// The time at which a command has lost a race against a new child. Only its progress depends on this.
+    pub(super) held_ms: Option<i64>,
 }
 
 impl Pattern {
     pub(super) fn new(definition: Definition) -> Self {
-        Self { definition, children: BTreeMap::new(), rejected: BTreeMap::new(), obstacle: None, is_deleted: false }
+        Self {
+            definition,
+            children: BTreeMap::new(),
+            rejected: BTreeMap::new(),
+            obstacle: None,
+            is_deleted: false,
+            held_ms: None,
+        }
     }
 
     pub(in crate::service) fn key_of(name: &str) -> String {
@@ -58,6 +69,11 @@ impl Pattern {
 
     pub(super) fn store(&self, transaction: &mut Transaction<'_>) {
         transaction.put(Self::key_of(&self.definition.name), self);
+    }
+
+    /// Whether new children wait for a command.
+    pub(super) fn is_held(&self, now_ms: i64) -> bool {
+        self.held_ms.is_some_and(|held_ms| held_ms.abs_diff(now_ms) < HOLD_MS)
     }
 
     pub(super) fn child_name(&self, topic: &str) -> String {
