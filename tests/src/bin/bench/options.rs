@@ -47,7 +47,7 @@ pub(crate) struct Options {
     /// Megabytes that Apache Kafka handles before it is measured: its first minute is not its steady state.
     #[arg(long, default_value_t = 2000)]
     pub(crate) kafka_warm_up_megabytes: u64,
-    /// Keys in the log of `many-keys` (100,000,000 take 5 GB of disk, and as much again while they are cleaned).
+    /// Keys in the log of `many-keys` (100,000,000 take 5 GB of disk, and as much again while they are cleaned), and in `mirror`.
     #[arg(long)]
     pub(crate) keys: Option<u64>,
     /// Commits in `committed-offsets` (a day of 1,000 a second has 86,400,000).
@@ -178,7 +178,7 @@ pub(crate) enum Scenario {
     Console,
     /// A search through uncompressed records, and 1,000 records/s beside it.
     Search,
-    /// The next five together.
+    /// The next six together.
     Deliveries,
     /// Time until a record is in a table.
     TableDelay,
@@ -186,6 +186,8 @@ pub(crate) enum Scenario {
     TableCpu,
     /// A table of 100 partitions over many commits, and in a catch-up: files and memory.
     TableDay,
+    /// A mirror of 10 million keys under random updates: CPU, memory, and a scan by DuckDB.
+    Mirror,
     /// 1,000 records/s one at a time, beside a table that catches up and without one.
     BesideTable,
     /// Time until a record reaches an HTTP endpoint.
@@ -238,7 +240,7 @@ impl Options {
     pub(crate) fn asks_for(&self, scenario: Scenario) -> bool {
         use Scenario as S;
         let family = match scenario {
-            S::TableDelay | S::TableCpu | S::TableDay | S::BesideTable | S::Calls => S::Deliveries,
+            S::TableDelay | S::TableCpu | S::TableDay | S::Mirror | S::BesideTable | S::Calls => S::Deliveries,
             S::GrowthPartitions | S::GrowthReplicas | S::GrowthConnections | S::GrowthReaders => S::Growth,
             _ => scenario,
         };
@@ -299,6 +301,11 @@ impl Options {
     /// Keys in the log of `many-keys`, by default more than the cleaner's memory holds.
     pub(crate) fn keys(&self) -> u64 {
         self.keys.unwrap_or(if self.quick { 5_000_000 } else { 20_000_000 })
+    }
+
+    /// Keys in `mirror`.
+    pub(crate) fn mirror_keys(&self) -> u64 {
+        self.keys.unwrap_or(if self.quick { 200_000 } else { 10_000_000 })
     }
 
     /// Commits in `committed-offsets`.

@@ -50,7 +50,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 66] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 67] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     // These three measure both brokers in turns.
     (Scenario::Loads, "loads", loads::plain, false),
@@ -106,6 +106,7 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 66] = [
     (Scenario::TableDelay, "from a record to its row", deliveries::delay::measure, false),
     (Scenario::TableCpu, "Avro and JSON into Parquet", deliveries::cpu::measure, false),
     (Scenario::TableDay, "a table of 100 partitions", deliveries::day::measure, false),
+    (Scenario::Mirror, "a mirror under random updates", deliveries::mirror::measure, false),
     (Scenario::BesideTable, "produce beside a table that catches up", deliveries::beside_load::measure, false),
     (Scenario::Calls, "from a record to its call", deliveries::calls::measure, false),
     (Scenario::Link, "a link, beside MirrorMaker 2", link::measure, false),

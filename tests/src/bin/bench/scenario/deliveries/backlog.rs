@@ -1,5 +1,6 @@
 //! Prepared batches of orders, which are written in a circle.
 
+use std::collections::BTreeMap;
 use std::io;
 
 use bytes::Bytes;
@@ -27,6 +28,7 @@ pub(super) struct Backlog {
     wire: Wire,
     partitions: usize,
     sent_batches: usize,
+    keyed_records: usize,
     /// The size of the values that were written.
     pub(super) bytes: u64,
 }
@@ -50,6 +52,7 @@ impl Backlog {
             wire: subject.wire()?,
             partitions: partitions as usize,
             sent_batches: 0,
+            keyed_records: 0,
             bytes: 0,
         })
     }
@@ -66,8 +69,28 @@ impl Backlog {
         Ok(())
     }
 
+    /// Writes the next order for each of these numbers, as its key. A key has one partition.
+    pub(super) fn write_keys(&mut self, keys: impl Iterator<Item = u64>) -> io::Result<()> {
+        let mut keys = keys.peekable();
+        while keys.peek().is_some() {
+            let mut batches = BTreeMap::new();
+            let time_ms = now_ms();
+            for key in keys.by_ref().take(self.partitions * RECORDS_PER_BATCH) {
+                let partition = (key % self.partitions as u64) as i32;
+                let batch = batches.entry(partition).or_insert_with(|| BatchBuilder::new(Codec::None));
+                let value = &self.values[self.keyed_records % self.values.len()];
+                batch.append(time_ms, Some(key.to_string().as_bytes()), Some(value), &[]).map_err(io::Error::other)?;
+                self.keyed_records += 1;
+            }
+            for (partition, batch) in batches {
+                produce(&mut self.wire, partition, batch.build().map_err(io::Error::other)?.freeze())?;
+            }
+        }
+        Ok(())
+    }
+
     pub(super) fn records(&self) -> u64 {
-        (self.sent_batches * RECORDS_PER_BATCH) as u64
+        (self.sent_batches * RECORDS_PER_BATCH + self.keyed_records) as u64
     }
 }
 

@@ -6,6 +6,7 @@ use std::io;
 use weir_schema::Format;
 use weir_tests::usage;
 
+use super::MIB;
 use super::backlog::Backlog;
 use super::table::Table;
 use crate::pace::Pace;
@@ -16,7 +17,6 @@ use crate::subject::Subject;
 const PARTITIONS: u32 = 100;
 const INTERVAL_S: u64 = 1;
 const STEPS_PER_INTERVAL: u64 = 10;
-const MIB: f64 = (1 << 20) as f64;
 
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let mut subject = Subject::start(measured, bench.work_dir, &[])?;

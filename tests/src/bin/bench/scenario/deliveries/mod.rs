@@ -6,6 +6,7 @@ pub(super) mod calls;
 pub(super) mod cpu;
 pub(super) mod day;
 pub(super) mod delay;
+pub(super) mod mirror;
 mod table;
 
 use std::io;
@@ -15,6 +16,7 @@ use weir_tests::process::output_of;
 use weir_tests::weir;
 
 const TOPIC: &str = "orders";
+const MIB: f64 = (1 << 20) as f64;
 /// The longest wait for a delivery's next sign of progress.
 const PATIENCE: Duration = Duration::from_secs(120);
 
