@@ -19,8 +19,9 @@ use crate::letters::Letters;
 use crate::position::Positions;
 use crate::source::{Chunk, Source};
 
-/// The job's memory goes in equal parts to the source, to two buffers, and to the files of a flush.
-const MEMORY_PARTS: usize = 4;
+/// Two buffers and the files of a flush take one part of the job's memory each. The rest is for the source, and for the
+/// blocks that growing columns leave with the allocator.
+const MEMORY_PARTS: usize = 6;
 /// The longest time until an idle job notices that its table was dropped or rolled back.
 const MAX_IDLE: Duration = Duration::from_secs(120);
 

@@ -54,7 +54,10 @@ impl Rewrite<'_> {
         let failed = |cause: ParquetError| Halt::wait(cause, "see the node's log");
 
         let mut merge = Merge::new(base.schema()).map_err(failed)?;
-        for some in self.inputs.chunks_mut(((total.bytes / largest_bytes) as usize).clamp(1, MAX_REQUESTS)) {
+        merge.reserve(total.bytes.min(target_bytes(table)) as usize);
+        // The merge holds some earlier inputs too.
+        let at_once = (target_bytes(table) / 4 / largest_bytes) as usize;
+        for some in self.inputs.chunks_mut(at_once.clamp(1, MAX_REQUESTS)) {
             let reads: Vec<_> = some.iter().map(|input| store.get(input.url, input.size.bytes)).collect();
             let contents = try_join_all(reads).await?;
             for (input, content) in some.iter_mut().zip(contents) {

@@ -2,7 +2,7 @@
 
 use parquet::data_type::{ByteArray, ByteArrayType, Int64Type};
 
-use super::{Codec, ParquetError, Projection, RowSet, Written, output};
+use super::{Codec, ColumnStats, ParquetError, Projection, RowSet, Written, output};
 use crate::types::{Field, Primitive, Schema, Type};
 
 /// The field id of the data file's URL.
@@ -37,13 +37,14 @@ pub fn write_deletes(url: &str, rows: &RowSet) -> Result<Written, ParquetError> 
         column.typed::<Int64Type>().write_batch(&Vec::from_iter(positions.by_ref().take(step)), None, None)?;
     }
     column.close()?;
-    group.close()?;
+    let size_bytes = group.close()?.column(0).compressed_size() as u64;
 
     let mut written = output::finish(output, &schema)?;
     // Engines find the data file by equal bounds, so these are not shortened.
-    let stats = written.columns.entry(DELETED_FILE_ID).or_default();
-    stats.lower = Some(url.into());
-    stats.upper = Some(url.into());
+    let bound = Some(Vec::from(url));
+    let stats =
+        ColumnStats { size_bytes, values: rows.len(), nulls: 0, nans: None, lower: bound.clone(), upper: bound };
+    written.columns.insert(DELETED_FILE_ID, stats);
     Ok(written)
 }
 

@@ -48,6 +48,11 @@ impl Merge {
         Ok(Self { schema: schema.clone(), output: output::begin(schema, Codec::Zstd)?, waiting: Waiting::default() })
     }
 
+    /// Makes room for an output of about this size, so that it is not copied again and again while it grows.
+    pub fn reserve(&mut self, bytes: usize) {
+        self.output.inner_mut().reserve(bytes + bytes / 8);
+    }
+
     /// Adds the rows of a file. After an error the merge must be dropped.
     pub fn add(&mut self, file: Bytes) -> Result<(), ParquetError> {
         self.add_without(file, RowSet::default())

@@ -10,6 +10,7 @@ use parquet::file::properties::{EnabledStatistics, WriterProperties};
 use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::SchemaDescriptor;
 
+use super::deletes::{DELETED_FILE_ID, DELETED_POSITION_ID};
 use super::{ColumnStats, ParquetError, checksum, schema, stats};
 use crate::types::{Physical, Schema, names};
 
@@ -55,10 +56,16 @@ pub(super) fn begin(schema: &Schema, codec: Codec) -> Result<Output, ParquetErro
     let message = schema::message(schema)?;
     let columns = SchemaDescriptor::new(message.clone());
     for (leaf, column) in schema.leaves().iter().zip(columns.columns()) {
-        let is_unique = [names::OFFSET, names::TIMESTAMP, names::VALUE].contains(&leaf.path[0].source());
+        let is_unique = [names::OFFSET, names::TIMESTAMP, names::VALUE].contains(&leaf.path[0].source())
+            || leaf.id == DELETED_POSITION_ID;
         // Java's writer of Parquet 1 gives values of fixed length no dictionary, so readers may not expect one.
         if is_unique || matches!(leaf.primitive.physical(), Physical::Fixed(_)) {
             properties = properties.set_column_dictionary_enabled(column.path().clone(), false);
+        }
+        // Bounds take two comparisons for each value. No engine filters by the leaves in lists and maps, and the URLs in a
+        // delete file are all equal.
+        if leaf.id == DELETED_FILE_ID || leaf.path.iter().any(|field| field.kind.is_repeated()) {
+            properties = properties.set_column_statistics_enabled(column.path().clone(), EnabledStatistics::None);
         }
     }
     Ok(Output::new(Vec::new(), message, properties.build().into())?)

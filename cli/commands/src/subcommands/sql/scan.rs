@@ -78,10 +78,10 @@ fn live_rows(files: &[FileWithDeletes], columns: &[Field]) -> Result<String, Str
     if !others.is_empty() {
         let targets =
             others.iter().enumerate().flat_map(|(index, it)| it.deletes.iter().map(move |_| index.to_string()));
+        // In an anti join, DuckDB would take the data files for the smaller side, and hold all their rows in memory.
         parts.push(format!(
-            "SELECT * EXCLUDE (file, pos) FROM (SELECT *, file_index::BIGINT AS file, file_row_number AS pos {}) \
-             ANTI JOIN (SELECT [{}][file_index::BIGINT + 1] AS file, pos \
-             FROM read_parquet([{}], hive_partitioning = false)) USING (file, pos)",
+            "{} WHERE (file_index::BIGINT << 40) + file_row_number NOT IN \
+             (SELECT ([{}][file_index::BIGINT + 1]::BIGINT << 40) + pos FROM read_parquet([{}], hive_partitioning = false))",
             read(&others)?,
             joined(targets),
             paths(others.iter().flat_map(|file| &file.deletes))?
