@@ -14,31 +14,34 @@ const REASONS_OF_INDEX: [&str; 5] =
 const REASON_OF_DATA_STREAM: &str = "only write ops";
 /// An ingest pipeline refuses a document with this error, under the status 500.
 const REFUSAL_OF_PIPELINE: &str = "fail_processor_exception";
+const VERSION_CONFLICT: &str = "version_conflict_engine_exception";
 const OUTRANKED: &str = "version conflict: another writer or partition has given this key a higher version in the index; \
                          stop that writer, then outrank it with `weir delivery alter --from`";
+const UNEXPLAINED: &str = "the index answers 409 without its version of the document, which may or may not be this record";
 
 pub(super) struct Answer {
     pub(super) verdicts: Vec<Verdict>,
-    /// Whether the index had the same or a later version of any document.
-    pub(super) has_conflict: bool,
-    /// The place in the batch of each such document whose version the index has named, with that version.
-    pub(super) versions: Vec<(usize, i64)>,
+    /// The place in the batch of each key that has met a conflict, with the version that the index has named. These are
+    /// refused, unless [`Self::accept_repetitions`] finds that the index has them.
+    pub(super) conflicts: Vec<(usize, i64)>,
 }
 
 impl Answer {
     /// `None` unless `body` has a status for each of `records`.
     pub(super) fn read(body: &[u8], records: usize) -> Option<Self> {
-        let mut answer = Self { verdicts: Vec::with_capacity(records), has_conflict: false, versions: Vec::new() };
+        let mut answer = Self { verdicts: Vec::with_capacity(records), conflicts: Vec::new() };
         let mut waiting = None;
         for item in Json::parse(body)?.get("items")?.items().take(records + 1) {
             let (action, result) = item.members().next()?;
             let status = result.get("status")?.text().parse().ok()?;
-            answer.has_conflict |= status == 409;
-            if status == 409 {
-                answer.versions.extend(current_version(result).map(|version| (answer.verdicts.len(), version)));
-            }
             let action = action.as_str()?;
-            let verdict = verdict(&action, status, result.get("error"));
+            let verdict = match status {
+                409 if let Some(version) = current_version(result).filter(|_| action != "create") => {
+                    answer.conflicts.push((answer.verdicts.len(), version));
+                    Verdict::Refused(OUTRANKED.to_owned())
+                }
+                _ => verdict(&action, status, result.get("error")),
+            };
             if matches!(verdict, Verdict::Later(_)) {
                 waiting.get_or_insert_with(|| verdict.clone());
             }
@@ -48,12 +51,11 @@ impl Answer {
         (answer.verdicts.len() == records).then_some(answer)
     }
 
-    /// Rejects the documents that lost to a version above `own`, the highest that the delivery can have written. A
-    /// conflict with any lower version is a repetition.
-    pub(super) fn reject_outranked(&mut self, own: i64) {
-        for &(index, _) in self.versions.iter().filter(|(_, version)| *version > own) {
-            if self.verdicts[index] == Verdict::Delivered {
-                self.verdicts[index] = Verdict::Refused(OUTRANKED.to_owned());
+    /// Accepts the documents that lost to a version up to `own`, the highest that the delivery can have written.
+    pub(super) fn accept_repetitions(&mut self, own: i64) {
+        for &(index, _) in self.conflicts.iter().filter(|(_, version)| *version <= own) {
+            if matches!(self.verdicts[index], Verdict::Refused(_)) {
+                self.verdicts[index] = Verdict::Delivered;
             }
         }
     }
@@ -79,7 +81,10 @@ fn verdict(action: &str, status: u16, error: Option<Json<'_>>) -> Verdict {
     let of_index = REASONS_OF_INDEX.iter().find(|start| reason.starts_with(**start));
     let is_bad = matches!(status, 400 | 413) || kind == REFUSAL_OF_PIPELINE;
     match status {
-        200..300 | 409 => Verdict::Delivered,
+        200..300 => Verdict::Delivered,
+        // Only this record has the id, so the document that exists is a repetition.
+        409 if action == "create" && matches!(&*kind, "" | VERSION_CONFLICT) => Verdict::Delivered,
+        409 => Verdict::Refused(format!("{UNEXPLAINED}{}", error_name(Some(&kind)))),
         404 if action == "delete" => Verdict::Delivered,
         _ if is_bad && of_index.is_none() && !ERRORS_OF_INDEX.contains(&&*kind) => {
             Verdict::Refused(format!("the index refuses the document: {}", quote(&format!("{kind}: {reason}"))))
@@ -117,7 +122,7 @@ mod tests {
     #[test]
     fn a_bad_document_is_refused_and_a_bad_index_is_waited_for() {
         let mut answer = Answer::read(BODY.as_bytes(), 10).unwrap();
-        assert_eq!((&*signs(&answer), answer.has_conflict), ("+++-.....+", true));
+        assert_eq!(signs(&answer), "+++-.....+");
         answer.keep_order();
         assert_eq!(signs(&answer), "+++-......");
     }
@@ -136,8 +141,18 @@ mod tests {
         };
         let body = serde_json::json!({ "items": ([6, 7, 8].map(item)) }).to_string();
         let mut answer = Answer::read(body.as_bytes(), 3).unwrap();
-        answer.reject_outranked(7);
+        answer.accept_repetitions(7);
         assert_eq!(signs(&answer), "++-");
+    }
+
+    #[test]
+    fn a_conflict_that_names_no_version_is_no_proof_of_delivery() {
+        let body = br#"{"items":[{"index":{"status":409}},{"delete":{"status":409,"error":{"reason":"conflict"}}},
+            {"create":{"status":409,"error":{"type":"other_exception"}}},
+            {"create":{"status":409,"error":{"type":"version_conflict_engine_exception"}}}]}"#;
+        let mut answer = Answer::read(body, 4).unwrap();
+        answer.accept_repetitions(i64::MAX);
+        assert_eq!(signs(&answer), "---+");
     }
 
     #[test]

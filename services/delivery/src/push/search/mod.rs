@@ -97,17 +97,17 @@ impl Search {
         };
         if self.have_keys_moved {
             answer.keep_order();
-        } else if self.is_keyed && answer.has_conflict {
+        } else if !answer.conflicts.is_empty() {
             let Job { client, definition, .. } = &*self.job;
             if has_grown(definition, &*client.refresh(Some(&[&definition.topic]), false).await?) {
                 return Err(Halt::wait("the topic has gained partitions", "wait a moment"));
             }
             let wanted = [(TopicPartition::new(&*definition.topic, batch.partition), OffsetSpec::Latest)];
             let ends = client.list_offsets(&wanted, Isolation::ReadUncommitted).await?;
-            if let Some(end) = ends.into_values().find_map(|listed| listed.offset) {
-                let offsets_passed = end - definition.start_of(batch.partition).offset;
-                answer.reject_outranked(naming::version(definition.round_ms, offsets_passed));
-            }
+            let end = ends.into_values().find_map(|listed| listed.offset);
+            let end = end.ok_or_else(|| Halt::wait("the end of a partition is unknown", "see `weir health`"))?;
+            let offsets_passed = end - definition.start_of(batch.partition).offset;
+            answer.accept_repetitions(naming::version(definition.round_ms, offsets_passed));
         }
         Ok(Outcome::Each(answer.verdicts))
     }
