@@ -12,7 +12,7 @@ use weir_protocol::ordered::Ordered;
 use crate::api::Obstacle;
 use crate::halt::Halt;
 use crate::position::{Position, Positions};
-use crate::settings::{ANY_SUBJECT, Options, Settings};
+use crate::settings::{ANY_SUBJECT, Kind, Options, Settings};
 use crate::state::{State, Transaction};
 
 /// The prefix of the keys of all definitions.
@@ -135,6 +135,11 @@ impl Definition {
     /// Whether it writes a mirror, for which one job reads all partitions.
     pub(crate) fn is_mirror(&self) -> bool {
         self.options.has("upsert")
+    }
+
+    /// Whether its target gets each record exactly once.
+    pub(crate) fn writes_once(&self) -> bool {
+        matches!(self.options.kind(), Ok(Kind::Table | Kind::Files | Kind::Topic))
     }
 
     pub(crate) fn group(&self) -> String {

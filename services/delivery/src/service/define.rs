@@ -95,11 +95,16 @@ impl Session {
         if old.topic_id != new.topic_id {
             new.former_topic_id = is_restored.then_some(old.topic_id);
         }
-        let must_not_repeat = is_restored || (set.has("from") && writes_once(&old) && old.topic_id == new.topic_id);
-        let mut note = None;
-        if must_not_repeat {
+        let keeps_offsets = is_restored || (set.has("from") && old.topic_id == new.topic_id);
+        let must_not_repeat = is_restored || (keeps_offsets && old.writes_once());
+        let mut start_notes = Vec::new();
+        if keeps_offsets {
             let delivered = targets::delivered(&self.node, &old, &settings).await?;
-            note = restart::fit(&self.patient_client(), &old, delivered, &mut new).await.map_err(invalid)?;
+            if must_not_repeat {
+                let note = restart::fit(&self.patient_client(), &old, delivered.clone(), &mut new).await;
+                start_notes.extend(note.map_err(invalid)?);
+            }
+            start_notes.extend(restart::keep_gap(&old, &delivered, settings.from, &mut new));
         }
         let line = format!("altered delivery {name}: set {set:?}, unset {unset:?}");
         self.change(&line, &|transaction| {
@@ -112,7 +117,7 @@ impl Session {
         })
         .await?;
         let mut changed = self.settle(&new, true).await;
-        changed.notes.extend(note);
+        changed.notes.extend(start_notes);
         changed.notes.extend(targets::notes(&new, &settings));
         changed.notes.extend(mask_notes);
         Ok(changed)
@@ -205,10 +210,6 @@ pub(super) fn insert(
     replace(transaction, None, new)?;
     new.keep_to_own_subjects(transaction);
     Ok(())
-}
-
-fn writes_once(definition: &Definition) -> bool {
-    matches!(definition.options.kind(), Ok(Kind::Table | Kind::Files | Kind::Topic))
 }
 
 fn owns_place(definition: &Definition) -> bool {

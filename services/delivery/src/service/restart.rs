@@ -15,6 +15,7 @@ use weir_protocol::ordered::Ordered;
 
 use crate::job::Definition;
 use crate::position::{Position, Positions};
+use crate::settings::Start;
 
 /// Moves the start of `new` behind the `delivered` records that the log still has. Returns a note if that has changed it.
 pub(super) async fn fit(
@@ -41,6 +42,25 @@ pub(super) async fn fit(
     delivered.retain(|partition, position| *partition >= 0 && remaining.get(partition) != Some(position));
     new.cut = delivered.into_keys().into_set();
     Ok(overlap.map(|_| "The delivery skips the records that it has delivered before.".to_owned()))
+}
+
+/// Keeps a start at the beginning from passing undelivered records that the log has lost. The source then finds the gap, and
+/// counts it. Returns a note on the offsets between the `delivered` ones and the log's start, or a start by time.
+pub(super) fn keep_gap(old: &Definition, delivered: &Positions, from: Start, new: &mut Definition) -> Option<String> {
+    let mut gap = 0;
+    for (&partition, start) in &mut new.start {
+        let end = delivered.get(&partition).copied().unwrap_or(old.start_of(partition)).offset;
+        gap += (start.offset - end).max(0);
+        if from == Start::Beginning && end < start.offset {
+            *start = Position { offset: end, epoch: None };
+        }
+    }
+    let cause = match from {
+        Start::Beginning => "the topic no longer has them, and they count as skipped",
+        Start::At(_) => "--from leaves them out, or the topic no longer has them",
+        Start::End => return None,
+    };
+    (gap > 0).then(|| format!("The target will lack up to {gap} offsets after its present end: {cause}."))
 }
 
 /// The ends of the `delivered` records that the logs still have. A restore can take whole partitions away.
