@@ -122,13 +122,14 @@ def test_a_record_that_becomes_no_row_leaves_no_outdated_row(laptop):
 def test_a_redrive_restores_a_row_unless_its_key_has_changed_since(laptop):
     feed = Feed(laptop, partitions=1)
     database = Database(feed)
-    for number in range(3):
+    for number in range(4):
         database.event("c", number, "old")
-    for number in range(3):
+    for number in range(4):
         database.event("u", number, "__debezium_unavailable_value")
     database.event("u", 1, "new")
     database.key_type = "int64"
     database.event("u", 2, "wide")
+    database.event("d", 3)
     database.send()
     feed.create("--upsert")
     verify(feed, {1: "new", 2: "wide"})

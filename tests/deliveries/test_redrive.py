@@ -123,9 +123,11 @@ def test_an_endpoint_gets_no_older_state_of_a_key_and_a_stuck_redrive_can_be_sto
     laptop.weir("topic", "trim", name, "--before", 1, "--yes")
     laptop.weir("delivery", "alter", name, "--unset", "omit")
     assert redrive(laptop, name, "--dry-run")[0] == {"letters": 6, "superseded": 3, "unverifiable": 1}
+    assert redrive(laptop, name, "--dry-run", "--include-superseded")[0] == {"letters": 6}
+    assert "give --skip-superseded" in laptop.weir("delivery", "redrive", name, check=False).stderr
 
     endpoint.stop()
-    laptop.weir("delivery", "redrive", name, "--wait", "0s")
+    laptop.weir("delivery", "redrive", name, "--skip-superseded", "--wait", "0s")
     until(laptop, name, status="waiting")
     assert "is stopped" in laptop.weir("delivery", "redrive", name, "--stop")
     endpoint.start()
@@ -145,7 +147,7 @@ def test_letters_beyond_the_memory_are_redriven_in_order_and_expired_ones_are_na
     expired = {it.key().decode() for it in consume(cluster, f"{name}.dead-letters", 10)}
     cluster.weir("topic", "trim", f"{name}.dead-letters", "--before", 10, "--yes")
     cluster.weir("delivery", "alter", name, "--unset", "omit")
-    assert redrive(cluster, name) == [{"letters": 290, "missing": 10}, {"delivered": 290}]
+    assert redrive(cluster, name, status=1) == [{"letters": 290, "missing": 10}, {"delivered": 290}]
     for partition in (0, 1):
         keys = [it["key"] for it in events(endpoint) if it["partition"] == partition]
         assert keys == [str(n) for n in range(partition, 300, 2) if str(n) not in expired]

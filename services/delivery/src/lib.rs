@@ -31,7 +31,8 @@
 //!   and then read the outcome.
 //! - A position passes a record only when the record is delivered, filtered out, stored as a dead letter, or counted as
 //!   lost to retention.
-//! - A record has one dead letter. Once that is written, only a redrive delivers the record, and only one (`job/redrive`).
+//! - A record has one dead letter. Once that is written, only one redrive delivers the record, unless the target has it
+//!   (`job/redrive`).
 //! - A bad record becomes a `Letter`, and leaves no value and no column. An unavailable service becomes a `Halt`.
 //! - The node's credentials go to no endpoint that a user or a catalog names.
 

@@ -57,8 +57,15 @@ pub async fn delete(client: &Client, name: &str, purge: bool) -> Result<Changed,
 }
 
 /// Starts, previews or stops a redrive of a delivery's dead letters. [`describe`] shows its progress.
-pub async fn redrive(client: &Client, name: &str, action: RedriveAction) -> Result<RedriveAnswer, ApiError> {
-    call(client, Command::Redrive { name: name.to_owned(), action }).await
+///
+/// `skips_superseded` tells whether a topic or an endpoint goes without the records whose key has a later record.
+pub async fn redrive(
+    client: &Client,
+    name: &str,
+    action: RedriveAction,
+    skips_superseded: Option<bool>,
+) -> Result<RedriveAnswer, ApiError> {
+    call(client, Command::Redrive { name: name.to_owned(), action, skips_superseded }).await
 }
 
 /// Starts to erase the rows of these keys from a delivery's table. [`describe`] shows the outcome.

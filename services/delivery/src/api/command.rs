@@ -28,6 +28,7 @@ pub(crate) enum Command {
     Redrive {
         name: String,
         action: RedriveAction,
+        skips_superseded: Option<bool>,
     },
     Erase {
         name: String,

@@ -31,6 +31,9 @@ pub struct Description {
     /// The dead letters that no redrive has taken yet, by its counts. The topic's retention may have deleted some.
     #[serde(default)]
     pub letters_to_redrive: u64,
+    /// The dead letters that earlier releases have written, if only `weir topic redrive` accepts them.
+    #[serde(default)]
+    pub unsigned_letters: u64,
     /// Its latest redrive.
     #[serde(default)]
     pub redrive: Option<RedriveStatus>,
@@ -135,7 +138,7 @@ pub struct PartitionProgress {
     pub lag: Option<u64>,
 }
 
-/// Totals of a delivery. They are stored each second, so a killed node may leave them a little off.
+/// Totals of a delivery. They are stored with its positions. A record that is delivered again counts again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
     /// Records that were delivered.

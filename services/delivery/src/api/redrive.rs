@@ -39,7 +39,7 @@ pub struct FoundLetters {
     pub superseded: Option<u64>,
     /// Those for which retention has made that unknowable, likewise.
     pub unverifiable: Option<u64>,
-    /// Further letters of a record, and letters of records that were read again after `alter --from`.
+    /// Further letters of a record, and letters of records that the delivery has read again.
     pub repeated: u64,
     /// Letters whose commit has not landed. The next redrive takes them.
     pub uncommitted: u64,
@@ -52,13 +52,16 @@ pub struct FoundLetters {
 impl FoundLetters {
     /// A sentence for each kind of letter that is not redriven.
     pub fn remarks(&self) -> Vec<String> {
-        let unsigned = "Skipped dead letters without this delivery's signature (forged, or from an earlier release, \
-                        delivery or topic; `weir topic redrive` accepts them)";
+        let unsigned = "Skipped dead letters without this delivery's signature (from an earlier release, delivery or \
+                        topic, or written by another client)";
         let kinds = [
             (self.repeated, "Skipped dead letters that repeat a record"),
             (self.uncommitted, "Dead letters that are not committed yet, and wait for the next redrive"),
             (self.unsigned, unsigned),
-            (self.missing, "Dead letters that have expired, or are in a former dead-letter topic"),
+            (
+                self.missing,
+                "Dead letters that have expired, were lost in a restore, or are in a former dead-letter topic",
+            ),
         ];
         kinds.iter().filter(|(count, _)| *count > 0).map(|(count, kind)| format!("{kind}: {count}.")).collect()
     }
@@ -104,6 +107,7 @@ impl RedriveState {
 
 /// The letters of a redrive by their outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct RedriveCounts {
     /// The target has accepted their records.
     pub delivered: u64,
@@ -113,8 +117,12 @@ pub struct RedriveCounts {
     pub superseded: u64,
     /// Retention has deleted the records that would tell whether they are superseded.
     pub unverifiable: u64,
-    /// They have no copy of their records, which the topic no longer has.
+    /// They have no signed copy of their records, which the topic no longer has.
     pub unavailable: u64,
+    /// The table has their rows, or is about to read their records from the topic.
+    pub present: u64,
+    /// An erasure has named their keys, or they are older than `--keep-rows`.
+    pub removed: u64,
     /// They have become dead letters again.
     pub failed: u64,
 }
@@ -126,6 +134,8 @@ impl AddAssign for RedriveCounts {
         self.superseded += more.superseded;
         self.unverifiable += more.unverifiable;
         self.unavailable += more.unavailable;
+        self.present += more.present;
+        self.removed += more.removed;
         self.failed += more.failed;
     }
 }
@@ -133,15 +143,18 @@ impl AddAssign for RedriveCounts {
 /// The outcome, such as "7 delivered, 2 failed again".
 impl fmt::Display for RedriveStatus {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let RedriveCounts { delivered, filtered, superseded, unverifiable, unavailable, failed } = self.counts;
-        let settled = delivered + filtered + superseded + unverifiable + unavailable + failed;
+        let RedriveCounts { delivered, filtered, superseded, unverifiable, unavailable, present, removed, failed } =
+            self.counts;
+        let settled = delivered + filtered + superseded + unverifiable + unavailable + present + removed + failed;
         let is_finished = self.state == RedriveState::Finished;
         let rest = if is_finished { "expired meanwhile, or not counted by a failed node" } else { "remaining" };
         let others = [
             (filtered, "filtered out"),
             (superseded, "superseded by a later record of their key"),
             (unverifiable, "skipped because retention hides whether their key has a later record"),
-            (unavailable, "skipped because neither the letter nor the topic has their record"),
+            (unavailable, "skipped because neither a signed letter nor the topic has their record"),
+            (present, "skipped because the table has their record, or reads it again"),
+            (removed, "skipped because of an erasure or --keep-rows"),
             (failed, "failed again"),
             (self.letters.unwrap_or(0).saturating_sub(settled), rest),
         ];

@@ -18,7 +18,7 @@ use super::pending::Pending;
 use super::stage::Stage;
 use crate::halt::Halt;
 use crate::job::{Counts, Definition, Job, Progress};
-use crate::letters::Letters;
+use crate::letters::{Journal, Letters};
 use crate::settings::FilesSettings;
 use crate::source::{Chunk, Source};
 
@@ -141,11 +141,16 @@ impl<'a> Writer<'a> {
             job.step("files-staged");
         }
         self.letters.send(&letters).await?;
+        job.step("files-letters-sent");
 
-        let progress = Progress { round: job.definition.round, positions, ..Progress::default() };
+        let counts = job.with_letters(&positions, counts);
+        let progress = Progress { round: job.definition.round, positions, counts, ..Progress::default() };
         let commit = stage.update(|ledger, transaction| {
-            let may_commit = job.definition.is_current(transaction)? && ledger.commit(&name, intent);
+            let may_commit = job.definition.is_current(transaction)?
+                && self.letters.is_sole_writer(transaction)?
+                && ledger.commit(&name, intent);
             if may_commit {
+                Journal::confirm(transaction, &job.definition, progress.round, &progress.positions)?;
                 progress.store(transaction, &job.definition)?;
             }
             Ok(may_commit)
@@ -157,7 +162,7 @@ impl<'a> Writer<'a> {
 
         let published = stage.publish(&bundle.files).await;
         job.count_misfits(fits);
-        job.advance(&progress.positions, counts);
+        job.advance_committed(&progress.positions, counts);
         published?;
         if intent.is_some() {
             job.step("files-published");

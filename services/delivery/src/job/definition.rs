@@ -137,6 +137,11 @@ impl Definition {
         self.options.has("upsert")
     }
 
+    /// Whether it writes a table that is no mirror.
+    pub(crate) fn appends_rows(&self) -> bool {
+        self.options.kind() == Ok(Kind::Table) && !self.is_mirror()
+    }
+
     /// Whether its target gets each record exactly once.
     pub(crate) fn writes_once(&self) -> bool {
         matches!(self.options.kind(), Ok(Kind::Table | Kind::Files | Kind::Topic))

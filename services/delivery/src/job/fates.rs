@@ -27,13 +27,18 @@ pub(crate) enum Fate {
     Superseded,
     Unverifiable,
     Unavailable,
+    Present,
+    Removed,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Fates {
     /// The dead letters among the recent records. Later records dilute it.
     rejections: f64,
-    /// The number of the redrive that the other fields describe.
+    /// The delivery's signed letters. The rest of its count of dead letters is from earlier releases.
+    #[serde(default)]
+    pub(crate) signed: u64,
+    /// The number of the redrive that the following fields describe.
     pub(crate) redrive: u32,
     /// The partitions whose letters are all settled.
     pub(crate) finished: BTreeSet<i32>,
@@ -61,6 +66,7 @@ impl Fates {
         let before: Self = transaction.get(&definition.key(KEY))?.unwrap_or_default();
         let mut stored = before.clone();
         stored.merge(self);
+        stored.signed += added.dead_letters;
         stored.observe(added.records, added.dead_letters + self.counts.failed, totals);
         if stored != before {
             transaction.put(definition.key(KEY), &stored);
@@ -71,7 +77,7 @@ impl Fates {
     /// A new redrive also forgets the rejections, since it tries those records again.
     pub(super) fn merge(&mut self, news: &Self) {
         if news.redrive > self.redrive {
-            *self = Self::of_redrive(news.redrive);
+            *self = Self { signed: self.signed, ..Self::of_redrive(news.redrive) };
         }
         if news.redrive == self.redrive {
             self.finished.extend(&news.finished);
@@ -108,8 +114,13 @@ impl Fates {
     }
 
     /// The dead letters that the next redrive should find, by the counts.
-    pub(crate) fn awaiting(&self, redrive: &Redrive, totals: Counts) -> u64 {
-        totals.dead_letters.saturating_sub(redrive.covered) + self.counts.failed
+    pub(crate) fn awaiting(&self, redrive: &Redrive, definition: &Definition, totals: Counts) -> u64 {
+        (totals.dead_letters - self.unusable(definition, totals)).saturating_sub(redrive.covered) + self.counts.failed
+    }
+
+    /// The unsigned letters of earlier releases that only `weir topic redrive` accepts.
+    pub(crate) fn unusable(&self, definition: &Definition, totals: Counts) -> u64 {
+        if definition.appends_rows() { 0 } else { totals.dead_letters.saturating_sub(self.signed) }
     }
 }
 

@@ -5,6 +5,7 @@
 //! | `node`, `schemas` | the parts that all jobs of a node share; the registry as they see it |
 //! | `definition` | a delivery as it is stored, with its sealed secrets |
 //! | `progress` | its stored positions and totals |
+//! | `table_totals` | the totals that a table has committed |
 //! | `misfits` | the counts of values that have fitted no column |
 //! | `redrive`, `fates` | the dead letters that are delivered again; their outcome, and the recent rejections |
 //! | `named_counts`, `matches` | its stored counts with names; those of masks and filters |
@@ -21,6 +22,7 @@ mod node;
 mod progress;
 mod redrive;
 mod schemas;
+mod table_totals;
 mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +44,7 @@ pub(crate) use matches::{Event, matching};
 pub(crate) use named_counts::NamedCounts;
 pub use node::Node;
 pub(crate) use progress::Progress;
-pub(crate) use redrive::{Offsets, Redrive, Selection, Stamp};
+pub(crate) use redrive::{Offsets, Redrive, Selection, Stamp, Void};
 pub use schemas::{Found, SchemaError, Schemas, Subjects, Tie};
 pub(crate) use tally::Tally;
 
@@ -73,6 +75,8 @@ pub(crate) struct Job {
     /// The redrive that this run carries out instead of reading the topic. The run ends with it.
     pub(crate) redrive: Option<Arc<Redrive>>,
     is_redriven: watch::Sender<bool>,
+    /// The input and the record's offset of each letter that an earlier run has announced, and that was not found.
+    pub(crate) unwritten_letters: Mutex<BTreeSet<(i32, i64)>>,
     pub(crate) memory: Share,
     pub(crate) matches: PendingMatches,
     /// See [`Definition::takes_any_subject`].
@@ -119,6 +123,7 @@ impl Job {
             inputs,
             redrive,
             is_redriven,
+            unwritten_letters: Mutex::default(),
             memory,
             matches,
             takes_any_subject,
@@ -145,10 +150,35 @@ impl Job {
 
     /// Notes that all records before `positions` are delivered. No position goes back.
     pub(crate) fn advance(&self, positions: &Positions, counts: Counts) {
+        self.pass(positions, counts, false);
+    }
+
+    /// Returns the counts for a commit up to `positions`: `counts` with the new dead letters.
+    pub(crate) fn with_letters(&self, positions: &Positions, counts: Counts) -> Counts {
+        let dead_letters = if self.redrive.is_some() { 0 } else { self.tally.lock().letters_before(positions) };
+        Counts { dead_letters, ..counts }
+    }
+
+    /// As [`Self::advance`], after a commit that has stored `counts` with its positions.
+    pub(crate) fn advance_committed(&self, positions: &Positions, counts: Counts) {
+        self.pass(positions, counts, true);
+    }
+
+    /// Reports the totals in a table's ledger.
+    pub(crate) fn note_table_totals(&self, totals: Option<(i64, Counts)>) {
+        if let Some((series, totals)) = totals {
+            self.tally.lock().note_table_totals(series, totals);
+        }
+    }
+
+    fn pass(&self, positions: &Positions, counts: Counts, is_committed: bool) {
         self.count_named(&self.matches.take_before(positions));
         let mut tally = self.tally.lock();
-        let counts = tally.count_fates(now_ms(), positions, counts, self.redrive.as_deref());
-        tally.advance(now_ms(), positions, counts);
+        let with_letters = tally.count_fates(now_ms(), positions, counts, self.redrive.as_deref());
+        if is_committed {
+            tally.count_committed(counts);
+        }
+        tally.advance(now_ms(), positions, if is_committed { Counts::default() } else { with_letters });
         if let Some(redrive) = &self.redrive
             && self.inputs.iter().all(|&input| tally.progress.position(input).offset >= redrive.end())
         {

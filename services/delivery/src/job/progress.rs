@@ -3,8 +3,10 @@
 //! Calls go on from these positions after a failure. So do files, which store them with each commit. Tables keep their own.
 
 use serde::{Deserialize, Serialize};
+use weir_protocol::clock::now_ms;
 
 use super::misfits::Misfits;
+use super::table_totals::TableTotals;
 use super::{Definition, Fates, NamedCounts};
 use crate::api::Counts;
 use crate::halt::Halt;
@@ -31,6 +33,9 @@ pub(crate) struct Progress {
     /// Only news has them. They are stored under a key of their own.
     #[serde(skip)]
     pub(crate) fates: Fates,
+    /// The same.
+    #[serde(skip)]
+    pub(crate) table_totals: TableTotals,
 }
 
 impl Progress {
@@ -49,8 +54,14 @@ impl Progress {
         let current = transaction.get::<Definition>(&Definition::key_of(&definition.name))?;
         let Some(current) = current.filter(|current| current.id == definition.id) else { return Ok(()) };
         let mut stored = Self::read(transaction, &current)?;
-        self.fates.store(self.counts, stored.counts, transaction, &current)?;
+        let of_table = self.table_totals.store(transaction, &current)?;
+        let mut added = self.counts;
+        added += of_table;
+        self.fates.store(added, stored.counts, transaction, &current)?;
         stored.merge(self);
+        stored.counts += of_table;
+        stored.letter_ms = stored.letter_ms.max((added.dead_letters > 0).then(now_ms));
+        stored.gap_ms = stored.gap_ms.max((added.skipped > 0).then(now_ms));
         transaction.put(current.key(KEY), &stored);
         self.named.store(transaction, &current)
     }

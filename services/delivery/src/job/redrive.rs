@@ -2,7 +2,10 @@
 //!
 //! A redrive takes the letters of the records that the delivery has passed since the redrive before it, and the letters of
 //! the records that failed again in that one. So each record belongs to one redrive, and a copy of its letter that is
-//! written later belongs to none.
+//! written later belongs to none. After a rollback of a table, a redrive takes all letters again.
+//!
+//! A record may have reached the target in spite of its letter. A table is asked for that (`tables/screen`). Files and
+//! topics keep such letters from counting (`letters/promises`).
 //!
 //! The letters of a partition are an input of their own, in the order of their records. Its position is `base` plus a
 //! record's offset, and a target commits it like any other. Each redrive begins above the end of the one before.
@@ -30,6 +33,13 @@ pub(crate) struct Stamp {
     pub(crate) redrive: u32,
 }
 
+/// The letters of one partition whose records the delivery has read again, or has left out at a new start.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Void {
+    pub(crate) round: u32,
+    pub(crate) offsets: Range<i64>,
+}
+
 /// The committed positions of a delivery at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Boundary {
@@ -53,8 +63,18 @@ pub(crate) struct Redrive {
     /// The positions at the start of the redrive before it, and at its own.
     pub(crate) after: Boundary,
     pub(crate) until: Boundary,
-    /// The start of the round of `until`, if that began after `after`. The delivery has read later records again.
-    pub(crate) restart: Offsets,
+    /// The start of the round of `until`, if that began after `after` and the target may get a record twice. The delivery
+    /// reads later records again.
+    pub(crate) restart: Option<Offsets>,
+    /// By partition.
+    pub(crate) void: BTreeMap<i32, Vec<Void>>,
+    /// The table's latest rollback, and whether that has followed the redrive before this one.
+    pub(crate) rollback: Option<(i64, i64)>,
+    pub(crate) follows_rollback: bool,
+    /// Whether it skips the records whose key has a later record.
+    pub(crate) skips_superseded: bool,
+    /// Whether it takes the letters of earlier releases, if the topic has the very same records.
+    pub(crate) takes_unsigned: bool,
     /// The first position of its inputs, and a bound on the offsets of its records.
     pub(crate) base: i64,
     pub(crate) span: i64,
@@ -77,7 +97,7 @@ pub(crate) enum Selection {
     Taken,
     /// An earlier redrive has taken its record.
     Repeated,
-    /// The delivery has read its record again after `alter --from`.
+    /// The delivery has read its record again.
     Replayed,
     /// The position has not passed its record, so a later redrive takes it.
     Uncommitted,
@@ -99,20 +119,29 @@ impl Redrive {
     }
 
     /// The next redrive, which still lacks its letters. `committed` has the positions of all inputs in the target.
-    pub(crate) fn next(&self, definition: &Definition, committed: &Offsets, now_ms: i64) -> Self {
-        let is_same_round = definition.round == self.until.round;
+    pub(crate) fn next(
+        &self,
+        definition: &Definition,
+        committed: &Offsets,
+        rollback: Option<(i64, i64)>,
+        now_ms: i64,
+    ) -> Self {
+        let follows_rollback = rollback.is_some() && rollback != self.rollback;
+        let after = if follows_rollback { Boundary::default() } else { self.until.clone() };
+        let is_same_round = definition.round == after.round;
         let starts = definition.start.iter().map(|(&partition, start)| (partition, start.offset));
         let starts: Offsets = starts.filter(|&(partition, offset)| partition >= 0 && offset > 0).collect();
-        // A table that was rolled back is behind the last boundary.
-        let mut offsets = if is_same_round { self.until.offsets.clone() } else { starts.clone() };
+        let mut offsets = if is_same_round { after.offsets.clone() } else { starts.clone() };
         for (&partition, &offset) in committed.range(0..).filter(|(_, offset)| **offset > 0) {
             offsets.entry(partition).and_modify(|known| *known = offset.max(*known)).or_insert(offset);
         }
         Self {
             number: self.number + 1,
             started_ms: now_ms,
-            after: self.until.clone(),
-            restart: if is_same_round { Offsets::new() } else { starts },
+            after,
+            restart: (!is_same_round && !definition.writes_once()).then_some(starts),
+            rollback,
+            follows_rollback,
             // A table keeps the positions of the deliveries that have fed it before.
             base: committed.range(..0).map(|(_, position)| *position).fold(self.end(), i64::max),
             span: offsets.values().copied().fold(self.span, i64::max),
@@ -127,14 +156,20 @@ impl Redrive {
     }
 
     pub(crate) fn select(&self, stamp: Stamp, partition: i32, offset: i64) -> Selection {
-        if stamp.redrive > 0 {
+        if stamp.redrive > 0 && !self.follows_rollback {
             return if stamp.redrive + 1 == self.number { Selection::Taken } else { Selection::Repeated };
         }
+        let is_void = |void: &Void| void.round == stamp.round && void.offsets.contains(&offset);
+        let is_read_again = |restart: &Offsets| {
+            stamp.round < self.until.round && offset >= restart.get(&partition).copied().unwrap_or(0)
+        };
         if self.after.has_passed(stamp.round, partition, offset) {
             Selection::Repeated
         } else if !self.until.has_passed(stamp.round, partition, offset) {
             Selection::Uncommitted
-        } else if stamp.round < self.until.round && offset >= self.restart.get(&partition).copied().unwrap_or(0) {
+        } else if self.restart.as_ref().is_some_and(is_read_again)
+            || self.void.get(&partition).is_some_and(|void| void.iter().any(is_void))
+        {
             Selection::Replayed
         } else {
             Selection::Taken
@@ -151,7 +186,7 @@ mod tests {
     fn next(previous: &Redrive, round: u32, start: i64, committed: &[(i32, i64)]) -> Redrive {
         let start = [(0, Position { offset: start, epoch: None })].into();
         let definition = Definition { round, start, ..Definition::sample("a", "b") };
-        previous.next(&definition, &committed.iter().copied().collect(), 0)
+        previous.next(&definition, &committed.iter().copied().collect(), None, 0)
     }
 
     fn select(redrive: &Redrive, round: u32, offset: i64) -> Selection {
@@ -164,8 +199,27 @@ mod tests {
         let second = next(&first, 0, 0, &[(0, 9)]);
         assert_eq!([4, 5].map(|offset| select(&first, 0, offset)), [Taken, Uncommitted]);
         assert_eq!([4, 5, 8, 9].map(|offset| select(&second, 0, offset)), [Repeated, Taken, Taken, Uncommitted]);
-        let after_rollback = next(&next(&second, 0, 0, &[(0, 2)]), 0, 0, &[(0, 9)]);
-        assert_eq!(select(&after_rollback, 0, 5), Repeated);
+    }
+
+    #[test]
+    fn the_first_redrive_after_a_rollback_takes_all_letters_that_the_table_has_passed() {
+        let after =
+            |previous: &Redrive, end| previous.next(&Definition::sample("a", "b"), &[(0, end)].into(), Some((8, 3)), 0);
+        let second = next(&next(&Redrive::default(), 0, 0, &[(0, 9)]), 0, 0, &[(0, 9)]);
+        let third = after(&second, 5);
+        assert_eq!([4, 5].map(|offset| select(&third, 0, offset)), [Taken, Uncommitted]);
+        assert_eq!(third.select(Stamp { round: 0, redrive: 1 }, 0, 4), Taken);
+        assert_eq!([4, 5].map(|offset| select(&after(&third, 9), 0, offset)), [Repeated, Taken]);
+    }
+
+    #[test]
+    fn a_letter_is_void_only_in_its_own_round() {
+        let void = [(0, vec![Void { round: 0, offsets: 7..8 }])].into();
+        let redrive = Redrive { void, ..next(&Redrive::default(), 2, 20, &[]) };
+        assert_eq!(
+            [(0, 6), (0, 7), (1, 7)].map(|(round, offset)| select(&redrive, round, offset)),
+            [Taken, Replayed, Taken]
+        );
     }
 
     #[test]

@@ -63,6 +63,12 @@ impl Tally {
         self.fates.insert((input, position), fate);
     }
 
+    /// The dead letters that `positions` would pass.
+    pub(super) fn letters_before(&self, positions: &Positions) -> u64 {
+        let fates = positions.iter().flat_map(|(&input, end)| self.fates.range((input, i64::MIN)..(input, end.offset)));
+        fates.filter(|(_, fate)| **fate == Fate::Rejected).count() as u64
+    }
+
     /// Counts the fates before `positions`, and returns `counts` with the new dead letters. A record that fails again in
     /// a redrive is no new one.
     pub(super) fn count_fates(
@@ -80,6 +86,8 @@ impl Tally {
                     Fate::Superseded => &mut news.counts.superseded,
                     Fate::Unverifiable => &mut news.counts.unverifiable,
                     Fate::Unavailable => &mut news.counts.unavailable,
+                    Fate::Present => &mut news.counts.present,
+                    Fate::Removed => &mut news.counts.removed,
                 } += 1;
             }
         }
@@ -113,6 +121,15 @@ impl Tally {
         self.has_news |= counts != Counts::default();
         self.progress.counts += counts;
         self.totals += counts;
+    }
+
+    /// Notes counts that a commit has stored.
+    pub(super) fn count_committed(&mut self, counts: Counts) {
+        self.totals += counts;
+    }
+
+    pub(super) fn note_table_totals(&mut self, series: i64, totals: Counts) {
+        self.has_news |= self.progress.table_totals.raise(series, totals) != Counts::default();
     }
 
     pub(super) fn count_named(&mut self, counts: &NamedCounts) {

@@ -9,9 +9,13 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::ids::TopicId;
 
+use super::promises::Promises;
 use crate::halt::Halt;
-use crate::job::{Definition, Job, Offsets};
+use crate::job::{Definition, Job, Offsets, Progress, Void};
+use crate::position::Positions;
+use crate::state::{State, Transaction};
 
+const PREFIX: &str = "letters/journal/";
 /// Most writes that a journal tells apart. Further ones extend the last.
 const MAX_WRITES: usize = 4;
 
@@ -19,10 +23,16 @@ const MAX_WRITES: usize = 4;
 pub(crate) struct Journal {
     /// The run that has made the last entry.
     pub(super) run: Uuid,
+    /// The number of all entries so far.
+    #[serde(default)]
+    pub(super) entries: u64,
     round: u32,
     /// The dead-letter topic.
     pub(crate) topic_id: TopicId,
     writes: Vec<Write>,
+    /// Empty unless the target is files or a topic.
+    #[serde(default)]
+    pub(super) promises: Promises,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -36,7 +46,7 @@ pub(super) struct Write {
 
 impl Journal {
     pub(super) fn key(definition: &Definition, input: i32) -> String {
-        definition.key(&format!("letters/journal/{input}/"))
+        definition.key(&format!("{PREFIX}{input}/"))
     }
 
     /// The journals of the job's inputs, as far as this node knows.
@@ -45,10 +55,57 @@ impl Journal {
         job.inputs.iter().map(load).filter_map(Result::transpose).collect()
     }
 
+    /// All journals of a delivery, by input.
+    pub(super) fn all(transaction: &Transaction<'_>, definition: &Definition) -> Result<Vec<(i32, Self)>, Halt> {
+        Ok(by_input(transaction.scan(&definition.key(PREFIX))?).collect())
+    }
+
+    /// Confirms the letters before `positions`, in the update that stores these for a commit of `round`.
+    pub(crate) fn confirm(
+        transaction: &mut Transaction<'_>,
+        definition: &Definition,
+        round: u32,
+        positions: &Positions,
+    ) -> Result<(), Halt> {
+        for (input, before) in Self::all(transaction, definition)? {
+            let Some(position) = positions.get(&input).filter(|_| before.promises.is_open()) else { continue };
+            let mut journal = before.clone();
+            if round == definition.round {
+                let committed = Progress::read(transaction, definition)?.position(input).offset;
+                journal.promises.lapse(round_of(input, round), committed);
+            }
+            journal.promises.confirm(round_of(input, round), position.offset);
+            if journal != before {
+                transaction.put(Self::key(definition, input), &journal);
+            }
+        }
+        Ok(())
+    }
+
+    /// The void letters of each partition that has any. The `committed` positions must have been read before this call.
+    pub(crate) fn void(
+        state: &State,
+        definition: &Definition,
+        committed: &Offsets,
+    ) -> Result<BTreeMap<i32, Vec<Void>>, Halt> {
+        let of_partitions = by_input(state.scan(&definition.key(PREFIX))?).filter(|(input, _)| *input >= 0);
+        let void = of_partitions.map(|(partition, Self { mut promises, .. })| {
+            promises.lapse(definition.round, committed.get(&partition).copied().unwrap_or(0));
+            (partition, promises.into_void())
+        });
+        Ok(void.filter(|(_, void)| !void.is_empty()).collect())
+    }
+
+    /// The positions from `from` on whose letters a run has announced, and may not have written.
+    pub(crate) fn announced(&self, input: i32, round: u32, from: i64) -> impl Iterator<Item = i64> {
+        self.promises.announced(round_of(input, round), from)
+    }
+
     /// Adds `write`, and forgets the letters before the `committed` position.
     pub(super) fn enter(&mut self, round: u32, topic_id: TopicId, committed: i64, write: Write) {
         let is_same = (self.round, self.topic_id) == (round, topic_id);
         self.writes.retain(|earlier| is_same && earlier.through >= committed);
+        self.entries += 1;
         self.round = round;
         self.topic_id = topic_id;
         let is_full = self.writes.len() >= MAX_WRITES;
@@ -64,6 +121,15 @@ impl Journal {
             starts.entry(write.partition).and_modify(|from| *from = write.from.min(*from)).or_insert(write.from);
         }
     }
+}
+
+/// The round that counts for the letters of `input`. A redrive goes on after a new start.
+pub(super) fn round_of(input: i32, round: u32) -> u32 {
+    if input < 0 { 0 } else { round }
+}
+
+fn by_input(stored: Vec<(String, Journal)>) -> impl Iterator<Item = (i32, Journal)> {
+    stored.into_iter().filter_map(|(key, journal)| Some((key.rsplit('/').nth(1)?.parse().ok()?, journal)))
 }
 
 #[cfg(test)]

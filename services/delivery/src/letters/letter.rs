@@ -83,7 +83,7 @@ impl Letter {
 }
 
 /// The inverse of [`Letter::to_record`]. The record's own headers may have the same names, and come first.
-pub(super) fn restore(letter: &Record) -> Option<Restored> {
+pub(crate) fn restore(letter: &Record) -> Option<Restored> {
     let (own, added) = letter.headers.split_at(letter.headers.iter().rposition(|(name, _)| name == TOPIC)?);
     let number = |wanted: &str| -> Option<i64> {
         str::from_utf8(added.iter().find(|(name, _)| name == wanted)?.1.as_ref()?).ok()?.parse().ok()

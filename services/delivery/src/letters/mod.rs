@@ -8,9 +8,11 @@
 //! |---|---|
 //! | `letter`, `signer` | the form of a letter; its signature |
 //! | `journal` | the places of uncommitted letters |
+//! | `promises` | for files and topics, the letters that bind before they are written, and those that are void |
 
 mod journal;
 mod letter;
+mod promises;
 mod signer;
 
 use std::collections::BTreeMap;
@@ -18,6 +20,7 @@ use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::de::IgnoredAny;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 use uuid::Uuid;
@@ -28,12 +31,14 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicId, TopicPartition};
 
 pub(crate) use self::journal::Journal;
-use self::journal::Write;
-pub(crate) use self::letter::{Letter, Restored, detached};
+use self::journal::{Write, round_of};
+pub(crate) use self::letter::{Letter, Restored, detached, restore};
 pub(crate) use self::signer::Signer;
 use crate::halt::Halt;
 use crate::job::{Fate, Job, Progress};
 use crate::position::partition_of;
+use crate::settings::Target;
+use crate::state::Transaction;
 
 /// The largest record that a delivery reads, uncompressed. A new topic of letters takes it.
 pub(crate) const MAX_RECORD_BYTES: usize = 64 << 20;
@@ -78,11 +83,16 @@ impl Letters {
     /// Writes `letters` to all in-sync replicas. They are counted when a position passes them. Fails only if the job ends
     /// before that, or if another run has taken its place.
     pub(crate) async fn send(&self, letters: &[Letter]) -> Result<(), Halt> {
+        self.send_while(letters, None).await
+    }
+
+    /// The same, but it also fails once the state lacks the key `claim`.
+    pub(crate) async fn send_while(&self, letters: &[Letter], claim: Option<&str>) -> Result<(), Halt> {
         let job = &self.job;
         for portion in letters.chunks(PORTION_LETTERS) {
             let mut unsent = portion.iter().filter(|letter| !letter.is_written).collect();
             let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
-            while let Err(setback) = self.write(&mut unsent).await {
+            while let Err(setback) = self.write(&mut unsent, claim).await {
                 let halt = match setback {
                     Setback::Write(error) => self.explain(&error),
                     Setback::State(halt) => halt,
@@ -101,8 +111,19 @@ impl Letters {
         Ok(())
     }
 
+    /// Whether no other run has announced a letter of this run's inputs since its start. Otherwise this run may hold a record
+    /// that has a letter, and must not commit.
+    pub(crate) fn is_sole_writer(&self, transaction: &Transaction<'_>) -> Result<bool, Halt> {
+        let journals = Journal::all(transaction, &self.job.definition)?;
+        Ok(!journals.iter().any(|(input, journal)| self.job.inputs.contains(input) && self.is_foreign(*input, journal)))
+    }
+
+    fn is_foreign(&self, input: i32, journal: &Journal) -> bool {
+        journal.run != self.run && self.inherited.get(&input).is_none_or(|known| known.entries != journal.entries)
+    }
+
     /// Makes one attempt, and removes the letters that were written.
-    async fn write(&self, unsent: &mut Vec<&Letter>) -> Result<(), Setback> {
+    async fn write(&self, unsent: &mut Vec<&Letter>, claim: Option<&str>) -> Result<(), Setback> {
         if unsent.is_empty() {
             return Ok(());
         }
@@ -114,7 +135,7 @@ impl Letters {
         }
         let mut producer = kept.take().unwrap_or_else(|| self.new_producer(Codec::None));
         let (topic_id, writes) = self.place(unsent).await?;
-        let signer = self.announce(topic_id, &writes).await?;
+        let signer = self.announce(topic_id, &writes, unsent, claim).await?;
         let record_of = |letter: &&Letter| NewRecord {
             partition: Some(PartitionIndex(writes[&letter.input].partition)),
             ..signer.sign(self.job.stamp(), letter.to_record(&definition.name, &definition.topic))
@@ -158,12 +179,26 @@ impl Letters {
     }
 
     /// Enters `writes` in the journals, unless another run has written letters of their inputs, or passed their records.
-    async fn announce(&self, topic_id: TopicId, writes: &BTreeMap<i32, Write>) -> Result<Signer, Setback> {
+    async fn announce(
+        &self,
+        topic_id: TopicId,
+        writes: &BTreeMap<i32, Write>,
+        letters: &[&Letter],
+        claim: Option<&str>,
+    ) -> Result<Signer, Setback> {
         let job = &self.job;
         let known = job.positions();
+        let overtaken = || Halt::wait("another node has delivered a partition meanwhile", "wait a moment");
+        let mut owed = job.unwritten_letters.lock().clone();
+        owed.extend(letters.iter().map(|letter| (letter.input, letter.offset())));
         let update = job.node.state.update(|transaction| {
             if let Err(halt) = job.confirm(transaction) {
                 return Ok(Err(halt));
+            }
+            if let Some(claim) = claim
+                && transaction.get::<IgnoredAny>(claim)?.is_none()
+            {
+                return Ok(Err(overtaken()));
             }
             let stored = Progress::read(transaction, &job.definition)?;
             let mut journals = Vec::new();
@@ -171,13 +206,18 @@ impl Letters {
                 let key = Journal::key(&job.definition, *input);
                 let found = transaction.get::<Journal>(&key)?;
                 let committed = stored.position(*input).offset;
-                let is_foreign = |found: &Journal| found.run != self.run && self.inherited.get(input) != Some(found);
-                if found.as_ref().is_some_and(is_foreign) || known.get(input).is_some_and(|it| it.offset < committed) {
-                    return Ok(Err(Halt::wait("another node has delivered a partition meanwhile", "wait a moment")));
+                let is_foreign = found.as_ref().is_some_and(|found| self.is_foreign(*input, found));
+                if is_foreign || known.get(input).is_some_and(|it| it.offset < committed) {
+                    return Ok(Err(overtaken()));
                 }
                 let mut journal = found.unwrap_or_default();
                 journal.run = self.run;
-                journal.enter(job.definition.round, topic_id, committed, *write);
+                let round = round_of(*input, job.definition.round);
+                journal.enter(round, topic_id, committed, *write);
+                if matches!(job.settings.target, Target::Files(_) | Target::Topic(_)) {
+                    let owed = owed.range((*input, i64::MIN)..=(*input, i64::MAX));
+                    journal.promises.announce(round, committed, owed.map(|(_, offset)| job.base() + offset).collect());
+                }
                 journals.push((key, journal));
             }
             journals.into_iter().for_each(|(key, journal)| transaction.put(key, &journal));

@@ -41,6 +41,11 @@ impl Signer {
         Ok(Self::new(&state.get(&definition.key(KEY))?.unwrap_or_else(new_secret), definition))
     }
 
+    /// Whether the delivery may have signed a letter.
+    pub(crate) fn is_in_use(state: &State, definition: &Definition) -> Result<bool, Halt> {
+        Ok(state.get::<Secret>(&definition.key(KEY))?.is_some())
+    }
+
     /// The signer for writing. It stores the secret if there is none.
     pub(super) fn ensure(transaction: &mut Transaction<'_>, definition: &Definition) -> Result<Self, Halt> {
         let secret = transaction.get(&definition.key(KEY))?.unwrap_or_else(|| {

@@ -102,7 +102,9 @@ impl Session {
             Command::Pause { name } => encode(self.set_paused(&name, true).await),
             Command::Resume { name } => encode(self.set_paused(&name, false).await),
             Command::Delete { name, purge } => encode(self.delete(&name, purge).await),
-            Command::Redrive { name, action } => encode(self.redrive(&name, action).await),
+            Command::Redrive { name, action, skips_superseded } => {
+                encode(self.redrive(&name, action, skips_superseded).await)
+            }
             Command::Erase { name, keys } => encode(self.erase(&name, &keys).await),
             Command::List => encode(self.list().await),
             Command::Describe { name } => encode(self.describe(&name).await),

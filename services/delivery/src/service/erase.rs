@@ -11,9 +11,10 @@ use weir_table::mask::Mask;
 
 use super::commands::{Session, invalid, overtaken};
 use super::identity;
-use crate::api::{EraseAnswer, check_erased_keys};
-use crate::job::{Definition, Erasure};
+use crate::api::{EraseAnswer, RedriveState, check_erased_keys};
+use crate::job::{Definition, Erasure, Fates, Redrive};
 use crate::settings::Kind;
+use crate::source::ErasedLetters;
 
 impl Session {
     pub(super) async fn erase(&self, name: &str, keys: &[String]) -> Result<EraseAnswer, Refused> {
@@ -50,6 +51,16 @@ impl Session {
             return Err(invalid(format!("an erasure of other keys is running: {next}")));
         }
         let erasure = Erasure::new(previous.as_ref(), &definition, &forms, now_ms());
+        // A running redrive has chosen its letters already.
+        let redrive = Redrive::load(&self.node.state, &definition)?;
+        if Fates::load(&self.node.state, &definition)?.state_of(&redrive) == RedriveState::Running {
+            let next = format!("wait for its end, or run `weir delivery redrive {name} --stop` first");
+            return Err(invalid(format!(
+                "a redrive is running and could deliver the keys, so nothing was erased: {next}"
+            )));
+        }
+        let mut letters = ErasedLetters::load(&self.node.state, &definition)?;
+        notes.extend(letters.add(&self.node, &definition, &*self.caller, erasure.key_set()).await);
         let key = Erasure::key(&definition);
         let line =
             format!("started erasure {} of {} in delivery {name}", erasure.status.number, counted(keys.len(), "key"));
@@ -59,6 +70,7 @@ impl Session {
                 return Err(overtaken());
             }
             transaction.put(&key, &erasure);
+            letters.store(transaction, &definition);
             Ok(())
         })
         .await?;

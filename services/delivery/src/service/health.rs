@@ -47,7 +47,7 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
 
 /// A problem while most records become dead letters, and otherwise a note on recent ones.
 pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &Fates, now_ms: i64) -> Option<Trouble> {
-    let Definition { name, dead_letters, .. } = definition;
+    let Definition { name, topic, dead_letters, .. } = definition;
     let age = age(progress.letter_ms?, now_ms);
     let (severity, what) = if age < REJECTING && fates.rejects_most(progress.counts) {
         (Severity::Problem, "rejects most of its recent records")
@@ -55,6 +55,13 @@ pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &F
         (Severity::Note, "has written dead letters in the last hour")
     } else {
         return None;
+    };
+    let to_target = format!("`weir delivery redrive {name}`");
+    let to_topic = format!("`weir topic redrive {dead_letters} --to {topic}`");
+    let redrive = match (fates.signed, fates.unusable(definition, progress.counts)) {
+        (_, 0) => to_target,
+        (0, _) => to_topic,
+        _ => format!("{to_target}, which skips those of an earlier release, or else {to_topic}"),
     };
     Some(Trouble {
         facts: Facts::default(),
@@ -66,8 +73,7 @@ pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &F
             progress.counts.dead_letters
         ),
         next: format!(
-            "`weir consume {dead_letters} --from 1d -e --show headers` shows their causes; fix those, and run `weir \
-             delivery redrive {name}`"
+            "`weir consume {dead_letters} --from 1d -e --show headers` shows their causes; fix those, and run {redrive}"
         ),
     })
 }

@@ -69,6 +69,8 @@ async fn describe_one(
     let progress = Progress::load(&node.state, &definition)?;
     let redrive = Redrive::load(&node.state, &definition)?;
     let fates = Fates::load(&node.state, &definition)?;
+    let letters_to_redrive = fates.awaiting(&redrive, &definition, progress.counts);
+    let unsigned_letters = fates.unusable(&definition, progress.counts);
     let progress_in = |partition| {
         let offset = progress.position(partition).offset;
         let lag = ends.get(&partition).map(|&end| topic::lag(offset, end));
@@ -101,7 +103,8 @@ async fn describe_one(
         created_ms: definition.created_ms,
         options: definition.options,
         dead_letter_topic: definition.dead_letters,
-        letters_to_redrive: fates.awaiting(&redrive, progress.counts),
+        letters_to_redrive,
+        unsigned_letters,
         redrive: redrive::status(&redrive, &fates),
         status,
         obstacles: Obstacle::joined(obstacles),

@@ -59,6 +59,14 @@ pub(super) async fn delivered(
     }
 }
 
+/// The latest rollback of the target, which only a table can have.
+pub(super) async fn last_rollback(node: &Arc<Node>, settings: &Settings) -> Result<Option<(i64, i64)>, Halt> {
+    match settings.target {
+        Target::Table(_) => tables::last_rollback(node, settings).boxed().await,
+        _ => Ok(None),
+    }
+}
+
 /// The URL of the table or of the files.
 pub(super) fn place(node: &Node, definition: &Definition) -> Option<String> {
     let settings = definition.settings(&*node.host).ok()?;

@@ -137,12 +137,13 @@ impl Settings {
 
 impl Target {
     /// Whether a record that arrives late would replace a newer one of its key. A redrive then skips such a record.
-    pub fn keeps_state_by_key(&self) -> bool {
+    /// `None` if that depends on the consumers.
+    pub fn keeps_state_by_key(&self) -> Option<bool> {
         match self {
-            Self::Table(table) => table.is_mirror,
-            Self::Files(_) => false,
-            Self::Topic(_) | Self::Http(_) | Self::Lambda(_) => true,
-            Self::Search(search) => search.is_keyed(),
+            Self::Table(table) => Some(table.is_mirror),
+            Self::Files(_) => Some(false),
+            Self::Topic(_) | Self::Http(_) | Self::Lambda(_) => None,
+            Self::Search(search) => Some(search.is_keyed()),
         }
     }
 

@@ -47,7 +47,7 @@ use self::cursor::Cursor;
 use self::leaders::{Leaders, SILENCE, next_done};
 use self::piece::Piece;
 use self::replay::Replay;
-pub(crate) use self::replay::{count_letters, preview};
+pub(crate) use self::replay::{ErasedLetters, count_letters, preview};
 pub(crate) use self::sample::{Sample, Sampler};
 use self::sieve::Sieve;
 use self::written::Written;

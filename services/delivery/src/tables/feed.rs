@@ -1,7 +1,9 @@
 //! Reads the job's partitions into one buffer while the buffer before it is flushed.
 
+use std::future::ready;
 use std::time::Duration;
 
+use futures_util::TryFutureExt;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 use weir_protocol::clock::now_ms;
@@ -12,6 +14,7 @@ use super::flush::flush;
 use super::layout::missing_column;
 use super::mirror::Mirror;
 use super::pace::Pace;
+use super::screen::screen;
 use super::table::{Outcome, Table};
 use crate::halt::Halt;
 use crate::job::Counts;
@@ -32,6 +35,7 @@ type Turn<'a> = (Buffer, SemaphorePermit<'a>);
 pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
     let (job, ledger) = (&table.job, table.head().await?.ledger);
     let positions = job.inputs.iter().map(|&input| (input, ledger.position(input))).into_map();
+    job.note_table_totals(ledger.totals);
     job.advance(&positions, Counts::default());
 
     let (source, turns) = (Source::open(job, positions.clone()), Semaphore::new(1));
@@ -81,7 +85,7 @@ async fn read<'a>(
                 assert!(sent, "the writer is idle, and outlives the reader");
             }
             () = job.ending(), if end.is_none() => end = Some(Ok(())),
-            chunk = next, if !is_closed => match chunk {
+            chunk = next, if !is_closed => match ready(chunk).and_then(|chunk| screen(table, chunk)).await {
                 Err(halt) => end = Some(Err(halt)),
                 Ok(chunk) if chunk.from == chunk.next.offset => {}
                 Ok(chunk) => {

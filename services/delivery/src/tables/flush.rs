@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use weir_table::columns::Batch;
 use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
 use weir_table::iceberg::snapshot::Change;
@@ -37,9 +38,14 @@ pub(super) async fn flush(
 
     let Buffer { rows, spec, from, next, counts, intake, .. } = buffer;
     let fits = rows.fits();
+    let counts = job.with_letters(&next, counts);
+    let totals = Mutex::new(None);
     let advance = |ledger: &mut Ledger| {
-        let continues = ledger.ends_at(&from);
+        // A redrive was screened against rows and offsets that a rollback changes.
+        let continues = ledger.ends_at(&from) && (job.redrive.is_none() || ledger.rollback == table.rollback);
         ledger.positions.extend(&next);
+        ledger.count(counts);
+        *totals.lock() = ledger.totals;
         continues
     };
     let outcome = if let Some((mirror, intake)) = mirror.zip(intake) {
@@ -55,7 +61,8 @@ pub(super) async fn flush(
     if outcome == Outcome::Landed {
         job.step("table-committed");
         job.count_misfits(fits);
-        job.advance(&next, counts);
+        job.note_table_totals(*totals.lock());
+        job.advance_committed(&next, counts);
     }
     Ok(outcome)
 }

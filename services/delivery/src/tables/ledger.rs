@@ -11,7 +11,7 @@ use weir_table::iceberg::history::ancestors;
 use weir_table::iceberg::metadata::{Metadata, Properties};
 
 use super::mirror::MirrorState;
-use crate::job::Definition;
+use crate::job::{Counts, Definition};
 use crate::position::{Position, Positions};
 use crate::settings::Start;
 
@@ -38,6 +38,13 @@ pub(super) struct Ledger {
     /// The start time of the latest erasure, and the rows that it has removed. Only its report depends on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) erased: Option<(i64, u64)>,
+    /// The sequence number after which its delivery's commits were added up, and their totals. A rollback keeps them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) totals: Option<(i64, Counts)>,
+    /// The sequence numbers of our snapshots from which and to which the table was last rolled back. That may have undone
+    /// a redrive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) rollback: Option<(i64, i64)>,
     /// Whether a rollback has made the property wrong. The next snapshot mends it.
     #[serde(skip)]
     pub(super) is_rewound: bool,
@@ -71,6 +78,8 @@ impl Ledger {
             positions,
             mirror,
             erased: None,
+            totals: None,
+            rollback: None,
             is_rewound: false,
         }
     }
@@ -86,7 +95,9 @@ impl Ledger {
             match Self::parse(&snapshot.summary) {
                 Err(NoLedger::Absent) => oldest = Some(snapshot),
                 Ok(Self { topic_id, sequence, positions, mirror, erased, .. }) if topic_id == latest.topic_id => {
-                    return Ok(Self { positions, mirror, erased, is_rewound: sequence != latest.sequence, ..latest });
+                    let is_rewound = sequence != latest.sequence;
+                    let rollback = if is_rewound { Some((latest.sequence, sequence)) } else { latest.rollback };
+                    return Ok(Self { positions, mirror, erased, rollback, is_rewound, ..latest });
                 }
                 _ => return Err(NoLedger::Detached),
             }
@@ -144,6 +155,8 @@ impl Ledger {
         let mut next = Self {
             fence: self.fence,
             erased: self.erased,
+            totals: self.totals.filter(|_| self.delivery == definition.id),
+            rollback: self.rollback,
             mirror: self.mirror.clone(),
             version: self.version,
             ..Self::new(definition)
@@ -164,6 +177,10 @@ impl Ledger {
             next.positions = definition.start_after(&self.positions);
         }
         *self = next;
+    }
+
+    pub(super) fn count(&mut self, counts: Counts) {
+        self.totals.get_or_insert((self.sequence, Counts::default())).1 += counts;
     }
 
     pub(super) fn rows_erased_by(&self, started_ms: i64) -> u64 {

@@ -10,7 +10,8 @@
 //! | `claim` | a delivery's right to a table, and the table's creation |
 //! | `layout` | a table's partitions, and the checks of a table that a user has made |
 //! | `notes` | the remarks of `create` and `alter` |
-//! | `positions` | a table's offsets, for a new start |
+//! | `positions` | a table's offsets and its latest rollback, for a new start or a redrive |
+//! | `screen` | the records of a redrive that the table must not get |
 //! | `projection`, `rewrite` | a few columns of a file; data files as one new file, without some of their rows |
 //! | `mirror` | the commits and rewrites of a table that has the current row of each key |
 //! | `upkeep` | merges, the retention of rows, erasures, expiry and the deletion of files |
@@ -33,6 +34,7 @@ mod projection;
 mod purge;
 mod register;
 mod rewrite;
+mod screen;
 pub mod served;
 mod store;
 mod table;
@@ -41,7 +43,7 @@ mod upkeep;
 use std::sync::Arc;
 
 pub(crate) use self::listing::{listing, names};
-pub(crate) use self::positions::positions;
+pub(crate) use self::positions::{last_rollback, positions};
 pub(crate) use self::purge::purge;
 pub(crate) use self::register::location;
 use crate::halt::Halt;

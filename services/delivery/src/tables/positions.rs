@@ -9,6 +9,12 @@ use crate::job::{Definition, Node};
 use crate::position::Positions;
 use crate::settings::Settings;
 
+/// See [`Ledger::rollback`].
+pub(crate) async fn last_rollback(node: &Arc<Node>, settings: &Settings) -> Result<Option<(i64, i64)>, Halt> {
+    let loaded = catalog_of(node, settings)?.load().await?;
+    Ok(loaded.and_then(|loaded| Ledger::of(&loaded.metadata).ok()?.rollback))
+}
+
 /// Empty if the table has nothing of the topic of `definition`.
 pub(crate) async fn positions(
     node: &Arc<Node>,

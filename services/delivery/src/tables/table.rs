@@ -29,6 +29,8 @@ pub(super) struct Table {
     pub(super) store: Store,
     /// The turn to replace files, so that the job's own tasks do not undo each other's work. Appends do not take it.
     pub(super) rewriting: tokio::sync::Mutex<()>,
+    /// The latest rollback when the job began.
+    pub(super) rollback: Option<(i64, i64)>,
     uuid: Uuid,
     last_seen: Mutex<Arc<Metadata>>,
 }
@@ -60,6 +62,7 @@ impl Table {
             catalog,
             store,
             rewriting: tokio::sync::Mutex::default(),
+            rollback: Ledger::of(&loaded.metadata).ok().and_then(|ledger| ledger.rollback),
             uuid: loaded.metadata.table_uuid,
             last_seen: loaded.metadata.into(),
         })

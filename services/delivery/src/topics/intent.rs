@@ -12,6 +12,7 @@ use weir_protocol::ids::TopicId;
 use super::coordinators::Coordinators;
 use crate::halt::Halt;
 use crate::job::{Counts, Definition, Job, Progress};
+use crate::letters::{Journal, Letters};
 use crate::position::{Positions, partition_of};
 
 const PREFIX: &str = "intent/";
@@ -48,7 +49,12 @@ pub(super) enum Outcome {
 
 impl Intent {
     /// Stores the intent to move the job's positions to `positions`.
-    pub(super) async fn begin(job: &Job, transactional_id: &str, positions: Positions) -> Result<Self, Halt> {
+    pub(super) async fn begin(
+        job: &Job,
+        letters: &Letters,
+        transactional_id: &str,
+        positions: Positions,
+    ) -> Result<Self, Halt> {
         let Definition { round, topic_id, .. } = job.definition;
         let moved = positions.keys().map(|&input| partition_of(input));
         let partitions = job.partitions.first().copied().into_iter().chain(moved).collect();
@@ -61,7 +67,8 @@ impl Intent {
             let stored = Progress::read(transaction, &job.definition)?;
             let others = transaction.scan::<Self>(&job.definition.key(PREFIX))?;
             let is_passed = known.iter().any(|(&input, position)| position.offset < stored.position(input).offset);
-            if is_passed || others.iter().any(|(_, other)| !other.partitions.is_disjoint(&intent.partitions)) {
+            let is_taken = others.iter().any(|(_, other)| !other.partitions.is_disjoint(&intent.partitions));
+            if is_passed || is_taken || !letters.is_sole_writer(transaction)? {
                 return Err(Halt::wait("another node has delivered a partition meanwhile", "wait a moment"));
             }
             transaction.put(intent.key(job), &intent);
@@ -98,11 +105,14 @@ impl Intent {
         Ok(())
     }
 
-    /// Removes the intent, and stores its positions if it has committed. An unknown outcome stops the delivery once.
+    /// Removes the intent, and stores its positions and counts if it has committed. An unknown outcome stops the delivery once.
     pub(super) async fn settle(&self, job: &Job, outcome: Outcome) -> Result<(), Halt> {
         let Definition { name, round, revision, cut, .. } = &job.definition;
         let key = self.key(job);
         let mut news = Progress { round: *round, positions: self.positions.clone(), ..Progress::default() };
+        if let Outcome::Committed(counts) = outcome {
+            news.counts = counts;
+        }
         // A new start repeats no delivered record, except in a log that was truncated.
         news.positions.retain(|input, _| self.round == *round || !cut.contains(input));
         let update = job.node.state.update(|transaction| {
@@ -113,6 +123,9 @@ impl Intent {
                 return Ok(Some(outcome));
             }
             transaction.delete(&key);
+            if matches!(outcome, Outcome::Committed(_)) {
+                Journal::confirm(transaction, &job.definition, self.round, &self.positions)?;
+            }
             if matches!(outcome, Outcome::Committed(_)) && !news.positions.is_empty() {
                 news.store(transaction, &job.definition)?;
                 return Ok(Some(outcome));
@@ -127,7 +140,7 @@ impl Intent {
             Some(Outcome::Committed(counts)) => {
                 news.positions.retain(|input, _| job.inputs.contains(input));
                 if !news.positions.is_empty() {
-                    job.advance(&news.positions, counts);
+                    job.advance_committed(&news.positions, counts);
                 }
                 Ok(())
             }
@@ -144,7 +157,7 @@ impl Intent {
         }
     }
 
-    fn key(&self, job: &Job) -> String {
+    pub(super) fn key(&self, job: &Job) -> String {
         job.definition.key(&format!("{PREFIX}{}", self.id))
     }
 }

@@ -3,7 +3,7 @@
 //! | step | does | after a failure, the next run |
 //! |---|---|---|
 //! | begin | stores an intent with the new positions, unless another run has one there or has passed them | fences the producer |
-//! | produce | writes the records, and the letters of those that the target rejects | the same, which aborts |
+//! | produce | writes the records, and the letters of those that are bad or that the target rejects | the same, which aborts |
 //! | commit | commits the records together with a receipt, which is the metadata of a group's offset | finds the receipt |
 //! | settle | replaces the intent by its positions | goes on from them |
 //!

@@ -68,8 +68,7 @@ impl<'a> Writer<'a> {
         while !job.is_ending() {
             let (mut pending, outcome) = self.gather(&mut source, due).await;
             pending.letters.sort_by_key(Letter::offset);
-            self.letters.send(&pending.letters).await?;
-            if pending.records.is_empty() {
+            if pending.records.is_empty() && pending.letters.is_empty() {
                 job.advance(&pending.positions, pending.counts);
             } else {
                 let producer = match last.filter(|(_, used)| used.elapsed() < MAX_IDLE) {
@@ -110,7 +109,8 @@ impl<'a> Writer<'a> {
 
     /// Makes one transaction, and returns the producer of the next.
     async fn commit(&self, producer: Producer, mut pending: Pending) -> Result<Producer, Halt> {
-        let intent = Intent::begin(self.job, &self.transactional_id, std::mem::take(&mut pending.positions)).await?;
+        let positions = std::mem::take(&mut pending.positions);
+        let intent = Intent::begin(self.job, &self.letters, &self.transactional_id, positions).await?;
         self.step(&intent, "topic-begun");
         match self.transact(&producer, &intent, pending).await {
             Ok((next, counts)) => {
@@ -135,20 +135,22 @@ impl<'a> Writer<'a> {
     ) -> Result<(Producer, Counts), Halt> {
         let job = self.job;
         let Pending { records, letters, mut counts, .. } = pending;
+        // A run that has lost its intent writes no letter, since another run may be delivering that record.
+        let claim = intent.key(job);
+        self.letters.send_while(&letters, Some(&claim)).await?;
         let mut rejected = Vec::new();
         for (accepted, letters) in self.produce(producer, records).await? {
             counts += accepted;
             rejected.extend(letters);
         }
         self.step(intent, "topic-produced");
-        self.letters.send(&rejected).await?;
+        self.letters.send_while(&rejected, Some(&claim)).await?;
 
         let stored = Progress::load(&job.node.state, &job.definition)?;
         let offset = |partition| intent.positions.get(&partition).copied().unwrap_or(stored.position(partition)).offset;
         let offsets = intent.partitions.iter().map(|&partition| (partition, offset(partition))).into_map();
-        // This run counts its letters itself. A run that finds the receipt cannot.
-        let dead_letters = if job.redrive.is_some() { 0 } else { (letters.len() + rejected.len()) as u64 };
-        self.coordinators.add_receipt(producer, &offsets, &intent.receipt(Counts { dead_letters, ..counts })).await?;
+        let counts = job.with_letters(&intent.positions, counts);
+        self.coordinators.add_receipt(producer, &offsets, &intent.receipt(counts)).await?;
         self.step(intent, "topic-receipt-added");
         Ok((self.coordinators.commit(producer).await?, counts))
     }

@@ -43,6 +43,21 @@ pub fn key_forms(given: &str, mask: &Mask) -> Vec<Vec<u8>> {
     forms
 }
 
+/// The comparable forms of a record's key: as it was written, and as a table or a mirror shows it with and without `mask`.
+pub fn forms_of_key(entry: &Entry, mask: &Mask) -> Vec<Vec<u8>> {
+    let texts = [Ok(entry.record.key.clone()), entry.unmasked_text(Part::Key), entry.text(Part::Key, mask)];
+    let mut shown = Vec::new();
+    for text in texts.into_iter().flatten().flatten() {
+        let string = Json::parse(&text).filter(|_| entry.is_json(Part::Key)).and_then(|json| json.as_str());
+        shown.push(readable(string.as_deref().map_or(&text, str::as_bytes), &mut Vec::new()).to_vec());
+    }
+    let mut in_mirror = Vec::new();
+    if write_key(entry, mask, &mut in_mirror).is_ok() {
+        shown.push(in_mirror);
+    }
+    shown.iter().map(|key| comparable_key(key).into_owned()).collect()
+}
+
 fn entry(key: &[u8]) -> Entry {
     let key = Some(Bytes::copy_from_slice(key));
     Entry::new(Record { offset: 0, timestamp: 0, key, value: None, headers: Vec::new() }, TimestampType::CreateTime)

@@ -22,7 +22,7 @@ use weir_schema::Format;
 
 pub use self::json::is_null;
 pub use self::key::write_key;
-pub use self::lookup::{comparable_key, key_forms};
+pub use self::lookup::{comparable_key, forms_of_key, key_forms};
 use self::typed::Layouts;
 use crate::entry::{BadRecord, Entry, Part, without_mark};
 use crate::mask::Mask;

@@ -1,9 +1,11 @@
 //! Decides from the statistics of a data file how a retention removes its old rows. Times are in microseconds.
 
+use std::ops::RangeInclusive;
+
 use super::avro::{Datum, Decoder};
 use super::{DataFile, schemas};
 
-/// The statistics of a file's time column. A writer may leave out any of them.
+/// The statistics of a file's time column, or of another with 64-bit values. A writer may leave out any of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Times {
     rows: u64,
@@ -37,6 +39,12 @@ impl Times {
         };
         let nulls = pair(110, 121).and_then(|pair| pair.number(122).ok());
         Self { rows: file.size.rows, nulls, oldest: bound(125, 126), newest: bound(128, 129) }
+    }
+
+    /// A range, never empty, that includes all values. `None` if the file has none.
+    pub fn bounds(self) -> Option<RangeInclusive<i64>> {
+        let known = self.oldest.zip(self.newest).filter(|(oldest, newest)| oldest <= newest);
+        (self.nulls != Some(self.rows)).then(|| known.map_or(i64::MIN..=i64::MAX, |(oldest, newest)| oldest..=newest))
     }
 
     /// Rows without a time stay. A file is rewritten only for a row that is overdue by `slack`, so that it is not

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parquet::column::reader::ColumnReaderImpl;
-use parquet::data_type::{ByteArray, ByteArrayType, DataType, Int64Type};
+use parquet::data_type::{ByteArray, ByteArrayType, DataType, Int32Type, Int64Type};
 use parquet::errors::ParquetError as LibraryError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::file::reader::{ChunkReader, Length};
@@ -81,6 +81,22 @@ impl Projection {
     /// The same for a column of 64-bit integers or times.
     pub fn visit_numbers(&self, visit: &mut dyn FnMut(Option<i64>)) -> Result<(), ParquetError> {
         self.visit::<Int64Type>(|number| visit(number.copied()))
+    }
+
+    /// Calls `visit` for each row that has a partition and an offset in the first two columns. The third has its time.
+    pub fn visit_places(&self, visit: &mut dyn FnMut(i32, i64, Option<i64>)) -> Result<(), ParquetError> {
+        let mut partitions =
+            if self.has_ids { self.cursor::<Int32Type>(0)? } else { return Err(ParquetError::Foreign) };
+        let mut offsets = self.cursor::<Int64Type>(1)?;
+        let mut times = self.cursor::<Int64Type>(2)?;
+        for rows in self.steps(ROWS_PER_VISIT) {
+            for ((partition, offset), time) in partitions.read(rows)?.zip(offsets.read(rows)?).zip(times.read(rows)?) {
+                if let Some((&partition, &offset)) = partition.zip(offset) {
+                    visit(partition, offset, time.copied());
+                }
+            }
+        }
+        Ok(())
     }
 
     fn visit<T: DataType>(&self, mut visit: impl FnMut(Option<&T::T>)) -> Result<(), ParquetError> {

@@ -41,6 +41,11 @@ fn head(delivery: &Description) -> String {
         lines.push(erasure.to_string());
         lines.extend(erasure.remains.iter().map(|cause| format!("  {cause}")));
     }
+    if delivery.unsigned_letters > 0 {
+        let letters = counted(delivery.unsigned_letters as usize, "dead letter");
+        let command = format!("weir topic redrive {} --to {}", delivery.dead_letter_topic, delivery.topic);
+        lines.push(format!("an earlier release wrote {letters}, which only `{command}` accepts"));
+    }
     if delivery.letters_to_redrive > 0 {
         let letters = counted(delivery.letters_to_redrive as usize, "dead letter");
         lines.push(format!("`weir delivery redrive {name}` retries {letters}, unless retention deletes them first"));

@@ -34,6 +34,12 @@ pub(super) struct Arguments {
     /// Suspend the running redrive, so that new records are delivered. The next redrive continues it.
     #[arg(long, conflicts_with = "dry_run")]
     stop: bool,
+    /// Send a topic or an endpoint also the records whose key has a later record, as events need.
+    #[arg(long, conflicts_with = "stop")]
+    include_superseded: bool,
+    /// Skip those records, so that no key goes back to an earlier state. The default with a compacted topic.
+    #[arg(long, conflicts_with_all = ["stop", "include_superseded"])]
+    skip_superseded: bool,
     /// Longest wait for the outcome. With 0s, only start the redrive.
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = quantity::duration)]
     wait: Duration,
@@ -45,6 +51,10 @@ enum RedriveError {
     Unfinished { name: String },
     #[error("{} could not be delivered", counted(*.count as usize, "dead letter"))]
     Undelivered { count: u64, name: String },
+    #[error("{} could not be verified", counted(*.count as usize, "dead letter"))]
+    Unsigned { count: u64 },
+    #[error("{} could not be found, and the target lacks those records", counted(*.count as usize, "dead letter"))]
+    Missing { count: u64 },
 }
 
 impl Failure for RedriveError {
@@ -57,6 +67,14 @@ impl Failure for RedriveError {
                 "the topic that `weir delivery describe {name}` names still has them; the next redrive takes those that \
                  failed again"
             ),
+            Self::Missing { .. } => {
+                "a new delivery to a new target gets the records that the topic still has".to_owned()
+            }
+            Self::Unsigned { .. } => {
+                "`weir topic redrive` appends all letters to the source topic without that check, so \
+                                      use it only if you trust every writer of the dead-letter topic"
+                    .to_owned()
+            }
         })
     }
 }
@@ -75,7 +93,7 @@ pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -
 }
 
 async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Result<(), CommandError> {
-    let Arguments { name, dry_run, stop, wait } = arguments;
+    let Arguments { name, dry_run, stop, include_superseded, skip_superseded, wait } = arguments;
     let action = if dry_run {
         RedriveAction::DryRun
     } else if stop {
@@ -84,7 +102,9 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
         RedriveAction::Start
     };
     let failure = |error| failed(format!("redrive delivery {name}"), error);
-    let RedriveAnswer { mut redrive, found, notes } = api::redrive(client, &name, action).await.map_err(failure)?;
+    let choice = (include_superseded || skip_superseded).then_some(skip_superseded);
+    let RedriveAnswer { mut redrive, found, notes } =
+        api::redrive(client, &name, action, choice).await.map_err(failure)?;
     found.iter().flat_map(FoundLetters::remarks).chain(notes).for_each(|note| output::remark(&note));
     let waits = action == RedriveAction::Start && !wait.is_zero();
     if let Some(redrive) = redrive.as_mut().filter(|_| waits) {
@@ -96,7 +116,7 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
             output::print_json(&shown)?;
         }
         (_, _, Some(found)) if dry_run => output::print(&preview(found))?,
-        (_, _, Some(FoundLetters { letters: 0, is_partial: false, .. })) => {
+        (_, _, Some(FoundLetters { letters: 0, unsigned: 0, missing: 0, is_partial: false, .. })) => {
             output::print(&format!("delivery {name} has no dead letters to redrive"))?;
         }
         (_, Some(redrive), _) => output::print(&shown::redrive(redrive))?,
@@ -105,7 +125,11 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
     let Some(RedriveStatus { state, counts, .. }) = redrive.filter(|_| waits) else { return Ok(()) };
     match counts.failed + counts.unverifiable + counts.unavailable {
         _ if state != RedriveState::Finished => Err(RedriveError::Unfinished { name }.into()),
-        0 => Ok(()),
+        0 => match found {
+            Some(FoundLetters { missing: count @ 1.., .. }) => Err(RedriveError::Missing { count }.into()),
+            Some(FoundLetters { unsigned: count @ 1.., .. }) => Err(RedriveError::Unsigned { count }.into()),
+            _ => Ok(()),
+        },
         count => Err(RedriveError::Undelivered { count, name }.into()),
     }
 }

@@ -35,7 +35,14 @@ pub(crate) async fn redrive(visit: &Visit) -> Result<Reply, Problem> {
             p {
                 "This sends up to " (figures::counted(delivery.letters_to_redrive, "dead letter"))
                 " to the target, with the present options. Nothing is written to the source topic. "
-                "A topic, an endpoint or a keyed index gets no record whose key has a later one."
+                "A mirror or a keyed index gets no record whose key has a later one."
+            }
+            @if [Kind::Topic, Kind::Http, Kind::Lambda].iter().any(|kind| delivery.options.has(kind.name())) {
+                (Field::new(visit, "superseded", "Records whose key has a later record").select([
+                    ("", "Skip them if a topic is compacted"),
+                    ("skip", "Skip them: the target keeps state"),
+                    ("include", "Send them: the target needs every event"),
+                ]))
             }
         } @else {
             p { "This continues the unfinished redrive. New records wait while it runs." }
@@ -43,13 +50,14 @@ pub(crate) async fn redrive(visit: &Visit) -> Result<Reply, Problem> {
         }
     };
     let command = Command::new("delivery redrive").word(name);
-    let plan = if visit.field("stop").is_some() {
-        Plan::new(RedriveAction::Stop, command.flag("stop"))
-    } else {
-        Plan::new(RedriveAction::Start, command)
+    let plan = match visit.field("superseded") {
+        _ if visit.field("stop").is_some() => Plan::new((RedriveAction::Stop, None), command.flag("stop")),
+        Some("skip") => Plan::new((RedriveAction::Start, Some(true)), command.flag("skip-superseded")),
+        Some("include") => Plan::new((RedriveAction::Start, Some(false)), command.flag("include-superseded")),
+        _ => Plan::new((RedriveAction::Start, None), command),
     };
-    let redrive = |action| async move {
-        let answer = api::redrive(visit.client(), name, action).await?;
+    let redrive = |(action, skips_superseded)| async move {
+        let answer = api::redrive(visit.client(), name, action, skips_superseded).await?;
         let notes = answer.found.iter().flat_map(FoundLetters::remarks).chain(answer.notes).collect();
         Ok(outcome(&Changed { name: name.clone(), is_changed: true, notes }, home(visit)))
     };

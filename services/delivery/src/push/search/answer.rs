@@ -17,7 +17,8 @@ const REFUSAL_OF_PIPELINE: &str = "fail_processor_exception";
 const VERSION_CONFLICT: &str = "version_conflict_engine_exception";
 const OUTRANKED: &str = "version conflict: another writer or partition has given this key a higher version in the index; \
                          stop that writer, then outrank it with `weir delivery alter --from`";
-const UNEXPLAINED: &str = "the index answers 409 without its version of the document, which may or may not be this record";
+const UNEXPLAINED: &str =
+    "the index answers 409 without its version of the document, which may or may not be this record";
 
 pub(super) struct Answer {
     pub(super) verdicts: Vec<Verdict>,

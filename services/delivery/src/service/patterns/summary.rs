@@ -80,6 +80,7 @@ fn summary(
         place: options.get("to").map(str::to_owned),
         dead_letter_topic: format!("{name}.*.dead-letters"),
         letters_to_redrive: selected().map(|child| child.letters_to_redrive).sum(),
+        unsigned_letters: 0,
         redrive: None,
         erasure: None,
         status: status(pattern, &topics, !obstacles.is_empty()),

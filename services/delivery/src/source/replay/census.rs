@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 use weir_admin::queues::letter::Letter;
-use weir_client::Client;
+use weir_client::host::Caller;
 
+use super::unsigned;
 use super::window::Selector;
 use crate::api::FoundLetters;
 use crate::halt::Halt;
@@ -17,7 +18,7 @@ use crate::settings::Settings;
 use crate::source::scan::Log;
 
 /// The count ends at either limit. The redrive takes the uncounted letters too.
-const MAX_TIME: Duration = Duration::from_secs(20);
+pub(super) const MAX_TIME: Duration = Duration::from_secs(20);
 const MAX_LETTERS: usize = 1 << 19;
 
 /// Completes `redrive` with the places of its letters. Its positions must have been read before this call.
@@ -31,7 +32,8 @@ pub(crate) async fn count_letters(
     redrive.topic.clone_from(&definition.dead_letters);
     redrive.letters = Some(0);
     let Some(log) = Log::of_letters(node, &redrive.topic, None).await? else { return Ok(found) };
-    let start = |partition| previous.bookmark.get(&partition).copied().filter(|_| previous.topic_id == log.id);
+    let continues = previous.topic_id == log.id && !redrive.follows_rollback;
+    let start = |partition| previous.bookmark.get(&partition).copied().filter(|_| continues);
     let range = |(&partition, &end): (&i32, &i64)| (partition, start(partition).unwrap_or(0).min(end)..end);
     redrive.topic_id = log.id;
     redrive.ranges = log.ends.iter().map(range).collect();
@@ -44,7 +46,8 @@ pub(crate) async fn count_letters(
     while taken.len() < MAX_LETTERS && Instant::now() < deadline {
         let Some(chunk) = scan.next().await? else { break };
         for entry in &chunk.entries {
-            let Some((stamp, letter)) = signer.open(&entry.record) else {
+            let opened = signer.open(&entry.record).or_else(|| unsigned::open(&entry.record, definition, redrive));
+            let Some((stamp, letter)) = opened else {
                 let delivery = Letter::of(&entry.record).and_then(|letter| letter.delivery());
                 found.unsigned += u64::from(delivery == Some(&definition.name));
                 continue;
@@ -74,23 +77,23 @@ fn keep_for_next(redrive: &mut Redrive, partition: i32, offset: i64) {
     redrive.bookmark.entry(partition).and_modify(|bookmark| *bookmark = offset.min(*bookmark));
 }
 
-/// Adds the letters that `redrive` would skip to `found`, if they can be checked in time. `client` reads the topic.
+/// Adds the letters that `redrive` would skip to `found`, if they can be checked in time. `caller` reads the topic.
 pub(crate) async fn preview(
     node: &Arc<Node>,
     definition: &Definition,
     settings: &Settings,
-    client: &Client,
+    caller: &dyn Caller,
     redrive: &Redrive,
     found: &mut FoundLetters,
 ) -> Result<(), Halt> {
-    if found.letters == 0 || !settings.target.keeps_state_by_key() {
+    if found.letters == 0 || !redrive.skips_superseded {
         found.superseded = Some(0);
         found.unverifiable = Some(0);
         return Ok(());
     }
     let share = node.memory.share(1);
     let from = redrive.partitions.iter().map(|&partition| (partition, 0)).collect();
-    let selector = Selector { node, definition, settings, client, redrive };
+    let selector = Selector { node, definition, settings, caller, redrive };
     if let Ok(window) = timeout(MAX_TIME, selector.load(from, share.bytes() / 2)).await {
         let window = window?;
         found.superseded = window.count(Fate::Superseded);

@@ -7,8 +7,14 @@
 //! |---|---|
 //! | `census` | the letters that a new redrive finds |
 //! | `window` | as many of them as fit the memory, checked against the topic |
+//! | `erased` | the letters whose keys were erased from the table |
+//! | `unsigned` | the letters of earlier releases |
+//! | `keys` | the keys of records, as a table decodes them |
 
 mod census;
+mod erased;
+mod keys;
+mod unsigned;
 mod window;
 
 use std::collections::BTreeMap;
@@ -21,6 +27,7 @@ use weir_protocol::records::TimestampType;
 use weir_table::entry::Entry;
 
 pub(crate) use self::census::{count_letters, preview};
+pub(crate) use self::erased::ErasedLetters;
 use self::window::{Selector, Slot, Window};
 use super::chunk::Chunk;
 use super::cursor::Cursor;
@@ -112,6 +119,6 @@ async fn load(job: Arc<Job>, redrive: Arc<Redrive>, from: Offsets) -> Result<Win
         let cause = format!("{} may not read topic {}", caller.name(), definition.topic);
         return Err(Halt::wait(cause, "grant that right"));
     }
-    let selector = Selector { node, definition, settings: &job.settings, client: &job.client, redrive: &redrive };
+    let selector = Selector { node, definition, settings: &job.settings, caller: &**caller, redrive: &redrive };
     selector.load(from, job.memory.bytes() / 4).await
 }

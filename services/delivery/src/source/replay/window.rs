@@ -1,18 +1,21 @@
 //! The next letters of a redrive that fit the memory, one for each record, by partition and offset.
 //!
-//! Each window costs one pass over the redrive's letters. For a target that keeps state by key it also costs one pass over
+//! Each window costs one pass over the redrive's letters. If superseded letters are skipped, it also costs one pass over
 //! the topic, from its oldest record on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_admin::queues::later::{LaterRecords, Standing};
+use weir_client::host::Caller;
 use weir_client::{Client, Isolation, OffsetSpec};
 use weir_protocol::records::Record;
 use weir_table::entry::content_bytes;
 
+use super::keys::Keys;
+use super::{ErasedLetters, unsigned};
 use crate::halt::Halt;
-use crate::job::{Definition, Fate, Node, Offsets, Redrive, Selection};
+use crate::job::{Definition, Erasure, Fate, Node, Offsets, Redrive, Selection};
 use crate::letters::{Restored, Signer, detached};
 use crate::settings::Settings;
 use crate::source::scan::Log;
@@ -38,6 +41,8 @@ impl Slot {
 #[derive(Default)]
 pub(super) struct Window {
     slots: BTreeMap<(i32, i64), Slot>,
+    /// The slots whose letters have no signature.
+    unsigned: BTreeSet<(i32, i64)>,
     size_bytes: usize,
     /// Its start in each partition.
     from: Offsets,
@@ -67,18 +72,28 @@ impl Window {
     }
 
     /// Keeps the first letters that fit, and at least one. A pointer's record may take all the memory.
-    fn add(&mut self, Restored { partition, record, has_copy }: Restored, max_bytes: usize) {
-        if !self.covers(partition, record.offset) || self.slots.contains_key(&(partition, record.offset)) {
+    ///
+    /// Of two letters for one offset the later stays, since a log that was truncated has another record there. But an
+    /// unsigned letter displaces none.
+    fn add(&mut self, Restored { partition, record, has_copy }: Restored, is_signed: bool, max_bytes: usize) {
+        let place = (partition, record.offset);
+        if !self.covers(partition, record.offset) || (!is_signed && self.slots.contains_key(&place)) {
             return;
+        }
+        if is_signed {
+            self.unsigned.remove(&place);
+        } else {
+            self.unsigned.insert(place);
         }
         let charge = |slot: &Slot| if let Slot::Pointer { .. } = slot { max_bytes } else { slot.size_bytes() };
         let slot =
             if has_copy { Slot::Record(detached(&record)) } else { Slot::Pointer { timestamp: record.timestamp } };
         self.size_bytes += charge(&slot);
-        self.slots.insert((partition, record.offset), slot);
+        self.size_bytes -= self.slots.insert(place, slot).as_ref().map_or(0, charge);
         while self.size_bytes > max_bytes && self.slots.len() > 1 {
             let (place, slot) = self.slots.pop_last().expect("it has several");
             self.size_bytes -= charge(&slot);
+            self.unsigned.remove(&place);
             self.until = Some(place);
         }
     }
@@ -96,8 +111,8 @@ pub(super) struct Selector<'a> {
     pub(super) node: &'a Arc<Node>,
     pub(super) definition: &'a Definition,
     pub(super) settings: &'a Settings,
-    /// Reads the delivery's topic.
-    pub(super) client: &'a Client,
+    /// The user who reads the delivery's topic.
+    pub(super) caller: &'a dyn Caller,
     pub(super) redrive: &'a Redrive,
 }
 
@@ -109,17 +124,44 @@ impl Selector<'_> {
         let signer = Signer::load(&node.state, definition)?;
         let mut scan = log.scan(redrive.ranges.clone());
         while let Some(chunk) = scan.next().await? {
-            for (stamp, letter) in chunk.entries.iter().filter_map(|entry| signer.open(&entry.record)) {
+            for entry in &chunk.entries {
+                let signed = signer.open(&entry.record);
+                let is_signed = signed.is_some();
+                let opened = signed.or_else(|| unsigned::open(&entry.record, definition, redrive));
+                let Some((stamp, letter)) = opened else { continue };
                 if redrive.select(stamp, letter.partition, letter.record.offset) == Selection::Taken {
-                    window.add(letter, max_bytes);
+                    window.add(letter, is_signed, max_bytes);
                 }
             }
         }
+        self.confirm_unsigned(&mut window).await?;
         self.follow_pointers(&mut window).await?;
-        if self.settings.target.keeps_state_by_key() {
+        let erased = ErasedLetters::load(&node.state, definition)?;
+        for (&(partition, _), slot) in &mut window.slots {
+            if matches!(slot, Slot::Record(record) if erased.has(partition, record)) {
+                *slot = Slot::Skipped(Fate::Removed);
+            }
+        }
+        if redrive.skips_superseded {
             self.skip_superseded(&mut window).await?;
         }
         Ok(window)
+    }
+
+    /// An erasure, which a stopped redrive allows, has not checked the keys of unsigned letters.
+    async fn confirm_unsigned(&self, window: &mut Window) -> Result<(), Halt> {
+        if window.unsigned.is_empty() {
+            return Ok(());
+        }
+        let (places, fate) = if Erasure::load(&self.node.state, self.definition)?.is_some() {
+            (window.unsigned.iter().copied().collect(), Fate::Removed)
+        } else {
+            let records = window.records().map(|(partition, record)| ((partition, record.offset), record.clone()));
+            let records = records.filter(|(place, _)| window.unsigned.contains(place)).collect();
+            (unsigned::unconfirmed(&self.open_topic().await?, records).await?, Fate::Unavailable)
+        };
+        window.slots.extend(places.into_iter().map(|place| (place, Slot::Skipped(fate))));
+        Ok(())
     }
 
     /// A record that is still too large keeps its pointer.
@@ -138,13 +180,21 @@ impl Selector<'_> {
     }
 
     async fn skip_superseded(&self, window: &mut Window) -> Result<(), Halt> {
-        let keyed = || window.records().filter(|(_, record)| record.key.is_some());
-        let Some(oldest_ms) = keyed().map(|(_, record)| record.timestamp).min() else { return Ok(()) };
+        let Self { node, definition, settings, caller, .. } = *self;
+        let keyed = window.records().filter(|(_, record)| record.key.is_some());
+        let (partitions, mut letters): (Vec<_>, Vec<_>) = keyed.map(|(at, record)| (at, record.clone())).unzip();
+        let Some(oldest_ms) = letters.iter().map(|letter| letter.timestamp).min() else { return Ok(()) };
+        // In a mirror, a key stays the same when its bytes change with its schema.
+        let keys = definition.is_mirror().then(|| Keys::new(node, definition, settings, caller)).transpose()?;
+        if let Some(keys) = &keys {
+            keys.canonicalize(&mut letters).await?;
+        }
         let log = self.open_topic().await?;
-        // A key moves when the topic gains partitions, which may have happened before a new start.
-        let may_have_moved = log.ends.len() > self.definition.start.range(0..).count() || self.definition.round > 0;
+        // A key moves with its bytes, or when the topic gains partitions, which may have happened before a new start.
+        let may_have_moved =
+            keys.is_some() || log.ends.len() > definition.start.range(0..).count() || definition.round > 0;
         let mut later = LaterRecords::new(may_have_moved);
-        keyed().for_each(|(partition, record)| later.watch(partition, record.offset, record));
+        partitions.iter().zip(&letters).for_each(|(&partition, letter)| later.watch(partition, letter.offset, letter));
         let mut from = later.starts().clone();
         if may_have_moved {
             for (partition, offset) in log.offsets(OffsetSpec::Timestamp(oldest_ms.max(0))).await? {
@@ -153,25 +203,30 @@ impl Selector<'_> {
         }
         let mut scan = log.scan(from.into_iter().map(|(partition, from)| (partition, from..i64::MAX)));
         while let Some(chunk) = scan.next().await? {
-            chunk.entries.iter().for_each(|entry| later.see(chunk.partition, &entry.record));
+            let mut records: Vec<_> = chunk.entries.into_iter().map(|entry| entry.record).collect();
+            if let Some(keys) = &keys {
+                keys.canonicalize(&mut records).await?;
+            }
+            records.iter().for_each(|record| later.see(chunk.partition, record));
         }
         // Retention may have overtaken the scan, so the starts are read after it.
         let log_starts = log.offsets(OffsetSpec::Earliest).await?;
-        for (&(partition, offset), slot) in &mut window.slots {
-            let Slot::Record(record) = &*slot else { continue };
-            match later.judge(partition, offset, record, log_starts.get(&partition).copied().unwrap_or(i64::MAX)) {
-                Standing::Current => {}
-                Standing::Superseded => *slot = Slot::Skipped(Fate::Superseded),
-                Standing::Unknown => *slot = Slot::Skipped(Fate::Unverifiable),
-            }
+        for (partition, letter) in partitions.into_iter().zip(letters) {
+            let log_start = log_starts.get(&partition).copied().unwrap_or(i64::MAX);
+            let fate = match later.judge(partition, letter.offset, &letter, log_start) {
+                Standing::Current => continue,
+                Standing::Superseded => Fate::Superseded,
+                Standing::Unknown => Fate::Unverifiable,
+            };
+            window.slots.insert((partition, letter.offset), Slot::Skipped(fate));
         }
         Ok(())
     }
 
     async fn open_topic(&self) -> Result<Log, Halt> {
         let Definition { name, topic, topic_id, .. } = self.definition;
-        let log =
-            Log::open(self.node, self.client.dedicated(), topic, Some(*topic_id), Isolation::ReadCommitted).await?;
+        let client = Client::new(self.caller.client());
+        let log = Log::open(self.node, client, topic, Some(*topic_id), Isolation::ReadCommitted).await?;
         let next = format!("deliver a new topic of that name with `weir delivery alter {name} --from beginning`");
         log.ok_or_else(|| Halt::wait(format!("topic {topic} was deleted"), next))
     }
@@ -195,7 +250,7 @@ mod tests {
         while !from.is_empty() {
             let mut window = Window { from: from.clone(), ..Window::default() };
             for &(partition, offset) in &letters {
-                window.add(letter(partition, offset, offset % 20 != 0), 7 * SLOT_BYTES);
+                window.add(letter(partition, offset, offset % 20 != 0), true, 7 * SLOT_BYTES);
             }
             assert!((1..=7).contains(&window.slots.len()));
             from.retain(|&partition, offset| {

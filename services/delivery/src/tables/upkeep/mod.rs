@@ -35,6 +35,7 @@ use tokio::time::{Instant, sleep, timeout};
 use weir_protocol::backoff::Backoff;
 
 use self::retention::Retention;
+pub(super) use self::retention::oldest_kept_ms;
 use self::survey::Survey;
 use self::sweep::Sweeper;
 use super::table::Table;

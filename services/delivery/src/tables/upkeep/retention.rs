@@ -105,6 +105,14 @@ async fn rewrite(
     removal.remove_rows(live, old).await
 }
 
+/// The time before which rows are removed now, if any are.
+pub(in crate::tables) fn oldest_kept_ms(table: &Table) -> Option<i64> {
+    let now_ms = now_ms();
+    let keep = table.settings().keep_rows?;
+    (!is_held(&table.job.definition, table.job.node.host.copied_at_ms(), now_ms))
+        .then(|| now_ms - keep.as_millis() as i64)
+}
+
 /// Whether the delivery was resumed after a restore, or its cluster started from a copy of a disk, within [`HOLD_MS`].
 fn is_held(definition: &Definition, copied_at_ms: Option<i64>, now_ms: i64) -> bool {
     let resumed_ms = Some(definition.round_ms).filter(|_| definition.restores > 0);
