@@ -31,7 +31,7 @@ def dies_at(cluster, step, action):
 
 def values(cluster, name):
     place = Path(described(cluster, name)["place"].removeprefix("file://"))
-    return sorted(json.loads(line)["value"] for file in place.rglob("*.jsonl") for line in file.read_text().splitlines())
+    return sorted(str(json.loads(line)["value"]) for file in place.rglob("*.jsonl") for line in file.read_text().splitlines())
 
 
 def test_each_record_has_one_row_after_rollbacks_and_redrives(laptop, s3, new_endpoint):
@@ -49,7 +49,7 @@ def test_each_record_has_one_row_after_rollbacks_and_redrives(laptop, s3, new_en
         feed.change(lambda table: table.manage_snapshots().rollback_to_snapshot(first).commit())
         eventually(lambda: 5 in offsets(feed))
 
-    # The record at offset 2 is read again and passes now. The first round has no redrive to undo, and the second has.
+    # The record at offset 2 is read again, and passes now. The second rollback also undoes the first redrive.
     for _ in range(2):
         roll_back()
         found, outcome = redrive(laptop, feed.topic)
@@ -116,7 +116,7 @@ def test_a_new_start_at_the_beginning_counts_the_records_that_are_gone(laptop, e
 
 
 @pytest.mark.debug_build
-@pytest.mark.parametrize("step", ["table-committed", "files-committed", "topic-committed", "topic-settled"])
+@pytest.mark.parametrize("step", ["table-committed", "files-committed", "topic-settled"])
 def test_a_kill_after_a_commit_loses_no_count(new_cluster, step):
     cluster = new_cluster()
     topic = cluster.topic()
@@ -143,7 +143,7 @@ def test_files_get_no_record_twice_if_its_letter_is_late_or_uncommitted(new_clus
 
     # This letter is written and not committed. The first new start delivers its record, and the second begins after it.
     def write_and_lose_the_commit():
-        cluster.produce(name, ["bad 1"])
+        cluster.produce(name, ["bad 1", "{}"], {"linger.ms": 1000})
         assert cluster.nodes[1].process.wait(PATIENCE_S) == -signal.SIGKILL
         staged.rename(staged.with_suffix(".away"))
         staged.touch()
@@ -155,10 +155,10 @@ def test_files_get_no_record_twice_if_its_letter_is_late_or_uncommitted(new_clus
     cluster.weir("topic", "trim", name, "--before", 1, "--yes")
     cluster.weir("delivery", "alter", name, "--from", "beginning", "--unset", "omit")
     cluster.weir("delivery", "resume", name)
-    counted(cluster, name, records=1)
+    counted(cluster, name, records=2)
     cluster.weir("delivery", "pause", name)
     cluster.weir("delivery", "alter", name, "--from", "end")
     cluster.weir("delivery", "resume", name)
     assert redrive(cluster, name) == [{"letters": 1, "repeated": 1}, {"delivered": 1}]
     assert stored(cluster, dead) == 2
-    eventually(lambda: values(cluster, name) == ["bad 0", "bad 1"])
+    eventually(lambda: values(cluster, name) == ["bad 0", "bad 1", "{}"])

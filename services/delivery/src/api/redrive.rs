@@ -35,7 +35,7 @@ pub struct FoundLetters {
     pub letters: u64,
     /// Whether the count has ended early. The redrive takes the uncounted letters too.
     pub is_partial: bool,
-    /// Those of them whose key has a later record. Only a dry run counts them, within its limits.
+    /// Those of them whose key has a later record. They are counted for a dry run, if time allows.
     pub superseded: Option<u64>,
     /// Those for which retention has made that unknowable, likewise.
     pub unverifiable: Option<u64>,

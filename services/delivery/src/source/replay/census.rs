@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 use weir_admin::queues::letter::Letter;
 use weir_client::host::Caller;
 
@@ -92,12 +92,19 @@ pub(crate) async fn preview(
         return Ok(());
     }
     let share = node.memory.share(1);
-    let from = redrive.partitions.iter().map(|&partition| (partition, 0)).collect();
     let selector = Selector { node, definition, settings, caller, redrive };
-    if let Ok(window) = timeout(MAX_TIME, selector.load(from, share.bytes() / 2)).await {
+    let deadline = Instant::now() + MAX_TIME;
+    let mut rest = Some(redrive.partitions.iter().map(|&partition| (partition, 0)).collect());
+    let mut superseded = 0;
+    let mut unverifiable = 0;
+    while let Some(from) = rest {
+        let Ok(window) = timeout_at(deadline, selector.load(from, share.bytes() / 2)).await else { return Ok(()) };
         let window = window?;
-        found.superseded = window.count(Fate::Superseded);
-        found.unverifiable = window.count(Fate::Unverifiable);
+        superseded += window.count(Fate::Superseded);
+        unverifiable += window.count(Fate::Unverifiable);
+        rest = window.rest();
     }
+    found.superseded = Some(superseded);
+    found.unverifiable = Some(unverifiable);
     Ok(())
 }

@@ -65,10 +65,15 @@ impl Window {
         self.slots.range((partition, offset)..=(partition, i64::MAX)).map(|(&(_, offset), slot)| (offset, slot))
     }
 
-    /// The number of letters with this fate, if the window has all letters.
-    pub(super) fn count(&self, fate: Fate) -> Option<u64> {
-        let has_fate = |slot: &&Slot| matches!(slot, Slot::Skipped(found) if *found == fate);
-        self.until.is_none().then(|| self.slots.values().filter(has_fate).count() as u64)
+    pub(super) fn count(&self, fate: Fate) -> u64 {
+        self.slots.values().filter(|slot| matches!(slot, Slot::Skipped(found) if *found == fate)).count() as u64
+    }
+
+    /// The start of the next window, if letters are left.
+    pub(super) fn rest(mut self) -> Option<Offsets> {
+        let (partition, offset) = self.until?;
+        self.from.insert(partition, offset);
+        Some(self.from.split_off(&partition))
     }
 
     /// Keeps the first letters that fit, and at least one. A pointer's record may take all the memory.
