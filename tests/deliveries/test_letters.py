@@ -73,6 +73,8 @@ def test_a_redrive_brings_back_no_erased_key_and_no_expired_row(laptop):
     feed.command("alter", "--unset", "omit")
     assert redrive(laptop, feed.topic)[1] == {"delivered": 2, "removed": 3}
     assert offsets(feed) == [3, 5]
+    eventually(lambda: f"delivery {feed.topic} has written" not in laptop.weir("health", check=False).stdout)
+    assert "no dead letters" in feed.command("redrive") and described(laptop, feed.topic)["redrive"]["counts"]["delivered"] == 2
 
 
 def test_a_forged_letter_adds_no_row_and_fails_the_command(laptop):

@@ -66,7 +66,7 @@ pub enum ErasureState {
 impl fmt::Display for ErasureStatus {
     fn fmt(&self, to: &mut fmt::Formatter<'_>) -> fmt::Result {
         let rows = counted(self.rows as usize, "row");
-        write!(to, "erasure {} of {} is ", self.number, counted(self.keys, "key"))?;
+        write!(to, "erasure {} ({}) is ", self.number, counted(self.keys, "key"))?;
         match self.state {
             ErasureState::Running => write!(to, "running"),
             ErasureState::Done => write!(to, "done: {rows} removed from all files of the table"),

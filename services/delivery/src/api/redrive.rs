@@ -20,7 +20,8 @@ pub enum RedriveAction {
 /// The answer to the command.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RedriveAnswer {
-    /// The redrive that was begun, continued or stopped. After a dry run, only one that is unfinished.
+    /// The redrive that was begun, continued or stopped. `None` if there was nothing to redrive. After a dry run, only one that
+    /// is unfinished.
     pub redrive: Option<RedriveStatus>,
     /// The letters of a new redrive. `None` if an earlier one is unfinished, and after a stop.
     pub found: Option<FoundLetters>,

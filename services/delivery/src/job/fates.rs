@@ -118,6 +118,12 @@ impl Fates {
         (totals.dead_letters - self.unusable(definition, totals)).saturating_sub(redrive.covered) + self.counts.failed
     }
 
+    /// Whether redrives have settled all letters.
+    pub(crate) fn are_settled(&self, redrive: &Redrive, definition: &Definition, totals: Counts) -> bool {
+        self.unfinished(redrive).is_empty()
+            && self.awaiting(redrive, definition, totals) + self.unusable(definition, totals) == 0
+    }
+
     /// The unsigned letters of earlier releases that only `weir topic redrive` accepts.
     pub(crate) fn unusable(&self, definition: &Definition, totals: Counts) -> u64 {
         if definition.appends_rows() { 0 } else { totals.dead_letters.saturating_sub(self.signed) }

@@ -65,6 +65,10 @@ impl Session {
             let redrive = status(&latest, &fates).filter(|_| !is_finished);
             return Ok(RedriveAnswer { redrive, found, notes });
         }
+        // A redrive with nothing to take or to leave behind would only hide the outcome of the last one.
+        if let Some(FoundLetters { letters: 0, repeated: 0, unsigned: 0, missing: 0, is_partial: false, .. }) = found {
+            return Ok(RedriveAnswer { redrive: None, found, notes });
+        }
         if new != latest {
             notes.extend(self.order(&definition, &latest, &new).await?);
         }

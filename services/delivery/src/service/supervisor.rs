@@ -21,7 +21,7 @@ use super::patterns::{self, Pattern};
 use super::runner::Runner;
 use super::{health, topic};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, Fates, NamedCounts, Node, Progress};
+use crate::job::{DEFINITIONS, Definition, Fates, NamedCounts, Node, Progress, Redrive};
 
 /// Interval at which the holds and the troubles follow the stored progress.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
@@ -106,7 +106,9 @@ impl Supervisor {
             if topic::is_first_broker(&self.client, &*self.node.host) {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
                 let fates = Fates::load(&self.node.state, definition)?;
-                troubles.extend(health::of_letters(definition, &progress, &fates, now_ms()));
+                if !fates.are_settled(&Redrive::load(&self.node.state, definition)?, definition, progress.counts) {
+                    troubles.extend(health::of_letters(definition, &progress, &fates, now_ms()));
+                }
                 let counts = NamedCounts::load(&self.node.state, definition)?;
                 troubles.extend(health::of_matches(&patterns::without_shared_masks(definition, &patterns), &counts));
             }
