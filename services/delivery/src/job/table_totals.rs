@@ -21,7 +21,7 @@ pub(crate) struct TableTotals(BTreeMap<i64, Counts>);
 
 impl TableTotals {
     /// Takes the totals of one series, and returns the part that is new.
-    pub(super) fn raise(&mut self, series: i64, totals: Counts) -> Counts {
+    pub(crate) fn raise(&mut self, series: i64, totals: Counts) -> Counts {
         let known = self.0.entry(series).or_default();
         let added = Counts {
             records: totals.records.saturating_sub(known.records),

@@ -16,6 +16,7 @@ use crate::job::{Definition, Erasure, Fates, Progress, Redrive};
 use crate::letters::Journal;
 use crate::settings::{Settings, Target};
 use crate::source::{self, ErasedLetters};
+use crate::tables;
 
 const UNDECIDED: &str = "some dead letters have, or may have, a later record of their key, and Weir cannot tell what the \
                          endpoint does with keys: give --skip-superseded if it keeps the newest state of each key, or \
@@ -95,9 +96,13 @@ impl Session {
         redrive.takes_unsigned = definition.appends_rows()
             && totals.dead_letters > fates.signed
             && Erasure::load(&self.node.state, definition)?.is_none();
-        let mut found = source::count_letters(&self.node, definition, previous, &mut redrive).await?;
         redrive.covered = totals.dead_letters - fates.unusable(definition, totals);
-        // A rollback makes the delivery count letters twice.
+        if redrive.follows_rollback {
+            // The delivery has counted letters twice, so all that it has counted so far is covered.
+            tables::store_totals(&self.node, definition, &settings).await?;
+            redrive.covered = Progress::load(&self.node.state, definition)?.counts.dead_letters;
+        }
+        let mut found = source::count_letters(&self.node, definition, previous, &mut redrive).await?;
         if !redrive.follows_rollback {
             if !found.is_partial {
                 let present = found.letters + found.repeated + found.unsigned;

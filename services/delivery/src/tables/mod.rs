@@ -43,7 +43,7 @@ mod upkeep;
 use std::sync::Arc;
 
 pub(crate) use self::listing::{listing, names};
-pub(crate) use self::positions::{last_rollback, positions};
+pub(crate) use self::positions::{last_rollback, positions, store_totals};
 pub(crate) use self::purge::purge;
 pub(crate) use self::register::location;
 use crate::halt::Halt;

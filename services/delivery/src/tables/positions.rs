@@ -1,13 +1,24 @@
-//! The offsets at which a table ends, as its catalog tells them.
+//! The offsets at which a table ends, its totals and its latest rollback, as its catalog tells them.
 
 use std::sync::Arc;
 
 use super::ledger::Ledger;
 use super::register::{OTHER_NAME, catalog_of, refusal, table_of};
 use crate::halt::Halt;
-use crate::job::{Definition, Node};
+use crate::job::{Definition, Node, Progress};
 use crate::position::Positions;
 use crate::settings::Settings;
+
+/// Adds the commits that no node has reported yet to the delivery's counts.
+pub(crate) async fn store_totals(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<(), Halt> {
+    let ledger = catalog_of(node, settings)?.load().await?.and_then(|loaded| Ledger::of(&loaded.metadata).ok());
+    let Some((series, totals)) = ledger.filter(|it| it.delivery == definition.id).and_then(|it| it.totals) else {
+        return Ok(());
+    };
+    let mut news = Progress::default();
+    news.table_totals.raise(series, totals);
+    node.state.update(|transaction| news.store(transaction, definition)).await
+}
 
 /// See [`Ledger::rollback`].
 pub(crate) async fn last_rollback(node: &Arc<Node>, settings: &Settings) -> Result<Option<(i64, i64)>, Halt> {
