@@ -164,3 +164,15 @@ def test_files_get_no_record_twice_if_its_letter_is_late_or_uncommitted(new_clus
     assert redrive(cluster, name) == [{"letters": 1, "repeated": 1}, {"delivered": 1}]
     assert stored(cluster, dead) == 2
     eventually(lambda: values(cluster, name) == ["bad 0", "bad 1", "{}"])
+
+
+def test_files_do_not_return_to_a_topic_that_may_have_an_uncommitted_letter(laptop):
+    name, first, second = laptop.topic(), laptop.topic(settings={"max.message.bytes": 100}), laptop.topic()
+    laptop.weir("delivery", "create", name, "--files", "--interval", "1s", "--dead-letters", first, MASK)
+    laptop.produce(name, ["bad"])
+    until(laptop, name, status="waiting")
+    laptop.weir("delivery", "alter", name, "--dead-letters", second, "--unset", "omit")
+    counted(laptop, name, records=1, dead_letters=0)
+    assert "their records twice" in laptop.weir("delivery", "alter", name, "--dead-letters", first, check=False).stderr
+    for topic in (laptop.topic(), second):
+        laptop.weir("delivery", "alter", name, "--dead-letters", topic)

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::ids::TopicId;
@@ -16,6 +17,8 @@ use crate::position::Positions;
 use crate::state::{State, Transaction};
 
 const PREFIX: &str = "letters/journal/";
+/// Followed by the name of a former dead-letter topic.
+const ABANDONED_PREFIX: &str = "letters/abandoned/";
 /// Most writes that a journal tells apart. Further ones extend the last.
 const MAX_WRITES: usize = 4;
 
@@ -58,6 +61,23 @@ impl Journal {
     /// All journals of a delivery, by input.
     pub(super) fn all(transaction: &Transaction<'_>, definition: &Definition) -> Result<Vec<(i32, Self)>, Halt> {
         Ok(by_input(transaction.scan(&definition.key(PREFIX))?).collect())
+    }
+
+    /// Notes a change of the dead-letter topic, and returns whether it is safe. Letters bind only in the present topic. So
+    /// files or a topic may have got the records of the uncommitted letters in a former one.
+    pub(crate) fn change_topic(
+        transaction: &mut Transaction<'_>,
+        old: &Definition,
+        new_topic: &str,
+    ) -> Result<bool, Halt> {
+        let key = |topic: &str| old.key(&format!("{ABANDONED_PREFIX}{topic}"));
+        if old.dead_letters == new_topic {
+            return Ok(true);
+        }
+        if Self::all(transaction, old)?.iter().any(|(_, journal)| journal.promises.is_open()) {
+            transaction.put(key(&old.dead_letters), &true);
+        }
+        Ok(transaction.get::<IgnoredAny>(&key(new_topic))?.is_none())
     }
 
     /// Confirms the letters before `positions`, in the update that stores these for a commit of `round`.

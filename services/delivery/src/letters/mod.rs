@@ -35,7 +35,7 @@ use self::journal::{Write, round_of};
 pub(crate) use self::letter::{Letter, Restored, detached, restore};
 pub(crate) use self::signer::Signer;
 use crate::halt::Halt;
-use crate::job::{Fate, Job, Progress};
+use crate::job::{Definition, Fate, Job, Progress};
 use crate::position::partition_of;
 use crate::settings::Target;
 use crate::state::Transaction;
@@ -194,6 +194,10 @@ impl Letters {
         let update = job.node.state.update(|transaction| {
             if let Err(halt) = job.confirm(transaction) {
                 return Ok(Err(halt));
+            }
+            let current = transaction.get::<Definition>(&Definition::key_of(&job.definition.name))?;
+            if current.is_some_and(|current| current.dead_letters != job.definition.dead_letters) {
+                return Ok(Err(Halt::wait("its dead-letter topic has changed", "wait a moment")));
             }
             if let Some(claim) = claim
                 && transaction.get::<IgnoredAny>(claim)?.is_none()

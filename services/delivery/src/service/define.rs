@@ -21,6 +21,7 @@ use super::rules::MAX_PARTITIONS;
 use super::{restart, targets, topic};
 use crate::api::{Alter, Changed, Create};
 use crate::job::{DEFINITIONS, Definition, Progress};
+use crate::letters::Journal;
 use crate::position::Position;
 use crate::settings::{Kind, Options, Settings, Start};
 use crate::state::Transaction;
@@ -112,6 +113,13 @@ impl Session {
             // The earlier round may commit until this update. A table makes the same check when it is claimed.
             if must_not_repeat && matches!(options.kind(), Ok(Kind::Files | Kind::Topic)) {
                 new.start = new.start_after(&Progress::read(transaction, &old)?.positions);
+            }
+            if !Journal::change_topic(transaction, &old, &new.dead_letters)? {
+                return Err(invalid(format!(
+                    "the delivery left {} before its last letters there were committed, so a redrive could deliver \
+                     their records twice: name another topic",
+                    new.dead_letters
+                )));
             }
             replace(transaction, Some(&old), &new)
         })
