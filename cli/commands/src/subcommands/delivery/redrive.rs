@@ -53,7 +53,8 @@ enum RedriveError {
     Undelivered { count: u64, name: String },
     #[error("{} could not be verified", counted(*.count as usize, "dead letter"))]
     Unsigned { count: u64 },
-    #[error("{} could not be found, and the target lacks those records", counted(*.count as usize, "dead letter"))]
+    /// Letters that a restore has lost may have been redriven before it.
+    #[error("{} could not be found, so the target may lack those records", counted(*.count as usize, "dead letter"))]
     Missing { count: u64 },
 }
 
