@@ -1,8 +1,12 @@
-"""A keyed topic with a mirror, a table with a retention and a copy in another topic, and the values that each must have."""
+"""A keyed topic with a mirror, a table with a retention and a copy in another topic, and the values that each must have.
+
+A pattern of topics makes the mirror.
+"""
 
 import hashlib
 import itertools
 import json
+import re
 import time
 from collections import Counter
 from contextlib import suppress
@@ -12,10 +16,12 @@ from harness import PATIENCE_S, eventually
 from rig import TIERED
 
 SOURCE = "people"
-MIRROR = "current"
+PATTERN = "current"
+MIRROR = f"{PATTERN}.{SOURCE}"
 HISTORY = "history"
 COPY = "people-copy"
-TABLES = (MIRROR, HISTORY)
+# The table of each delivery that has one.
+TABLES = {MIRROR: SOURCE, HISTORY: HISTORY}
 PARTITIONS = 2
 KEYS = 20
 HOUR_MS = 3_600_000
@@ -47,9 +53,9 @@ class Outlets:
         self._numbers = itertools.count(1000)
         for topic in (SOURCE, COPY):
             cluster.create(topic, TIERED, partitions=PARTITIONS)
-        table = ("--topic", SOURCE, "--table", "--columns", "bytes", MASK, "--interval", "1s", "--wait", "0s")
-        cluster.weir("delivery", "create", MIRROR, *table, "--upsert")
-        cluster.weir("delivery", "create", HISTORY, *table, "--keep-rows", "1d", "--partition-by", "none")
+        table = ("--table", "--columns", "bytes", MASK, "--interval", "1s", "--wait", "0s")
+        cluster.weir("delivery", "create", PATTERN, "--topic-pattern", f"{SOURCE}*", "--exclude-topic", COPY, *table, "--upsert")
+        cluster.weir("delivery", "create", HISTORY, "--topic", SOURCE, *table, "--keep-rows", "1d", "--partition-by", "none")
         cluster.weir("delivery", "create", COPY, "--topic", SOURCE, "--to-topic", COPY, "--wait", "0s")
 
     def write(self, count=60):
@@ -85,11 +91,13 @@ class Outlets:
         """
         return "A" + hashlib.sha256(bytes(len(self.erased))).hexdigest()[:12]
 
-    def redrive(self):
-        """Repairs the dead letters of both tables."""
+    def redrive(self, lost=0):
+        """Repairs the dead letters of both tables. The command must name as many as a restore has `lost`."""
         for name in TABLES:
             self.cluster.weir("delivery", "alter", name, "--unset", "omit")
-            self.cluster.weir("delivery", "redrive", name, "--wait", f"{PATIENCE_S:.0f}s")
+            done = self.cluster.weir("delivery", "redrive", name, "--wait", f"{PATIENCE_S:.0f}s", check=False)
+            assert done.returncode == bool(lost), done
+            assert not lost or f"{lost} dead letters could not be found, so the target may lack" in done.stderr
             self.cluster.weir("delivery", "alter", name, MASK)
         self.letters.clear()
 
@@ -123,24 +131,20 @@ class Outlets:
             assert not (files := self.files_with(name, key)), f"{name} has the erased key {key} again, in {files}"
 
     def stopped(self):
-        """Returns the advice for each delivery that has stopped."""
-        listed = self.cluster.json("delivery", "list")
-        return {it["name"]: json.dumps(it["obstacles"]) for it in listed if it["status"] == "stopped"}
+        """Returns the names of the deliveries that have stopped, without the pattern that sums them up."""
+        return {it["name"] for it in self.cluster.json("delivery", "list") if it["status"] == "stopped"} - {PATTERN}
 
     def follow_advice(self):
-        for name, advice in self.stopped().items():
-            print(f"{name}: {advice}")
-            if f"delivery alter {name} --from" in advice:
-                self.cluster.attempt("delivery", "alter", name, "--from", "beginning")
-            elif f"delivery resume {name}" in advice:
-                self.cluster.attempt("delivery", "resume", name)
+        advice = json.dumps([it["obstacles"] for it in self.cluster.json("delivery", "list")])
+        for command in dict.fromkeys(re.findall(r"`weir (delivery (?:resume \S+|alter \S+ --from beginning))`", advice)):
+            print(command, self.cluster.attempt(*command.split()))
 
     def _rows(self, name):
         from pyiceberg.catalog.rest import RestCatalog
         from pyiceberg.exceptions import NoSuchTableError, ServiceUnavailableError
 
         try:
-            table = RestCatalog("weir", uri=f"{self.cluster.url}/iceberg").load_table(("weir", name))
+            table = RestCatalog("weir", uri=f"{self.cluster.url}/iceberg").load_table(("weir", TABLES[name]))
             return Counter((row["_key"], row.get("_value")) for row in table.scan().to_arrow().to_pylist())
         except (NoSuchTableError, ServiceUnavailableError, OSError) as error:
             raise LookupError(name) from error
@@ -148,7 +152,7 @@ class Outlets:
     def files_with(self, name, text):
         """Returns the names of a table's files that have `text`, also compressed or as a bound."""
         found = []
-        for path in (self.cluster.nodes[1].settings["bucket.url"].path / "tables" / name).rglob("*"):
+        for path in (self.cluster.nodes[1].settings["bucket.url"].path / "tables" / TABLES[name]).rglob("*"):
             with suppress(FileNotFoundError, IsADirectoryError):
                 if text.encode() in path.read_bytes() or text in _decoded(path):
                     found.append(path.name)

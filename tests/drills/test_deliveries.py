@@ -1,8 +1,11 @@
 """Mirrors, copies, redrives, erasures and retention of rows, across restores and lost disks. outlets.py has the oracles."""
 
+import json
+
 import pytest
 from harness import eventually
-from outlets import COPY, HISTORY, MIRROR, SOURCE, Outlets
+from outlets import COPY, HISTORY, MIRROR, PATTERN, SOURCE, Outlets
+from procedures.backups import mark_time
 from procedures.disks import replace
 
 # The dead letters are in plain topics. A replaced node waits for the session of its predecessor.
@@ -16,11 +19,11 @@ def begin(site, nodes=1):
     return outlets
 
 
-def work(outlets):
+def work(outlets, lost_letters=0):
     """Writes, redrives and erases, and follows the advice of deliveries that stop."""
     outlets.write()
     outlets.verify(outlets.follow_advice)
-    outlets.redrive()
+    outlets.redrive(lost_letters)
     outlets.erase()
     outlets.verify()
 
@@ -30,7 +33,7 @@ def restore(site, outlets, *flags):
     outlets.cluster = site.start("--restore", *flags, settings=SETTINGS)
     # The option may have been raised after the backup, so no row is removed for a day.
     outlets.may_keep_old_rows = True
-    eventually(lambda: outlets.stopped().keys() == {MIRROR, HISTORY, COPY})
+    eventually(lambda: outlets.stopped() == {MIRROR, HISTORY, COPY})
     assert not outlets.cluster.health().ok
     outlets.verify()
 
@@ -41,6 +44,43 @@ def test_deliveries_go_on_after_a_restore_with_their_letters(site):
     outlets.cluster.weir("backup", "create")
     restore(site, outlets)
     work(outlets)
+    assert outlets.cluster.json("delivery", "describe", PATTERN)["status"] == "running"
+
+
+@pytest.mark.parametrize("has_later_records", [False, True])
+def test_a_restore_to_a_time_repeats_no_redrive_and_undoes_no_erasure(site, has_later_records):
+    outlets = begin(site)
+    backup = mark_time(outlets.cluster)
+    backed_up = list(outlets.copied)
+    if has_later_records:
+        # They are more than will follow, so that the tables are ahead of every new offset.
+        outlets.write(150)
+        outlets.verify()
+    later_letters = outlets.letters - set(backed_up)
+    outlets.redrive()
+    outlets.erase()
+    outlets.cluster.weir("backup", "create")
+    # The copy goes back with the cluster. The tables keep the later records.
+    outlets.copied = backed_up
+    restore(site, outlets, "--restore-at", backup)
+    work(outlets, len(later_letters))
+
+
+def test_a_redrive_names_the_letters_that_a_restore_has_lost(site):
+    outlets = begin(site)
+    outlets.cluster.weir("delivery", "pause", HISTORY)
+    backed_up = set(outlets.letters)
+    outlets.write()
+    backup = mark_time(outlets.cluster)
+    outlets.cluster.weir("delivery", "resume", HISTORY)
+    outlets.verify()
+    outlets.cluster.kill()
+    cluster = site.start("--restore", "--restore-at", backup, settings=SETTINGS)
+    eventually(lambda: cluster.attempt("delivery", "resume", HISTORY)[0] == 0)
+    cluster.weir("delivery", "alter", HISTORY, "--unset", "omit")
+    done = cluster.weir("delivery", "redrive", HISTORY, "-o", "json", check=False)
+    found = json.loads(done.stdout)["found"]
+    assert (done.returncode, found["letters"], found["missing"]) == (1, len(backed_up), len(outlets.letters - backed_up))
 
 
 @pytest.mark.parametrize(("topic", "stopped"), [(SOURCE, {MIRROR, HISTORY, COPY}), (COPY, {COPY})], ids=["source", "target"])
@@ -51,7 +91,7 @@ def test_deliveries_stop_at_a_restored_topic_and_then_repeat_nothing(site, topic
     outlets.cluster.weir("topic", "delete", topic, "--yes")
     outlets.cluster.weir("topic", "restore", topic)
     outlets.write()
-    eventually(lambda: outlets.stopped().keys() == stopped)
+    eventually(lambda: outlets.stopped() == stopped)
     work(outlets)
 
 

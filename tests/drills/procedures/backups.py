@@ -69,9 +69,9 @@ def _come_back(scene, mistake, point_clients=lambda: None, flags=()):
     remedies.recover_standby(scene)
 
 
-def _mark_time(scene):
+def mark_time(cluster):
     """Returns a time whose newest backup has all records so far, and no later ones."""
-    scene.command(scene.live, "backup", "create")
+    cluster.weir("backup", "create")
     second = int(time.time()) + 1
     eventually(lambda: time.time() > second + 1)
     return datetime.fromtimestamp(second, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
@@ -80,9 +80,9 @@ def _mark_time(scene):
 def restore_to_a_time(scene, mistake):
     """The cluster goes back to a kept backup. An operator who has gone too far back restores once more."""
     scene.write()
-    too_early = _mark_time(scene)
+    too_early = mark_time(scene.live)
     wanted = scene.write_safely()
-    right = _mark_time(scene)
+    right = mark_time(scene.live)
     unwanted = scene.write()
     scene.command(scene.live, "backup", "create")
     scene.lose_all_disks()
