@@ -9,6 +9,7 @@ from random import Random
 from uuid import UUID
 
 import fastavro
+import feeds
 import pytest
 import rig
 from harness import eventually, register
@@ -89,7 +90,7 @@ def test_every_type_of_avro(feed):
         "symbol": ({"type": "enum", "name": "E", "symbols": ["A", "B"]}, "VARCHAR", "B"),
         "uid": (logical("string", "uuid"), "VARCHAR", UUID(int=1), str(UUID(int=1))),
         "day": (logical("int", "date"), "DATE", date(1969, 12, 31)),
-        "clock": (logical("int", "time-millis"), "TIME", time(23, 59, 59, 999000)),
+        "clock": (logical("int", "time-millis"), "VARCHAR", time(23, 59, 59, 999000), "23:59:59.999000"),
         "moment": (logical("long", "timestamp-millis"), "TIMESTAMP WITH TIME ZONE", MOMENT),
         "local": (logical("long", "local-timestamp-micros"), "TIMESTAMP", 1, datetime.fromisoformat("1970-01-01 00:00:00.000001")),
         **{f"d{digits}": (decimal(digits), f"DECIMAL({digits},2)", Decimal(f"-{'9' * digits}e-2")) for digits in (9, 18, 19, 38)},
@@ -219,3 +220,26 @@ def test_an_omitted_field_has_no_column_and_a_hashed_one_is_a_string(feed):
     feed.start("--omit", "card", "--hash", "phone")
     feed.check(phone=[sha256(b"555").hexdigest()] * 2)
     assert feed.types() == {"phone": "VARCHAR"}
+
+
+def test_a_query_is_warned_of_a_column_that_lacks_values_and_a_misspelt_declaration_is_named(laptop):
+    def total(expression):
+        result = laptop.weir("sql", "-o", "jsonl", f"SELECT sum({expression}) AS n FROM {feed.name}", check=False)
+        return float(json.loads(result.stdout)["n"]), result.stderr
+
+    feed = feeds.Feed(laptop, partitions=1)
+    feed.create("--column", "box.wdth=double", "--column", "box.depth=double")
+    for qty in (10, 10.5):
+        feed.write(qty=qty, box={"width": 1, "depth": 1})
+        feed.wait()
+    rig.until(laptop, feed.topic, unmatched_columns=["box.wdth=double"])
+    eventually(lambda: "--column box.wdth=double has matched no value" in laptop.weir("health", check=False).stdout)
+    for options, expected in [((), 20.5), (("--column", "qty=double"), 21)]:
+        if options:
+            feed.command("alter", *options)
+            eventually(lambda: "qty_old" in feed.table().schema().column_names)
+            feed.write(qty=0.5)
+            feed.wait()
+        warning = total("qty")[1]
+        assert total(warning[warning.index("coalesce") : warning.index(" reads them all")]) == (expected, "")
+    assert total("id")[1] == ""

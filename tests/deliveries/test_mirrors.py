@@ -4,13 +4,18 @@ import io
 import json
 import random
 import signal
+from functools import partial
 
 import fastavro
 import pytest
 import rig
+import test_table_faults
 from feeds import Feed, local
 from harness import PATIENCE_S, eventually, register
 from test_table_faults import Gate, SharedFeed, doom, is_upload
+
+trio = test_table_faults.trio
+PLACEHOLDER = "__debezium_unavailable_value"
 
 
 def wrapped(payload, **fields):
@@ -39,7 +44,7 @@ class Database:
         elif op == "d":
             self.rows.pop(number, None)
         elif number is not None:
-            self.rows[number] = text
+            self.rows[number] = self.rows.get(number) if text == PLACEHOLDER else text
 
     def churn(self, count, keys):
         """Keys move between the partitions all the time."""
@@ -48,8 +53,16 @@ class Database:
             number, partition = chance.randrange(keys), chance.randrange(self.feed.partitions)
             self.event(*(("d", number, None) if chance.random() < 0.2 else ("u", number, f"v{self.clock}")), partition)
 
+    def edit(self, count, keys):
+        """Keys stay in their partitions, and most updates leave the text out, as PostgreSQL does with a large one."""
+        chance = random.Random(self.clock)
+        for _ in range(count):
+            number, luck = chance.randrange(keys), chance.random()
+            text = PLACEHOLDER if number in self.rows and luck < 0.7 else f"{self.clock} " * 500
+            self.event(*(("d", number, None) if luck > 0.9 else ("u", number, text)), number % self.feed.partitions)
+
     def send(self):
-        self.feed.cluster.produce(self.feed.topic, self.unsent)
+        self.feed.cluster.produce(self.feed.topic, self.unsent, {"enable.idempotence": len(self.feed.cluster.nodes) > 1})
         self.feed.count += len(self.unsent)
         self.unsent = []
 
@@ -58,9 +71,13 @@ class Database:
         return verify(self.feed, self.rows)
 
 
+def delivered(table):
+    return sum(it[1] for it in json.loads(table.properties["weir.ledger"])["positions"] if it[0] >= 0)
+
+
 def verify(feed, rows):
     """Waits for all records, and lets each reader check the rows."""
-    eventually(lambda: sum(it[1] for it in json.loads(feed.table().properties["weir.ledger"])["positions"] if it[0] >= 0) == feed.count)
+    eventually(lambda: delivered(feed.table()) == feed.count)
     table, expected = feed.table(), sorted(rows.items())
     assert sorted((row["id"], row["v"]) for row in table.scan().to_arrow().to_pylist()) == expected
     assert rig.scan(table, "SELECT id, v FROM t ORDER BY id", feed.s3) == expected
@@ -109,13 +126,15 @@ def test_a_record_that_becomes_no_row_leaves_no_outdated_row(laptop):
     feed.create("--upsert", "--hash", "key.id", "--filter", '{"value": {"after": {"v": [{"anything-but": ["hidden"]}]}}}')
     database.verify()
     database.event("u", 0, "hidden")
-    database.event("u", 1, "__debezium_unavailable_value")
+    database.event("u", 1, "hidden")
+    database.event("u", 1, PLACEHOLDER)
     database.event("c", None, "keyless")
     database.event("d", 2)
     database.send()
     verify(feed, {3: "old", 4: "old"})
-    causes = [dict(it.headers())["__dlq.errors.message"] for it in rig.consume(laptop, f"{feed.topic}.dead-letters", 2)]
-    assert b"REPLICA IDENTITY FULL" in causes[0] and b"no key" in causes[1]
+    causes = {it.key() is None: dict(it.headers())["__dlq.errors.message"] for it in rig.consume(laptop, f"{feed.topic}.dead-letters", 2)}
+    assert b"REPLICA IDENTITY FULL" in causes[False] and b"no key" in causes[True]
+    rig.described(laptop, feed.topic, lambda it: (it["counts"]["records"], it["counts"]["dead_letters"]) == (5, 2))
     assert [len(json.loads(key)["id"]) for (key,) in feed.query("SELECT _key FROM t")] == [64, 64]
 
 
@@ -123,15 +142,15 @@ def test_a_redrive_restores_a_row_unless_its_key_has_changed_since(laptop):
     feed = Feed(laptop, partitions=1)
     database = Database(feed)
     for number in range(4):
-        database.event("c", number, "old")
-    for number in range(4):
-        database.event("u", number, "__debezium_unavailable_value")
+        database.event("u", number, PLACEHOLDER)
+    database.send()
+    feed.create("--upsert")
+    rig.consume(laptop, f"{feed.topic}.dead-letters", 4)
     database.event("u", 1, "new")
     database.key_type = "int64"
     database.event("u", 2, "wide")
     database.event("d", 3)
     database.send()
-    feed.create("--upsert")
     verify(feed, {1: "new", 2: "wide"})
     feed.command("alter", "--omit", "after.v")
     feed.command("redrive")
@@ -196,12 +215,12 @@ def test_the_latest_view_of_an_appending_table_applies_deletes_and_truncates(lap
 def test_a_node_is_killed_at_each_step_of_a_commit_and_of_a_rewrite(new_cluster):
     feed = Feed(new_cluster(), partitions=2)
     database, node = Database(feed), feed.cluster.nodes[1]
-    database.churn(300, 100)
+    database.edit(300, 100)
     feed.create("--upsert")
     database.verify()
     for step in ["files-written", "deletes-written", "list-written", "pointer-swapped", "merge-written", "merged"]:
         feed.command("pause")
-        database.churn(100, 100)
+        database.edit(100, 100)
         database.send()
         node.stop()
         doom(node, step)
@@ -210,6 +229,34 @@ def test_a_node_is_killed_at_each_step_of_a_commit_and_of_a_rewrite(new_cluster)
         assert node.process.wait(PATIENCE_S) == -signal.SIGKILL
         node.start()
         database.verify()
+
+
+def test_a_frozen_owner_wakes_after_its_successor_has_changed_the_same_rows(trio, s3, new_endpoint):
+    feed, store = Feed(trio, partitions=3, s3=s3), new_endpoint(lambda call: call.forward(s3.url))
+    database = Database(feed)
+    database.edit(600, 300)
+    feed.create("--upsert", "--to", s3.place(), *s3.options(store.url))
+    database.verify()
+    for catches in [is_upload, lambda call: call.method == "PUT" and call.path.endswith(".avro")]:
+        (owner,) = eventually(lambda: rig.nodes_of(trio, feed.topic) - {None})
+        store.answer = gate = Gate(lambda call: call.forward(s3.url), catches)
+        database.edit(200, 300)
+        database.send()
+        eventually(lambda gate=gate: gate.caught)
+        trio.nodes[owner].process.send_signal(signal.SIGSTOP)
+        try:
+            gate.opened.set()
+            table = partial(rig.table, trio, feed.name, s3, owner % 3 + 1)
+            eventually(lambda table=table: delivered(table()) == feed.count)
+            database.edit(200, 300)
+            database.send()
+            eventually(lambda table=table: delivered(table()) == feed.count)
+        finally:
+            trio.nodes[owner].process.send_signal(signal.SIGCONT)
+        database.edit(200, 300)
+        database.verify()
+    assert rig.until(trio, feed.topic, lag=0)["counts"]["dead_letters"] == 0
+    database.verify()
 
 
 def test_another_engine_rewrites_a_file_during_a_commit_and_rolls_the_table_back(laptop, s3, new_endpoint):

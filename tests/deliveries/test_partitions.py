@@ -104,6 +104,22 @@ def test_an_unfit_column_stops_the_delivery_and_loses_nothing(laptop):
     assert feed.table().spec().is_unpartitioned()
 
 
+def test_a_partition_column_can_be_widened_but_not_replaced(laptop):
+    feed = Feed(laptop, partitions=1)
+    rows = [{"id": n, "shop": n % 3, "to": {"zip": n % 2}} for n in range(22)]
+    send(feed, rows[:2])
+    feed.create("--partition-by", "shop,to.zip", "--column", "shop=int")
+    feed.wait()
+    for declaration in ["shop=string", "to.zip=string", "to=json"]:
+        assert "can only be widened" in feed.command("alter", "--column", declaration, check=False).stderr
+    feed.command("alter", "--column", "shop=long")
+    eventually(lambda: feed.table().schema().find_type("shop") == LongType())
+    rows[-1]["shop"] = 1 << 40
+    send(feed, rows[2:])
+    feed.wait()
+    check_filters(feed.table(), rows, {f"shop = {n}": lambda row, n=n: row["shop"] == n for n in (0, 1, 1 << 40)})
+
+
 def test_a_new_delivery_tells_where_it_continues_and_counts_the_gap(laptop):
     feed = Feed(laptop, partitions=1)
     feed.write(10)

@@ -29,3 +29,22 @@ impl<'a> Wrapper<'a> {
         Some(Self { schema: schema.filter(is_schema)?, payload: payload? })
     }
 }
+
+/// Parses a key or value, and takes it out of its wrapper if it has one.
+pub(crate) fn unwrapped(text: &[u8]) -> Option<Json<'_>> {
+    let json = Json::parse(text)?;
+    Some(Wrapper::of(json).map_or(json, |wrapper| wrapper.payload))
+}
+
+/// Whether a value is the text `null`, which `JsonConverter` writes for a tombstone, or a wrapper around it.
+#[inline]
+pub(crate) fn is_null(value: &[u8]) -> bool {
+    let value = value.trim_ascii();
+    let Some(members) = value.strip_prefix(b"{").and_then(|rest| rest.strip_suffix(b"}")).map(<[u8]>::trim_ascii)
+    else {
+        return value == b"null";
+    };
+    let may_be_null =
+        members.starts_with(br#""payload""#) || members.starts_with(br#""schema""#) && members.ends_with(b"null");
+    may_be_null && unwrapped(value).is_some_and(|json| json.kind() == Kind::Null)
+}

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `types` | the types of columns, and how a table's columns may change |
 //! | `connect` | the wrapper of Kafka Connect's JSON |
+//! | `debezium` | the rule that recognises the envelope of a change event |
 //! | `mask` | the fields that are left out or hashed, and their matches |
 //! | `entry` | a record with its schemas |
 //! | `columns` | values in memory, with Parquet's levels |
@@ -18,6 +19,7 @@
 pub mod change;
 pub mod columns;
 pub mod connect;
+pub mod debezium;
 pub mod entry;
 pub mod iceberg;
 pub mod mask;

@@ -11,6 +11,8 @@ const MAX_NAMED_MASKS: usize = 5;
 pub struct Matching {
     /// Its masks, and then its filters.
     pub matches: Vec<MatchCount>,
+    /// The values of `--column` whose field has never had a value.
+    pub unmatched_columns: Vec<String>,
     /// Keys that were delivered as bytes although they fit a schema, because that does not belong to the topic.
     pub undecoded_keys: u64,
     /// The same for values.
@@ -43,7 +45,17 @@ pub struct Warning {
 impl Matching {
     /// All warnings.
     pub fn warnings(&self) -> impl Iterator<Item = Warning> {
-        self.of_masks().into_iter().chain(self.of_schemas())
+        self.of_masks().into_iter().chain(self.of_schemas()).chain(self.of_columns())
+    }
+
+    fn of_columns(&self) -> Option<Warning> {
+        let (first, others) = self.unmatched_columns.split_first()?;
+        let more = if others.is_empty() { " has".to_owned() } else { format!(" and {} more have", others.len()) };
+        Some(Warning {
+            what: format!("--column {:.200}{more} matched no value", first.escape_debug().to_string()),
+            effect: "If the field has another path, its column has another type.",
+            next: "compare the path with the names of the fields, and correct it with `weir delivery alter`".to_owned(),
+        })
     }
 
     fn of_masks(&self) -> Option<Warning> {

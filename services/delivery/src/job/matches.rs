@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use weir_table::entry::Part;
 use weir_table::mask::{MAX_PATHS, Mask, Matches};
+use weir_table::rows::Fit;
 
 use super::NamedCounts;
 use crate::api::{MatchCount, Matching};
@@ -15,6 +16,7 @@ use crate::settings::Options;
 
 const MATCHED: &str = "matched";
 const CHECKED: &str = "checked";
+const COLUMN: &str = "column";
 const NAME_DIGITS: usize = 16;
 
 /// A fact about a record, besides the match of a mask's path.
@@ -76,6 +78,16 @@ impl PendingMatches {
     }
 }
 
+/// The news of one commit for each `--column`: whether its records had any field, and whether they had that one.
+pub(super) fn of_columns(options: &Options, fits: &BTreeMap<String, Fit>) -> NamedCounts {
+    let mut news = NamedCounts::default();
+    for declaration in options.all(COLUMN).iter().filter(|_| !fits.is_empty()) {
+        let is_matched = declaration.rsplit_once('=').is_some_and(|(path, _)| fits.contains_key(path));
+        news.add(if is_matched { MATCHED } else { CHECKED }, &name(COLUMN, declaration), 1);
+    }
+    news
+}
+
 /// The counts for the present options of a delivery.
 pub(crate) fn matching(options: &Options, counts: &NamedCounts) -> Matching {
     let count = |group, name: &str| counts.group(group).get(name).copied().unwrap_or(0);
@@ -85,8 +97,10 @@ pub(crate) fn matching(options: &Options, counts: &NamedCounts) -> Matching {
         matched: count(MATCHED, &name),
         checked: count(CHECKED, &name),
     });
+    let is_idle = |it: &&String| count(MATCHED, &name(COLUMN, it)) == 0 && count(CHECKED, &name(COLUMN, it)) > 0;
     Matching {
         matches: matches.collect(),
+        unmatched_columns: options.all(COLUMN).iter().filter(is_idle).cloned().collect(),
         undecoded_keys: count(MATCHED, &undecoded(options, Part::Key)),
         undecoded_values: count(MATCHED, &undecoded(options, Part::Value)),
     }
@@ -95,6 +109,7 @@ pub(crate) fn matching(options: &Options, counts: &NamedCounts) -> Matching {
 pub(super) fn forget_former_options(counts: &mut NamedCounts, options: &Options) {
     let mut names: BTreeSet<_> = counted(options).into_iter().map(|it| it.name).collect();
     names.extend([Part::Key, Part::Value].map(|part| undecoded(options, part)));
+    names.extend(options.all(COLUMN).iter().map(|declaration| name(COLUMN, declaration)));
     for group in [MATCHED, CHECKED] {
         counts.retain(group, |name| names.contains(name));
     }

@@ -198,6 +198,7 @@ impl Job {
 
     /// Notes how well the values of a commit have fitted their columns.
     pub(crate) fn count_misfits(&self, fits: BTreeMap<String, Fit>) {
+        self.count_named(&matches::of_columns(&self.definition.options, &fits));
         let stored = Progress::load(&self.node.state, &self.definition).unwrap_or_default().misfits;
         let mut tally = self.tally.lock();
         let news = Misfits::of(fits, |path| stored.has(path) || tally.progress.misfits.has(path), now_ms());

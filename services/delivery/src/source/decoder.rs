@@ -56,13 +56,14 @@ impl Framers {
     /// Returns, for the key and for the value, whether it stays bytes only because its schema is not the topic's.
     pub(super) fn attach(&mut self, entry: &mut Entry, mask: &Mask) -> Result<[bool; 2], BadRecord> {
         entry.formats = self.formats;
-        // An endpoint gets the bytes as they are, so nothing else would check them.
-        for part in [Part::Key, Part::Value].into_iter().filter(|part| entry.format(*part) != PartFormat::Auto) {
-            entry.unmasked_text(part)?;
-        }
+        // The key gets its schema before the value can fail, since a mirror still removes the row of that key.
         let mut is_undecoded = [false; 2];
         for framer in &mut self.framers {
             is_undecoded[framer.part as usize] = framer.attach(entry, mask)?;
+        }
+        // An endpoint gets the bytes as they are, so nothing else would check them.
+        for part in [Part::Key, Part::Value].into_iter().filter(|part| entry.format(*part) != PartFormat::Auto) {
+            entry.unmasked_text(part)?;
         }
         Ok(is_undecoded)
     }

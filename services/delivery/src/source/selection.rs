@@ -4,10 +4,12 @@
 //! in a table, a file or an index, so there the record is bad.
 //!
 //! A deleted key would stay in a keyed target without its delete, so deletes pass all rules on the value. A delete event
-//! that passes only for that reason becomes a tombstone, because it holds a row that the filter does not want.
+//! that passes only for that reason becomes a tombstone, because it holds a row that the filter does not want. A mirror
+//! applies the deletes and truncates among its filtered records, so there only tombstones pass.
 
 use bytes::Bytes;
 use weir_json::{Json, Kind};
+use weir_table::change::{Action, action_in};
 use weir_table::connect::Wrapper;
 use weir_table::entry::{BadRecord, Entry, Part, PartFormat};
 
@@ -37,7 +39,9 @@ pub(super) fn select(
     };
     let mut verdict = filters.judge(parts, on_match);
     // A target topic may be compacted, but only a tombstone deletes there.
-    let may_delete = target.is_keyed() || matches!(target, Target::Topic(_)) && entry.record.value.is_none();
+    let is_mirror = matches!(target, Target::Table(table) if table.is_mirror);
+    let may_delete =
+        if is_mirror || matches!(target, Target::Topic(_)) { entry.record.value.is_none() } else { target.is_keyed() };
     if verdict != Verdict::Match && may_delete {
         let is_readable = entry.record.value.is_none() || entry.format(Part::Value).may_be_object();
         let removal = removal(parts.value).filter(|_| is_readable).filter(|removal| match removal {
@@ -48,9 +52,7 @@ pub(super) fn select(
         if removal.is_some() {
             verdict = filters.judge(Parts { value: Content::Ignored, ..parts }, |_| {});
         }
-        // A mirror stores nothing of a delete event, and orders it by the event's time.
-        let is_mirror = matches!(target, Target::Table(table) if table.is_mirror);
-        if verdict == Verdict::Match && removal == Some(Removal::Delete) && !is_mirror {
+        if verdict == Verdict::Match && removal == Some(Removal::Delete) {
             entry.record.value = None;
             entry.value_schema = None;
         }
@@ -97,18 +99,11 @@ fn removal(value: Content<'_>) -> Option<Removal> {
         Content::Json(json) => Wrapper::of(json).map_or(json, |wrapper| wrapper.payload),
         Content::Opaque | Content::Ignored => return None,
     };
-    // A mirror's test must not be stricter, or it would store a record that has passed as a delete.
-    let is_row = |name| json.get(name).is_some_and(|row| matches!(row.kind(), Kind::Object | Kind::Null));
-    let is_event =
-        || is_row("before") || is_row("after") || json.get("source").and_then(|it| it.get("connector")).is_some();
-    match (json.get("op").map(Json::text), json.get("__deleted").map(Json::text)) {
-        _ if json.text() == "null" => Some(Removal::Null),
-        (Some(r#""d""#), _) if is_event() => Some(Removal::Delete),
-        (Some(r#""t""#), _) if is_event() && json.get("after").is_none_or(|row| row.text() == "null") => {
-            Some(Removal::Truncate)
-        }
-        (_, Some(r#""true""# | "true")) => Some(Removal::Delete),
-        _ => json.get("__op").filter(|op| op.text() == r#""d""#).map(|_| Removal::Delete),
+    match action_in(json) {
+        _ if json.kind() == Kind::Null => Some(Removal::Null),
+        Action::Delete => Some(Removal::Delete),
+        Action::Truncate => Some(Removal::Truncate),
+        Action::Upsert | Action::Ignore => None,
     }
 }
 
@@ -155,6 +150,7 @@ mod tests {
             (r#"{"op": "t", "source": {"connector": "c"}}"#, ["passes", "filtered", "filtered"]),
             (r#"{"tenant": "b", "op": "t", "source": "web"}"#, ["filtered"; 3]),
             (r#"{"op": "d"}"#, ["filtered"; 3]),
+            (r#"{"op": "d", "before": {}, "tenant": "b"}"#, ["filtered"; 3]),
         ] {
             assert_eq!(fates(Some(value), false), expected, "{value}");
         }

@@ -7,8 +7,7 @@
 use std::mem::take;
 use std::ops::Range;
 
-use weir_table::change::is_null;
-use weir_table::entry::{BadRecord, Entry, Part};
+use weir_table::entry::{BadRecord, Entry};
 use weir_table::iceberg::metadata::{Metadata, PartitionSpec};
 use weir_table::mirror::without_stamps;
 use weir_table::rows::{Mode, Rows};
@@ -36,8 +35,6 @@ pub(super) struct Buffer {
     pub(super) rows: Rows,
     /// The changes of a mirror.
     pub(super) intake: Option<Intake>,
-    /// Whether values are stored unparsed, so that the text `null` is no tombstone.
-    takes_bytes: bool,
     /// The spec of the rows that have a period.
     pub(super) spec: Option<PartitionSpec>,
     /// The table's schema when the buffer was begun.
@@ -55,7 +52,6 @@ impl Buffer {
         Self {
             rows: new_rows(table.schema(), settings),
             intake: table_of(settings).is_mirror.then(|| Intake::new(&settings.mask)),
-            takes_bytes: table_of(settings).columns == Columns::Bytes,
             spec: table.spec_by_time().cloned(),
             schema_id: table.current_schema_id,
             letters: Vec::new(),
@@ -105,12 +101,6 @@ impl Buffer {
     fn push(&mut self, file: Option<i32>, partition: i32, entry: &mut Entry) -> Result<(), BadRecord> {
         if let Some(intake) = &mut self.intake {
             return intake.push(Some(&mut self.rows), partition, entry);
-        }
-        let is_json = !self.takes_bytes && entry.format(Part::Value).may_be_object();
-        if entry.record.key.is_some() && is_json && entry.record.value.as_deref().is_some_and(is_null) {
-            let mut tombstone = entry.clone();
-            tombstone.record.value = None;
-            return self.rows.push_in(file, partition, &tombstone);
         }
         self.rows.push_in(file, partition, entry)
     }

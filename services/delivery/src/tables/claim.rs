@@ -92,14 +92,13 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
 
 /// Gives the table's columns the types of `--column`.
 async fn retype(table: &Table) -> Result<(), Halt> {
-    let declared = &table.settings().declared;
-    if declared.is_empty() {
+    if table.settings().declared.is_empty() {
         return Ok(());
     }
     let mut attempts = Attempts::default();
     loop {
         let base = table.head().await?.metadata;
-        let changed = declared.applied_to(base.schema(), base.last_column_id);
+        let changed = layout::retyped(&base, table.settings())?;
         if changed == *base.schema() {
             return Ok(());
         }

@@ -11,7 +11,6 @@ use weir_table::iceberg::update::Commit;
 use weir_table::iceberg::{DataFile, Partition};
 use weir_table::mirror::with_stamps;
 use weir_table::parquet::{self, Codec, ParquetError};
-use weir_table::rows::Rows;
 
 use super::attempts::Attempts;
 use super::buffer::Buffer;
@@ -36,8 +35,21 @@ pub(super) async fn flush(
     letters.send(&buffer.letters).await?;
     job.step("table-letters-sent");
 
-    let Buffer { rows, spec, from, next, counts, intake, .. } = buffer;
+    let Buffer { rows, spec, from, next, mut counts, intake, .. } = buffer;
     let fits = rows.fits();
+    let mut batches = rows.finish();
+    let mut mirrored = None;
+    if let Some((mirror, intake)) = mirror.zip(intake) {
+        let Some(staged) = mirror.stage(&base, batches.pop(), intake, &from).await? else {
+            return Ok(Outcome::Overtaken);
+        };
+        letters.send(&staged.letters).await?;
+        for record in staged.letters.iter().map(|letter| &letter.record) {
+            counts.records -= 1;
+            counts.bytes -= record.key.iter().chain(&record.value).map(|part| part.len() as u64).sum::<u64>();
+        }
+        mirrored = Some((mirror, staged));
+    }
     let counts = job.with_letters(&next, counts);
     let totals = Mutex::new(None);
     let advance = |ledger: &mut Ledger| {
@@ -48,11 +60,11 @@ pub(super) async fn flush(
         *totals.lock() = ledger.totals;
         continues
     };
-    let outcome = if let Some((mirror, intake)) = mirror.zip(intake) {
-        mirror.apply(&base, rows, intake, &advance).await?
+    let outcome = if let Some((mirror, staged)) = mirrored {
+        mirror.apply(&base, staged, &advance).await?
     } else {
         let metadata = base.clone();
-        let files = job.node.compute(move || divide(&metadata, spec.as_ref(), rows)).await;
+        let files = job.node.compute(move || divide(&metadata, spec.as_ref(), batches)).await;
         let writes: Vec<_> = files.into_iter().map(|file| write(table, &base, file)).collect();
         let added = stream::iter(writes).buffer_unordered(MAX_REQUESTS).try_collect().await?;
         job.step("table-files-written");
@@ -98,9 +110,9 @@ async fn make_room(table: &Table, buffer: &Buffer) -> Result<Option<Arc<Metadata
 }
 
 /// Gives each file its spec and its partition. Rows that are not by the records' time are divided only now.
-fn divide(base: &Metadata, by_time: Option<&PartitionSpec>, rows: Rows) -> Vec<(i32, Partition, Batch)> {
+fn divide(base: &Metadata, by_time: Option<&PartitionSpec>, batches: Vec<Batch>) -> Vec<(i32, Partition, Batch)> {
     let spec_id = by_time.map_or(base.default_spec_id, |spec| spec.spec_id);
-    let files = rows.finish().into_iter().flat_map(|batch| match by_time {
+    let files = batches.into_iter().flat_map(|batch| match by_time {
         Some(_) => vec![(batch.period().map(Partition::of_period), batch)],
         None => base.divide(batch),
     });

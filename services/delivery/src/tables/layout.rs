@@ -63,7 +63,29 @@ pub(super) fn check(found: Option<&Metadata>, settings: &Settings) -> Result<(),
         let cause = format!("cannot be partitioned by {}, which {option} masks", term.path);
         return Err(refusal(table, &cause, "partition by another field"));
     }
-    found.map_or(Ok(()), |found| due_spec(found, found.schema(), table).map(drop))
+    found.map_or(Ok(()), |found| due_spec(found, &retyped(found, table)?, table).map(drop))
+}
+
+/// The table's schema with the types of `--column`.
+///
+/// A partition column cannot be replaced: the spec would stay with the old column, which new rows leave null, and Iceberg's
+/// Java library rejects a spec whose field has the name of another column.
+pub(super) fn retyped(table: &Metadata, settings: &TableSettings) -> Result<Schema, Halt> {
+    let changed = settings.declared.applied_to(table.schema(), table.last_column_id);
+    if changed == *table.schema() {
+        return Ok(changed);
+    }
+    let is_retired = |schema: &Schema, id: i32| {
+        schema.leaves().iter().any(|leaf| leaf.id == id && leaf.path.iter().any(|field| field.is_retired()))
+    };
+    let mut fields = table.partition_specs.iter().flat_map(|spec| &spec.fields);
+    match fields.find(|it| is_retired(&changed, it.source_id) && !is_retired(table.schema(), it.source_id)) {
+        None => Ok(changed),
+        Some(field) => {
+            let cause = format!("is partitioned by {:.200}, whose column can only be widened", field.name);
+            Err(refusal(settings, &cause, &format!("leave out that --column, or {OTHER_NAME}")))
+        }
+    }
 }
 
 /// Refuses an empty table of a user's, if Weir cannot write its partitions or add the columns `ours`.

@@ -1,5 +1,7 @@
 //! Reads a few columns of a Parquet file, and downloads only those.
 
+use std::ops::Range;
+
 use weir_table::parquet::{Footer, ParquetError, Projection};
 
 use super::table::Table;
@@ -15,6 +17,19 @@ pub(super) async fn fold<S: Send + 'static, E: From<ParquetError> + Send + 'stat
     url: &str,
     bytes: u64,
     ids: &[Option<i32>],
+    state: S,
+    add: impl Fn(&mut S, &Projection) -> Result<(), E> + Copy + Send + 'static,
+) -> Result<Result<S, E>, Halt> {
+    fold_some(table, url, bytes, ids, &|_| true, state, add).await
+}
+
+/// The same for the row groups whose positions are wanted.
+pub(super) async fn fold_some<S: Send + 'static, E: From<ParquetError> + Send + 'static>(
+    table: &Table,
+    url: &str,
+    bytes: u64,
+    ids: &[Option<i32>],
+    is_wanted: &(dyn Fn(Range<u64>) -> bool + Sync),
     mut state: S,
     add: impl Fn(&mut S, &Projection) -> Result<(), E> + Copy + Send + 'static,
 ) -> Result<Result<S, E>, Halt> {
@@ -31,6 +46,9 @@ pub(super) async fn fold<S: Send + 'static, E: From<ParquetError> + Send + 'stat
         Err(cause) => return Ok(Err(cause.into())),
     };
     for mut group in groups {
+        if !is_wanted(group.positions()) {
+            continue;
+        }
         let ranges = group.ranges();
         if ranges.iter().any(|range| range.end > bytes) {
             return Ok(Err(ParquetError::Damaged.into()));

@@ -5,42 +5,39 @@ use std::sync::LazyLock;
 use memchr::memmem::Finder;
 use weir_json::{Json, Kind};
 
-use super::{Fields, action_of};
-use crate::connect::Wrapper;
+use super::{Action, Fields, action_of};
+use crate::connect::{is_null, unwrapped};
+use crate::debezium::{AFTER, Outline};
 
 /// A value without any of these names is not parsed.
-static NAMES: LazyLock<[Finder<'static>; 3]> = LazyLock::new(|| [r#""op""#, r#""__"#, r#""payload""#].map(Finder::new));
+static NAMES: LazyLock<[Finder<'static>; 2]> = LazyLock::new(|| [r#""op""#, r#""__"#].map(Finder::new));
 
-/// Whether a value is the text `null`, which `JsonConverter` writes for a tombstone, or a wrapper around it.
-pub fn is_null(value: &[u8]) -> bool {
-    let value = value.trim_ascii();
-    let ends_with_null = value.strip_suffix(b"}").is_some_and(|rest| rest.trim_ascii_end().ends_with(b"null"));
-    value == b"null" || ends_with_null && unwrapped(value).is_some_and(|json| json.kind() == Kind::Null)
-}
-
-pub(super) fn unwrapped(text: &[u8]) -> Option<Json<'_>> {
-    let json = Json::parse(text)?;
-    Some(Wrapper::of(json).map_or(json, |wrapper| wrapper.payload))
+/// The effect of a value that is parsed, and has no wrapper.
+pub fn action_in(json: Json<'_>) -> Action {
+    fields_of(json).action()
 }
 
 pub(super) fn read(value: &[u8]) -> Fields {
+    if is_null(value) {
+        return Fields { is_deleted: true, ..Fields::default() };
+    }
     let has_name = NAMES.iter().any(|name| name.find(value).is_some());
-    let Some(json) = has_name.then(|| unwrapped(value)).flatten() else {
-        return Fields { is_deleted: value.trim_ascii() == b"null", ..Fields::default() };
-    };
-    let mut fields = Fields { is_deleted: json.kind() == Kind::Null, ..Fields::default() };
-    let mut is_envelope = false;
+    has_name.then(|| unwrapped(value)).flatten().map(fields_of).unwrap_or_default()
+}
+
+fn fields_of(json: Json<'_>) -> Fields {
+    let mut fields = Fields::default();
+    let mut outline = Outline::default();
     for (name, value) in json.members() {
-        match name.text().trim_matches('"') {
+        let name = name.text().trim_matches('"');
+        outline.add(name, matches!(value.kind(), Kind::Object | Kind::Null));
+        match name {
             "op" => fields.op = value.as_str().and_then(|op| action_of(op.as_bytes())),
-            name @ ("before" | "after") => {
-                is_envelope |= matches!(value.kind(), Kind::Object | Kind::Null);
-                fields.has_after |= name == "after" && value.kind() != Kind::Null;
-            }
+            AFTER => fields.has_after = value.kind() != Kind::Null,
             "source" => {
                 for (name, value) in value.members() {
                     match name.text() {
-                        r#""connector""# => is_envelope = true,
+                        r#""connector""# => outline.has_connector = true,
                         r#""lsn""# => fields.lsn = value.text().parse().ok(),
                         _ => {}
                     }
@@ -53,9 +50,5 @@ pub(super) fn read(value: &[u8]) -> Fields {
             _ => {}
         }
     }
-    if is_envelope && fields.op.is_some() {
-        fields
-    } else {
-        Fields { is_deleted: fields.is_deleted, ..Fields::default() }
-    }
+    fields.checked(outline.is_envelope())
 }

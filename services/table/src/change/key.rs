@@ -5,7 +5,7 @@
 
 use weir_json::{Json, Kind, write_string};
 
-use super::json::unwrapped;
+use crate::connect::unwrapped;
 use crate::entry::{BadRecord, Entry, Part};
 use crate::mask::{Mask, Rule};
 use crate::rows::readable;

@@ -20,12 +20,12 @@ mod typed;
 use serde::{Deserialize, Serialize};
 use weir_schema::Format;
 
-pub use self::json::is_null;
+pub use self::json::action_in;
 pub use self::key::write_key;
 pub use self::lookup::{comparable_key, forms_of_key, key_forms};
+pub use self::toast::unchanged_fields;
 use self::typed::Layouts;
 use crate::entry::{BadRecord, Entry, Part, without_mark};
-use crate::mask::Mask;
 use crate::types::timestamp_micros;
 
 /// A connector stamps an event before it sends it. A time further ahead of the record's own is not believed.
@@ -81,9 +81,9 @@ pub struct Classifier {
 }
 
 impl Classifier {
-    /// Returns the effect of a record, and its stamp. `mask` only tells which fields need no value. The thread needs
+    /// Returns the effect of a record and its stamp, and sets [`Entry::is_event`]. The thread needs
     /// [`weir_schema::limits::STACK_BYTES`].
-    pub fn classify(&mut self, entry: &Entry, mask: &Mask) -> (Result<Action, BadRecord>, Stamp) {
+    pub fn classify(&mut self, entry: &mut Entry) -> (Result<Action, BadRecord>, Stamp) {
         let fields = match (entry.payload(Part::Value), entry.framing(Part::Value)) {
             (None, _) => Fields { is_deleted: true, ..Fields::default() },
             (Some(payload), Some(framing)) if framing.schema.format() != Format::Json => {
@@ -92,19 +92,27 @@ impl Classifier {
             _ if !entry.format(Part::Value).may_be_object() => Fields::default(),
             (Some(payload), _) => json::read(without_mark(payload)),
         };
-        let action = match fields.op {
-            Some(Action::Upsert) if !fields.has_after => {
-                Err(BadRecord("the change event has no `after`: let the connector send whole rows".to_owned()))
-            }
-            None if fields.is_deleted => Ok(Action::Delete),
-            Some(Action::Upsert) | None => toast::check(entry, fields.op.is_some(), mask).map(|()| Action::Upsert),
-            Some(action) => Ok(action),
+        entry.is_event = fields.op.is_some();
+        let action = if fields.op == Some(Action::Upsert) && !fields.has_after {
+            Err(BadRecord("the change event has no `after`: let the connector send whole rows".to_owned()))
+        } else {
+            Ok(fields.action())
         };
         (action, fields.stamp(entry.record.timestamp))
     }
 }
 
 impl Fields {
+    /// Forgets the fields of an envelope, unless the value is a change event. A truncate has no row.
+    fn checked(self, is_envelope: bool) -> Self {
+        let is_event = is_envelope && self.op.is_some_and(|op| op != Action::Truncate || !self.has_after);
+        if is_event { self } else { Self { is_deleted: self.is_deleted, ..Self::default() } }
+    }
+
+    fn action(&self) -> Action {
+        self.op.unwrap_or(if self.is_deleted { Action::Delete } else { Action::Upsert })
+    }
+
     fn stamp(&self, timestamp_ms: i64) -> Stamp {
         let sent = timestamp_micros(timestamp_ms);
         let processed = self.ts_us.or_else(|| timestamp_micros(self.ts_ms?));

@@ -8,7 +8,9 @@ use weir_schema::{JsonStyle, Origin, Schema};
 
 use super::Action::{Delete, Ignore, Truncate, Upsert};
 use super::*;
+use crate::connect::is_null;
 use crate::entry::Framing;
+use crate::mask::Mask;
 
 const AVRO: &str = r#"{"type":"record","name":"Envelope","fields":[
     {"name":"after","type":["null",{"type":"record","name":"Row","fields":[{"name":"v","type":{"type":"array","items":"int"}}]}]},
@@ -51,7 +53,7 @@ fn forms(json: &str) -> [Entry; 4] {
 }
 
 fn action(entry: &Entry) -> Result<Action, BadRecord> {
-    Classifier::default().classify(entry, &Mask::default()).0
+    Classifier::default().classify(&mut entry.clone()).0
 }
 
 fn key(entry: &Entry, mask: &Mask) -> Result<String, BadRecord> {
@@ -65,8 +67,8 @@ fn an_envelope_means_the_same_in_every_format() {
     let cases =
         [("r", row, Upsert), ("c", row, Upsert), ("u", row, Upsert), ("d", "null", Delete), ("t", "null", Truncate)];
     for (op, after, expected) in cases.into_iter().chain([("m", "null", Ignore)]) {
-        for entry in forms(&format!(r#"{{"after":{after},"source":{{"lsn":7}},"op":"{op}","ts_us":5}}"#)) {
-            let found = Classifier::default().classify(&entry, &Mask::default());
+        for mut entry in forms(&format!(r#"{{"after":{after},"source":{{"lsn":7}},"op":"{op}","ts_us":5}}"#)) {
+            let found = Classifier::default().classify(&mut entry);
             assert_eq!(found, (Ok(expected), Stamp { micros: 5, lsn: 7 }), "{op}");
         }
     }
@@ -83,6 +85,10 @@ fn only_nulls_and_marked_rows_are_deletes_without_an_envelope() {
         r#"{"op":"d"}"#,
         r#"{"op":"t","source":"web"}"#,
         r#"{"a":{"op":"d","after":null}}"#,
+        r#"{"id":4,"op":"t","before":null,"after":null}"#,
+        r#"{"op":"d","before":"a","after":null}"#,
+        r#"{"op":"d","before":{},"source":"web"}"#,
+        r#"{"op":"t","after":{"id":1}}"#,
     ];
     for (json, expected) in deletes.map(|it| (it, Delete)).into_iter().chain(rows.map(|it| (it, Upsert))) {
         for entry in [plain(json.as_bytes()), wrapped(json)] {
@@ -97,25 +103,30 @@ fn only_nulls_and_marked_rows_are_deletes_without_an_envelope() {
 #[test]
 fn the_time_of_the_record_stands_in_for_a_missing_or_wild_one() {
     let micros = |times: &str| {
-        let entry = plain(format!(r#"{{"after":{{}},"op":"c"{times}}}"#).as_bytes());
-        Classifier::default().classify(&entry, &Mask::default()).1.micros
+        let mut entry = plain(format!(r#"{{"after":{{}},"op":"c"{times}}}"#).as_bytes());
+        Classifier::default().classify(&mut entry).1.micros
     };
     assert_eq!(["", r#","ts_ms":3"#, r#","ts_ms":99999999999"#].map(micros), [9000, 3000, 9000]);
 }
 
 #[test]
-fn a_placeholder_is_bad_unless_its_field_is_omitted() {
+fn a_placeholder_leaves_its_field_unchanged_unless_that_is_omitted() {
     let numbers = serde_json::to_string(b"__debezium_unavailable_value").unwrap();
     let event = |value: &str| format!(r#"{{"after":{{"v":{value}}},"source":{{"lsn":7}},"op":"u","ts_us":5}}"#);
     let texts = [r#""__debezium_unavailable_value""#, r#"["X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="]"#];
     let field = ["after.v".to_owned()];
+    let unchanged = |mut entry: Entry, mask: Result<Mask, String>| {
+        assert_eq!(Classifier::default().classify(&mut entry).0, Ok(Upsert));
+        unchanged_fields(&entry, &mask.unwrap()).map(|fields| fields.join(" "))
+    };
     for entry in forms(&event(&numbers)).into_iter().chain(texts.map(|it| wrapped(&event(it)))) {
-        assert!(action(&entry).unwrap_err().0.contains("field v has Debezium's placeholder"));
+        assert_eq!(unchanged(entry, Ok(Mask::default())).unwrap(), "v");
     }
-    let entry = plain(event(texts[0]).as_bytes());
-    let under = |mask: Result<Mask, String>| Classifier::default().classify(&entry, &mask.unwrap()).0.ok();
-    assert_eq!([Mask::new(&field, &[], None), Mask::new(&[], &field, None)].map(under), [Some(Upsert), None]);
-    assert_eq!(action(&plain(event(r#""about __debezium_unavailable_value""#).as_bytes())), Ok(Upsert));
+    let under = |mask| unchanged(plain(event(texts[0]).as_bytes()), mask).unwrap();
+    assert_eq!([Mask::new(&field, &[], None), Mask::new(&[], &field, None)].map(under), ["", "v"]);
+    let unmasked = |value| unchanged(plain(event(value).as_bytes()), Ok(Mask::default()));
+    assert_eq!(unmasked(r#""about __debezium_unavailable_value""#).unwrap(), "");
+    assert!(unmasked(r#"{"a":1,"b":"__debezium_unavailable_value"}"#).unwrap_err().0.contains("field v has"));
 }
 
 #[test]

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use weir_schema::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
+use weir_schema::shape::{ROOT, Shape, Sink, Value, Wanted};
 use weir_schema::{BadPayload, Schema, Walker};
 
 use super::{Fields, action_of};
+use crate::debezium;
 use crate::entry::Framing;
 
 /// The most layouts that are kept. The oldest makes room.
@@ -52,19 +53,17 @@ impl Layouts {
         });
         let Some((walker, roles)) = &self.0[place].roles else { return Fields::default() };
         let mut reader = Reader { roles, fields: Fields::default() };
-        walker.walk(payload, &mut reader).map(|()| reader.fields).unwrap_or_default()
+        walker.walk(payload, &mut reader).map(|()| reader.fields.checked(true)).unwrap_or_default()
     }
 }
 
 fn roles(shapes: &[Shape]) -> Option<Vec<Role>> {
-    let child = |parent: usize, name: &str| shapes[parent].children.iter().copied().find(|it| shapes[*it].name == name);
-    let field = |name: &str| child(ROOT, name);
-    let of_source = |name: &str| child(field("source")?, name);
-    let has_row = ["before", "after"].into_iter().filter_map(field).any(|it| shapes[it].form == Form::Record);
-    let found = if field("op").is_some() && (has_row || of_source("connector").is_some()) {
+    let field = |name: &str| debezium::field(shapes, ROOT, name);
+    let of_source = |name: &str| debezium::field(shapes, field("source")?, name);
+    let found = if debezium::is_envelope(shapes) {
         vec![
             (field("op"), Role::Op),
-            (field("after"), Role::After),
+            (field(debezium::AFTER), Role::After),
             (field("ts_ms"), Role::Millis),
             (field("ts_us"), Role::Micros),
             (field("source"), Role::Outer),

@@ -5,11 +5,13 @@
 //! | `cells` | the values of one field while rows are added |
 //! | `batch` | the rows of one data file |
 //! | `levels` | definition and repetition levels |
+//! | `by_row` | a column that is put together from the rows of other columns |
 //!
 //! A null is not stored, so a wide and sparse table costs only its values, and a new column needs no filling. Levels are
 //! computed when a file is written, for one column at a time.
 
 mod batch;
+mod by_row;
 mod cells;
 mod levels;
 
@@ -17,6 +19,7 @@ use bytes::Bytes;
 
 pub use self::batch::Batch;
 pub(crate) use self::batch::Filled;
+pub(crate) use self::by_row::ByRow;
 pub(crate) use self::cells::Cells;
 
 /// One leaf of a [`Batch`], as Parquet's column writers take it.

@@ -49,6 +49,8 @@ pub struct Entry {
     pub formats: [PartFormat; 2],
     /// The place where masks note the paths that match it.
     pub matches: Option<Arc<Matches>>,
+    /// Whether a mirror has classified its value as a change event, whose row is the field `after`.
+    pub is_event: bool,
 }
 
 /// The meaning of the tag of a key or value.
@@ -107,6 +109,7 @@ impl Entry {
             value_schema: None,
             formats: Default::default(),
             matches: None,
+            is_event: false,
         }
     }
 

@@ -61,7 +61,10 @@ pub struct Changes {
     pub(super) list: Vec<Change>,
     /// The last truncate in each partition.
     pub(super) truncates: BTreeMap<i32, Truncate>,
+    /// The number of rows in the commit's data files, which are numbered through all of them.
     pub(super) rows: u32,
+    /// The fields that upserts leave unchanged, by the index of their change.
+    pub(super) unchanged: BTreeMap<usize, Vec<String>>,
 }
 
 impl Changes {
@@ -69,6 +72,11 @@ impl Changes {
     pub fn upsert(&mut self, key: &[u8], origin: Origin) {
         self.push(key, origin, Some(self.rows));
         self.rows += 1;
+    }
+
+    /// Notes that the latest upsert has placeholders in these fields. A [`Carry`](super::Carry) must then complete it.
+    pub fn leave_unchanged(&mut self, fields: Vec<String>) {
+        self.unchanged.insert(self.list.len() - 1, fields);
     }
 
     /// Notes that `key` has no row.
@@ -119,15 +127,7 @@ impl Changes {
             }
         };
         Some(match INDEXED.iter().position(|indexed| *indexed == (field.source(), leaf.primitive))? {
-            0 => {
-                let mut data = Vec::new();
-                let mut ends = Vec::with_capacity(changes.len());
-                for change in changes {
-                    data.extend_from_slice(self.key(change));
-                    ends.push(data.len() as u32);
-                }
-                filled(Values::Bytes { data: data.into(), ends })
-            }
+            0 => filled(Values::of_bytes(changes.iter().map(|change| self.key(change)))),
             1 => filled(Values::Int(changes.iter().map(|change| change.origin.partition).collect())),
             2 => numbers(|stamp| stamp.micros),
             _ => numbers(|stamp| stamp.lsn),

@@ -9,6 +9,7 @@
 //! | `write` | from rows in memory to a file |
 //! | `row_set` | rows of a file, by position |
 //! | `projection` | a few columns of a file of any writer |
+//! | `selection` | a few rows of such a column |
 //! | `deletes` | position delete files |
 //! | `input` | a file that is merged, and the place of a column in it |
 //! | `recode` | a column of such a file, in the table's current schema |
@@ -23,6 +24,7 @@ mod projection;
 mod recode;
 mod row_set;
 mod schema;
+mod selection;
 mod stats;
 #[cfg(test)]
 mod tests;

@@ -10,6 +10,7 @@ use parquet::errors::ParquetError as LibraryError;
 use parquet::file::metadata::{ColumnChunkMetaData, ParquetMetaData, ParquetMetaDataReader, RowGroupMetaData};
 use parquet::file::reader::{ChunkReader, Length};
 use parquet::file::serialized_reader::SerializedPageReader;
+use parquet::schema::types::ColumnDescriptor;
 
 use super::ParquetError;
 
@@ -35,9 +36,13 @@ impl Footer {
 
     /// The columns with these field ids, in each row group. A column that the file lacks is null.
     pub fn project(&self, ids: &[Option<i32>]) -> Result<Vec<Projection>, ParquetError> {
+        let mut next_row = 0_u64;
         let project = |group: &RowGroupMetaData| {
+            let first_row = next_row;
+            next_row = next_row.saturating_add_signed(group.num_rows());
             let find = |id: &Option<i32>| group.columns().iter().find(|it| id.is_some() && id_of(it) == *id);
             Ok(Projection {
+                first_row,
                 rows: group.num_rows().try_into().map_err(|_| ParquetError::Damaged)?,
                 has_ids: group.columns().iter().any(|column| id_of(column).is_some()),
                 chunks: ids.iter().map(|id| find(id).map(Chunk::of).transpose()).collect::<Result<_, _>>()?,
@@ -49,6 +54,7 @@ impl Footer {
 
 /// Some columns of one row group.
 pub struct Projection {
+    first_row: u64,
     rows: usize,
     /// Whether the file has field ids. Without them, engines find its columns by name.
     has_ids: bool,
@@ -63,6 +69,11 @@ struct Chunk {
 }
 
 impl Projection {
+    /// The positions of its rows in the file.
+    pub fn positions(&self) -> Range<u64> {
+        self.first_row..self.first_row.saturating_add(self.rows as u64)
+    }
+
     /// The parts of the file that it needs.
     pub fn ranges(&self) -> Vec<Range<u64>> {
         self.chunks.iter().flatten().map(|chunk| chunk.range.clone()).collect()
@@ -112,16 +123,27 @@ impl Projection {
     /// Begins to read the column at this place of the projection.
     pub(crate) fn cursor<T: DataType>(&self, place: usize) -> Result<Cursor<T>, ParquetError> {
         let mut cursor = Cursor { reader: None, defined: 1, values: Vec::new(), definitions: Vec::new() };
-        if let Some(chunk @ Chunk { metadata, .. }) = &self.chunks[place] {
-            let column = metadata.column_descr_ptr();
+        if let Some(Chunk { metadata, .. }) = &self.chunks[place] {
+            let column = metadata.column_descr();
             if column.physical_type() != T::get_physical_type() || column.max_rep_level() > 0 {
                 return Err(ParquetError::Unfit(id_of(metadata).unwrap_or_default()));
             }
-            let pages = SerializedPageReader::new(Arc::new(chunk.clone()), metadata, self.rows, None)?;
             cursor.defined = column.max_def_level();
-            cursor.reader = Some(ColumnReaderImpl::new(column, Box::new(pages)));
+            cursor.reader = Some(self.reader(place)?);
         }
         Ok(cursor)
+    }
+
+    /// The stored form of the column at this place, if the file has it.
+    pub(super) fn stored(&self, place: usize) -> Option<&ColumnDescriptor> {
+        Some(self.chunks[place].as_ref()?.metadata.column_descr())
+    }
+
+    /// The reader of a column that is stored with the physical type `T`.
+    pub(super) fn reader<T: DataType>(&self, place: usize) -> Result<ColumnReaderImpl<T>, ParquetError> {
+        let chunk = self.chunks[place].as_ref().expect("the caller has found the column");
+        let pages = SerializedPageReader::new(Arc::new(chunk.clone()), &chunk.metadata, self.rows, None)?;
+        Ok(ColumnReaderImpl::new(chunk.metadata.column_descr_ptr(), Box::new(pages)))
     }
 }
 

@@ -68,6 +68,11 @@ impl Misfits {
         self.0.keys().copied().collect()
     }
 
+    /// Whether a value of this column has gone to `_rest` instead.
+    pub(super) fn has_kept(&self, node: usize) -> bool {
+        self.0.get(&node).is_some_and(|count| count.kept > 0)
+    }
+
     /// The type of a node's numbers that have not fitted.
     pub(super) fn numbers(&self, node: usize) -> Option<Kind> {
         self.0.get(&node)?.found.iter().map(|(kind, _)| *kind).find(|kind| is_number(*kind))

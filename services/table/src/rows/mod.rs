@@ -11,7 +11,7 @@
 //! | `plan`, `plans`, `typed` | the columns of a schema; the values of Avro and Protobuf |
 //! | `wrappers`, `payload` | the schemas and the values of Kafka Connect's JSON |
 //! | `convert` | logical types, and values for a column of another type |
-//! | `envelope` | Debezium's change events in a mirror |
+//! | `surrogates` | the replacement of lone surrogates in JSON |
 //! | `value` | the choice between schema, JSON and bytes |
 //!
 //! A bad record leaves no value and no column behind. Rows know no ids of columns: a catalog gives those later.
@@ -35,7 +35,6 @@
 //! - A column that another engine has added is filled by the field of exactly that name, and is made optional.
 
 mod convert;
-mod envelope;
 mod json;
 mod literals;
 mod misfits;
@@ -46,6 +45,7 @@ mod plans;
 mod rest;
 mod row;
 mod scanner;
+mod surrogates;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -64,7 +64,7 @@ use self::misfits::Misfits;
 use self::ours::Ours;
 pub(crate) use self::ours::readable;
 use self::row::{Bypass, Row, Scratch};
-use self::tree::{Node, ROW, Tree};
+use self::tree::{Kind, Node, ROW, Tree};
 use self::trial::Trial;
 pub use self::value::Mode;
 use self::value::{Meaning, ValueReader};
@@ -126,7 +126,7 @@ impl Rows {
         self
     }
 
-    /// Makes the rows those of a mirror: of a change event of Debezium, only the fields of `after` become columns.
+    /// Makes the rows those of a mirror: of a [change event](Entry::is_event), only the fields of `after` become columns.
     pub fn of_mirror(mut self) -> Self {
         self.tree.is_mirror = true;
         self
@@ -226,16 +226,22 @@ impl Rows {
         self.batches.contains_key(&period)
     }
 
-    /// The columns that are ours, new or filled, as the schema of a new table. The table's other columns are left out, so
+    /// The columns that are ours, new, filled or missed, as the schema of a new table. The table's other columns are left out, so
     /// that one that is dropped meanwhile does not come back.
     pub fn schema(&self) -> Schema {
         let mut is_needed = vec![false; self.tree.mark().nodes];
+        let mut has_misfits = is_needed.clone();
         for node in (ROW + 1..is_needed.len()).rev() {
+            // The items of a list or map have no comment of their own.
+            let parent = self.tree[node].parent;
+            has_misfits[node] |= self.misfits.has_kept(node);
+            has_misfits[parent] |= has_misfits[node] && self.tree[parent].kind != Kind::Struct;
             let is_filled = |cells: &Vec<Cells>| cells.get(node).is_some_and(|cells| cells.count() > 0);
-            is_needed[node] |= !self.adopted.contains(&node) || self.batches.values().any(is_filled);
-            is_needed[self.tree[node].parent] |= is_needed[node];
+            is_needed[node] |=
+                !self.adopted.contains(&node) || has_misfits[node] || self.batches.values().any(is_filled);
+            is_needed[parent] |= is_needed[node];
         }
-        let needed = Schema { fields: self.tree.fields(ROW, &is_needed, false), ..Schema::default() };
+        let needed = Schema { fields: self.tree.fields(ROW, &is_needed, &has_misfits, false), ..Schema::default() };
         Schema::default().union(&needed, 0).expect("a schema without columns conflicts with none")
     }
 

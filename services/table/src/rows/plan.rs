@@ -5,9 +5,9 @@
 use weir_schema::Logical;
 use weir_schema::shape::{Form, ROOT, Shape, Wanted};
 
-use super::envelope;
 use super::row::converts;
 use super::tree::{Kind, Origin, ROW, Tree, source_of};
+use crate::debezium;
 use crate::entry::BadRecord;
 use crate::mask::{NAMES_BRANCH, Rule};
 use crate::types::{Primitive, names};
@@ -61,20 +61,8 @@ impl Target {
     }
 }
 
-/// Adds and widens columns, and returns the target of each shape.
-pub(super) fn bind(tree: &mut Tree, shapes: &[Shape], rule: &Rule, is_json: bool) -> Vec<Target> {
-    let content = content(shapes, tree.is_mirror);
-    bind_content(tree, shapes, content, rule, is_json)
-}
-
-/// The same, with the fields of the shape `content` as the outermost columns.
-pub(super) fn bind_content(
-    tree: &mut Tree,
-    shapes: &[Shape],
-    content: usize,
-    rule: &Rule,
-    is_json: bool,
-) -> Vec<Target> {
+/// Adds and widens columns, and returns the target of each shape. The fields of the shape `content` are the outermost.
+pub(super) fn bind(tree: &mut Tree, shapes: &[Shape], content: usize, rule: &Rule, is_json: bool) -> Vec<Target> {
     let mut binding = Binding { tree, shapes, targets: vec![Target::Skip; shapes.len()], is_json };
     let mut rule = rule;
     if content != ROOT {
@@ -91,9 +79,9 @@ pub(super) fn bind_content(
     binding.targets
 }
 
-/// The shape whose fields become the outermost columns: in a mirror, `after` of Debezium's envelope.
-pub(super) fn content(shapes: &[Shape], is_mirror: bool) -> usize {
-    if is_mirror { envelope::after(shapes).unwrap_or(ROOT) } else { ROOT }
+/// The shape whose fields become the outermost columns. A change event has none if a mask has removed its `after`.
+pub(super) fn content(shapes: &[Shape], is_event: bool) -> Option<usize> {
+    if is_event { debezium::field(shapes, ROOT, debezium::AFTER) } else { Some(ROOT) }
 }
 
 /// The targets for a reading that keeps all maps in `_rest`.
@@ -140,8 +128,8 @@ impl Binding<'_> {
             _ => return unmaskable("the path of a masked field leads through a value that is no object"),
         };
         let logical = logical.filter(|it| rule.is_keep() && !self.has_plain_column(parent, source, plain, it.form()));
-        // A mirror is for every engine, and Spark rejects a table with a column of the type `time`.
-        let plain = if self.tree.is_mirror && *form == Form::Time { Kind::Primitive(Primitive::String) } else { plain };
+        // Spark rejects a table with a column of the type `time`.
+        let plain = if *form == Form::Time { Kind::Primitive(Primitive::String) } else { plain };
         let needs = masked.or(logical.and_then(|logical| kind_of(logical.form()))).unwrap_or(plain);
         let Some((node, fits)) = self.column(parent, source, needs) else {
             return Target::NoColumn(parent, source.to_owned(), rule.clone());

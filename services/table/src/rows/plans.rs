@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use weir_schema::shape::ROOT;
 use weir_schema::{Format, Schema, Walker};
 
 use super::plan::{self, Target};
@@ -27,6 +28,7 @@ struct Plan {
     schema: Arc<Schema>,
     message: Vec<u32>,
     reading: usize,
+    is_event: bool,
     walker: Result<Walker, BadRecord>,
     targets: Option<Result<Vec<Target>, BadRecord>>,
 }
@@ -38,13 +40,19 @@ impl Plans {
         schema: &Arc<Schema>,
         message: &[u32],
         payload: &[u8],
+        is_event: bool,
         tree: &mut Tree,
         rule: &Rule,
     ) -> Result<(&Walker, &[Target]), BadRecord> {
         let reading = Walker::reading(schema, message, payload);
-        let is_same =
-            |plan: &Plan| Arc::ptr_eq(&plan.schema, schema) && plan.message == message && plan.reading == reading;
-        let place = self.plans.iter().rposition(is_same).unwrap_or_else(|| self.add(schema, message, reading));
+        let is_same = |plan: &Plan| {
+            Arc::ptr_eq(&plan.schema, schema)
+                && plan.message == message
+                && plan.reading == reading
+                && plan.is_event == is_event
+        };
+        let place =
+            self.plans.iter().rposition(is_same).unwrap_or_else(|| self.add(schema, message, reading, is_event));
         let Plan { walker, targets, .. } = &mut self.plans[place];
         let walker = walker.as_ref().map_err(Clone::clone)?;
         let targets = targets.get_or_insert_with(|| {
@@ -52,7 +60,8 @@ impl Plans {
                 return Err(BadRecord(format!("the value cannot be masked: {NAMES_BRANCH}")));
             }
             self.unsettled = Some(place);
-            Ok(plan::bind(tree, walker.shapes(), rule, schema.format() == Format::Json))
+            let content = plan::content(walker.shapes(), is_event).unwrap_or(ROOT);
+            Ok(plan::bind(tree, walker.shapes(), content, rule, schema.format() == Format::Json))
         });
         Ok((walker, targets.as_ref().map_err(Clone::clone)?))
     }
@@ -74,14 +83,14 @@ impl Plans {
         self.shapes * SHAPE_BYTES
     }
 
-    fn add(&mut self, schema: &Arc<Schema>, message: &[u32], reading: usize) -> usize {
+    fn add(&mut self, schema: &Arc<Schema>, message: &[u32], reading: usize, is_event: bool) -> usize {
         let shapes = |plan: &Plan| plan.walker.as_ref().map_or(0, |walker| walker.shapes().len());
         while self.plans.len() >= MAX_PLANS || self.shapes > MAX_SHAPES {
             self.shapes -= shapes(&self.plans.remove(0));
         }
         let walker = Walker::new(schema, message, reading)
             .map_err(|cause| BadRecord(format!("it cannot be turned into columns: {cause}")));
-        let plan = Plan { schema: schema.clone(), message: message.to_vec(), reading, walker, targets: None };
+        let plan = Plan { schema: schema.clone(), message: message.to_vec(), reading, is_event, walker, targets: None };
         self.shapes += shapes(&plan);
         self.plans.push(plan);
         self.plans.len() - 1

@@ -252,13 +252,13 @@ impl Tree {
     }
 
     /// The fields inside `node`, without ids. A struct has only those that `is_needed`, unless that would leave it empty.
-    pub(super) fn fields(&self, node: usize, is_needed: &[bool], is_ours: bool) -> Vec<Field> {
+    pub(super) fn fields(&self, node: usize, is_needed: &[bool], has_misfits: &[bool], is_ours: bool) -> Vec<Field> {
         let Node { kind, children, .. } = &self.nodes[node];
         let takes_all = *kind != Kind::Struct || !children.iter().any(|child| is_needed[*child]);
         let field = |child: &usize| {
             let source = self.nodes[*child].source.as_str();
             let is_ours = is_ours || node == ROW && names::is_ours(source);
-            let mut inner = self.fields(*child, is_needed, is_ours);
+            let mut inner = self.fields(*child, is_needed, has_misfits, is_ours);
             let mut field = Field::optional(
                 0,
                 source,
@@ -277,6 +277,9 @@ impl Tree {
             } else if *kind == Kind::Struct && !is_ours {
                 field = field.named_for_sql();
                 field.set_content(self.content(*child));
+                if has_misfits[*child] {
+                    field.note_misfits();
+                }
             }
             field
         };

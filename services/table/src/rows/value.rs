@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use weir_json::{Json, Kind as JsonKind};
 use weir_schema::shape::{Form, ROOT, Value};
-use weir_schema::{Format, Schema};
+use weir_schema::{Format, Schema, Walker};
 
 use super::payload::Payload;
 use super::plan::{self, WHOLE_VALUE};
@@ -12,11 +12,11 @@ use super::plans::Plans;
 use super::row::{Bypass, Row};
 use super::tree::{Kind, ROW, Tree};
 use super::wrappers::{ConnectSchema, Wrappers};
-use super::{envelope, json, typed};
-use crate::connect::Wrapper;
+use super::{json, surrogates, typed};
 use crate::entry::{BadRecord, Entry, Framing, Part, PartFormat, without_mark};
 use crate::mask::{Mask, Rewrite, Rule, SchemaRule};
 use crate::types::{self, Primitive, Type, names};
+use crate::{connect, debezium};
 
 /// The two fields of Kafka Connect's wrapper.
 const SCHEMA: &str = "schema";
@@ -46,6 +46,8 @@ pub(super) enum Meaning {
 
 pub(super) struct ValueReader {
     mode: Mode,
+    /// Whether the user wants values unparsed, so that the text `null` is no delete. A mask can change `mode` too.
+    takes_bytes: bool,
     /// Whether the table has the columns `schema` and `payload`, which version 1 of the mapping gave Connect's wrapper.
     keeps_wrapper: bool,
     plans: Plans,
@@ -55,6 +57,7 @@ pub(super) struct ValueReader {
 
 impl ValueReader {
     pub(super) fn new(table: &types::Schema, mode: Mode, mask: &Mask, tree: &mut Tree) -> Self {
+        let takes_bytes = mode == Mode::Bytes;
         let mode = if matches!(mask.value(), Rule::Omit | Rule::Hash) { Mode::Bytes } else { mode };
         if mode == Mode::Bytes && *mask.value() != Rule::Omit && tree.child(ROW, names::VALUE).is_none() {
             tree.insert(ROW, names::VALUE, Kind::Primitive(Primitive::Binary));
@@ -65,6 +68,7 @@ impl ValueReader {
             column(PAYLOAD).is_some_and(|it| matches!(it.kind, Type::Struct(_)) || column(SCHEMA).is_some());
         Self {
             mode,
+            takes_bytes,
             keeps_wrapper: is_version_1 && has_wrapper,
             plans: Plans::default(),
             wrappers: Wrappers::default(),
@@ -100,8 +104,10 @@ impl ValueReader {
     ) -> Result<(), BadRecord> {
         let bound = SchemaRule::new(mask, Part::Value, schema, message, &[]);
         let rule = bound.as_ref().map_or(mask.value(), |bound| &bound.rule);
+        let walker = Walker::new(schema, message, Walker::reading(schema, message, &[]));
+        let is_event = tree.is_mirror && walker.is_ok_and(|walker| debezium::is_envelope(walker.shapes()));
         match self.mode {
-            Mode::Auto | Mode::Schema => self.plans.bound(schema, message, &[], tree, rule).map(drop),
+            Mode::Auto | Mode::Schema => self.plans.bound(schema, message, &[], is_event, tree, rule).map(drop),
             Mode::Json | Mode::Bytes => Ok(()),
         }
     }
@@ -110,6 +116,7 @@ impl ValueReader {
         let mode = if entry.format(Part::Value) == PartFormat::Bytes { Mode::Bytes } else { self.mode };
         match (mode, entry.framing(Part::Value)) {
             _ if entry.record.value.is_none() => Ok(Meaning::Data),
+            _ if !self.takes_bytes && is_delete(entry) => Ok(Meaning::Delete),
             (Mode::Bytes, _) => {
                 entry.bytes(Part::Value, mask)?.map_or(Ok(Meaning::Data), |bytes| put_bytes(row, &bytes))
             }
@@ -119,31 +126,25 @@ impl ValueReader {
                 json::read_field(row, ROW, WHOLE_VALUE, &text).map(|()| Meaning::Data)
             }
             _ if row.bypass == Bypass::Everything => {
-                keep_all(row, without_mark(&entry.text(Part::Value, mask)?.unwrap_or_default()))
+                keep_all(row, &surrogates::replaced(without_mark(&entry.text(Part::Value, mask)?.unwrap_or_default())))
             }
             (Mode::Auto | Mode::Schema, Some(framing)) => self
                 .by_schema(row, entry, framing, mask)
                 .map_err(|cause| BadRecord(format!("with schema {}: {cause}", framing.id))),
-            (Mode::Schema, None) if entry.payload(Part::Value).is_some_and(is_null) => Ok(Meaning::Delete),
             (Mode::Schema, None) => Err(BadRecord("the value names no schema of the registry".to_owned())),
             (Mode::Auto | Mode::Json, _) => {
                 let written = entry.text(Part::Value, mask)?.unwrap_or_default();
-                let text = without_mark(&written);
-                if is_null(text) {
-                    Ok(Meaning::Delete)
-                } else if self.mode == Mode::Auto && is_bytes(row.tree, text) {
-                    put_bytes(row, &written)
-                } else if let Some((schema, payload)) = self.wrappers.open(text) {
-                    if self.keeps_wrapper {
-                        read_with_wrapper(row, text, &mut self.unescaped)?;
-                    } else if payload.kind() != JsonKind::Null && !schema.shapes.is_empty() {
-                        read_payload(row, schema, payload, || was_envelope(entry, text))?;
-                    } else if payload.kind() != JsonKind::Null {
-                        self.plain(row, entry, payload.text().as_bytes())?;
+                let text = &*surrogates::replaced(without_mark(&written));
+                if self.mode == Mode::Auto && is_bytes(row.tree, text) {
+                    return put_bytes(row, &written);
+                }
+                match self.wrappers.open(text) {
+                    None => self.plain(row, entry, text),
+                    Some(_) if self.keeps_wrapper => read_with_wrapper(row, text, &mut self.unescaped),
+                    Some((schema, payload)) if schema.shapes.is_empty() => {
+                        self.plain(row, entry, payload.text().as_bytes())
                     }
-                    Ok(if payload.kind() == JsonKind::Null { Meaning::Delete } else { Meaning::Data })
-                } else {
-                    self.plain(row, entry, text)
+                    Some((schema, payload)) => read_payload(row, schema, payload, entry.is_event),
                 }
             }
         }
@@ -152,15 +153,12 @@ impl ValueReader {
     /// Reads masked JSON whose columns are inferred, or were made from a JSON schema.
     #[inline]
     fn plain(&mut self, row: &mut Row<'_>, entry: &Entry, mut text: &[u8]) -> Result<Meaning, BadRecord> {
-        if row.tree.is_mirror
-            && let Some(value) = Json::parse(text)
-            && (envelope::is_envelope(value) || was_envelope(entry, text))
-        {
-            let Some(after) = value.get(envelope::AFTER) else { return Ok(Meaning::Data) };
-            text = after.text().as_bytes();
+        if entry.is_event {
+            let after = connect::unwrapped(text).and_then(|event| event.get(debezium::AFTER));
+            text = after.map_or("null", Json::text).as_bytes();
         }
         if !is_object(text) {
-            return if is_null(text) { Ok(Meaning::Data) } else { keep_all(row, text) };
+            return if connect::is_null(text) { Ok(Meaning::Data) } else { keep_all(row, text) };
         }
         json::read_object(row, text, &mut self.unescaped).map(|()| Meaning::Data)
     }
@@ -174,7 +172,8 @@ impl ValueReader {
     ) -> Result<Meaning, BadRecord> {
         let Framing { schema, message, .. } = framing;
         let payload = entry.payload(Part::Value).unwrap_or_default();
-        let (walker, targets) = self.plans.bound(schema, message, payload, row.tree, entry.value_rule(mask))?;
+        let (walker, targets) =
+            self.plans.bound(schema, message, payload, entry.is_event, row.tree, entry.value_rule(mask))?;
         row.follow_tree();
         if schema.format() != Format::Json {
             entry.note_typed_matches(mask);
@@ -182,9 +181,8 @@ impl ValueReader {
                 .map(|()| Meaning::Data);
         }
         let masked = if Part::Value.may_be_masked(mask) { entry.text(Part::Value, mask)? } else { None };
-        let text = masked.as_deref().unwrap_or(payload);
+        let text = &*surrogates::replaced(masked.as_deref().unwrap_or(payload));
         match walker.shapes()[ROOT].form {
-            _ if is_null(text) => Ok(Meaning::Delete),
             Form::Record => self.plain(row, entry, text),
             Form::Json if is_object(text) => self.plain(row, entry, text),
             _ => json::read_field(row, ROW, WHOLE_VALUE, text).map(|()| Meaning::Data),
@@ -192,14 +190,12 @@ impl ValueReader {
     }
 }
 
-/// Whether a value was Debezium's envelope before a mask left `masked` of it.
-fn was_envelope(entry: &Entry, masked: &[u8]) -> bool {
-    if entry.payload(Part::Value).is_some_and(|written| std::ptr::eq(written, masked)) {
-        return false;
-    }
-    let unmasked = entry.unmasked_text(Part::Value).ok().flatten().unwrap_or_default();
-    let value = Json::parse(without_mark(&unmasked));
-    value.is_some_and(|value| envelope::is_envelope(Wrapper::of(value).map_or(value, |wrapper| wrapper.payload)))
+/// Whether a value is JSON's null, with which Kafka Connect's converters write a tombstone.
+#[inline]
+fn is_delete(entry: &Entry) -> bool {
+    entry.format(Part::Value).may_be_object()
+        && entry.framing(Part::Value).is_none_or(|framing| framing.schema.format() == Format::Json)
+        && entry.payload(Part::Value).is_some_and(|payload| connect::is_null(without_mark(payload)))
 }
 
 /// Reads the payload of a wrapper that is masked already, with its schema.
@@ -207,35 +203,35 @@ fn read_payload(
     row: &mut Row<'_>,
     schema: &mut ConnectSchema,
     payload: Json<'_>,
-    was_envelope: impl FnOnce() -> bool,
-) -> Result<(), BadRecord> {
+    is_event: bool,
+) -> Result<Meaning, BadRecord> {
     let ConnectSchema { shapes, defaults, targets, content, .. } = schema;
-    let targets = targets.get_or_insert_with(|| {
-        let after = envelope::field(shapes, envelope::AFTER).filter(|_| row.tree.is_mirror && was_envelope());
-        *content = after.unwrap_or_else(|| plan::content(shapes, row.tree.is_mirror));
-        plan::bind_content(row.tree, shapes, *content, &Rule::Keep, false)
-    });
-    row.follow_tree();
-    let shape = *content;
-    let content = if shape == ROOT { Some(payload) } else { payload.get(envelope::AFTER) };
-    let Some(content) = content.filter(|content| content.kind() != JsonKind::Null) else { return Ok(()) };
-    match targets[shape].node() {
-        Some(node) if node != ROW || content.kind() == JsonKind::Object => {
-            Payload { row, shapes, targets, defaults }.value(shape, node, content)
-        }
-        _ => row.keep_all(content.text()),
+    let value = if is_event { payload.get(debezium::AFTER) } else { Some(payload) };
+    let Some(value) = value.filter(|value| value.kind() != JsonKind::Null) else { return Ok(Meaning::Data) };
+    let Some(shape) = plan::content(shapes, is_event) else { return keep_all(row, value.text().as_bytes()) };
+    if std::mem::replace(content, shape) != shape {
+        *targets = None;
     }
+    let targets = targets.get_or_insert_with(|| plan::bind(row.tree, shapes, shape, &Rule::Keep, false));
+    row.follow_tree();
+    match targets[shape].node() {
+        Some(node) if node != ROW || value.kind() == JsonKind::Object => {
+            Payload { row, shapes, targets, defaults }.value(shape, node, value)?;
+        }
+        _ => row.keep_all(value.text())?,
+    }
+    Ok(Meaning::Data)
 }
 
 /// Reads a wrapper like any object. Its schema lists defaults of all types under one name, and so stays text.
-fn read_with_wrapper(row: &mut Row<'_>, text: &[u8], unescaped: &mut String) -> Result<(), BadRecord> {
+fn read_with_wrapper(row: &mut Row<'_>, text: &[u8], unescaped: &mut String) -> Result<Meaning, BadRecord> {
     if let Some(node) = row.tree.child(ROW, SCHEMA).or_else(|| row.tree.add(ROW, SCHEMA, Kind::Text))
         && row.tree[node].kind == Kind::Primitive(Primitive::String)
     {
         row.tree.widen(node, Kind::Text);
     }
     row.follow_tree();
-    json::read_object(row, text, unescaped)
+    json::read_object(row, text, unescaped).map(|()| Meaning::Data)
 }
 
 fn keep_all(row: &mut Row<'_>, text: &[u8]) -> Result<Meaning, BadRecord> {
@@ -257,10 +253,6 @@ fn is_bytes(tree: &Tree, value: &[u8]) -> bool {
 
 fn is_object(json: &[u8]) -> bool {
     json.trim_ascii_start().starts_with(b"{")
-}
-
-fn is_null(json: &[u8]) -> bool {
-    json.trim_ascii() == b"null"
 }
 
 fn put_bytes(row: &mut Row<'_>, bytes: &[u8]) -> Result<Meaning, BadRecord> {

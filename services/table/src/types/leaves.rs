@@ -13,6 +13,18 @@ pub struct Leaf<'a> {
     pub path: Vec<&'a Field>,
 }
 
+impl Leaf<'_> {
+    /// The definition level of a value that is not null.
+    pub(crate) fn max_definition(&self) -> i16 {
+        self.path.iter().filter(|field| !field.required).count() as i16 + self.max_repetition()
+    }
+
+    /// The number of lists and maps around it.
+    pub(crate) fn max_repetition(&self) -> i16 {
+        self.path.iter().filter(|field| field.kind.is_repeated()).count() as i16
+    }
+}
+
 impl Schema {
     /// All leaves, in the order of a data file's columns.
     pub fn leaves(&self) -> Vec<Leaf<'_>> {

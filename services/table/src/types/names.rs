@@ -58,6 +58,8 @@ const RESERVED: [&str; 12] = [
     "_timestamp_year",
 ];
 const SOURCE_OPENING: &str = "From the field `";
+/// Precedes [`SOURCE_OPENING`] in the comment of a column that has missed a value.
+const MISFITS_NOTE: &str = "Some values are in _rest. ";
 const RETIRED_OPENING: &str = "No longer filled: earlier values of ";
 
 /// The content of a column of strings, or of the strings in a list or map. The column's comment begins with it.
@@ -107,13 +109,38 @@ impl Field {
 
     /// Notes the content in the comment, unless that has a content already or was changed by a user.
     pub(crate) fn set_content(&mut self, content: Option<Content>) {
-        if let Some((content, doc)) = content.zip(self.doc.as_mut().filter(|doc| doc.starts_with(SOURCE_OPENING))) {
+        let is_plain = |doc: &&mut String| doc.trim_start_matches(MISFITS_NOTE).starts_with(SOURCE_OPENING);
+        if let Some((content, doc)) = content.zip(self.doc.as_mut().filter(is_plain)) {
             doc.insert_str(0, content.opening());
         }
     }
 
+    /// Whether its comment says that values of its field have gone to [`REST`] instead.
+    pub fn has_misfits(&self) -> bool {
+        self.doc
+            .as_deref()
+            .and_then(|doc| doc.split_once(SOURCE_OPENING))
+            .is_some_and(|it| it.0.ends_with(MISFITS_NOTE))
+    }
+
+    /// Says so in the comment, unless a user has written that.
+    pub(crate) fn note_misfits(&mut self) {
+        if self.has_misfits() {
+            return;
+        }
+        let doc = self.doc.get_or_insert_with(|| format!("{SOURCE_OPENING}{}`", self.name));
+        if let Some(place) = doc.find(SOURCE_OPENING) {
+            doc.insert_str(place, MISFITS_NOTE);
+        }
+    }
+
+    /// Whether it has the values of the field of `other` from before a change of the type.
+    pub fn is_predecessor_of(&self, other: &Self) -> bool {
+        self.doc.as_deref().and_then(|doc| doc.strip_prefix(RETIRED_OPENING)) == Some(other.name.as_str())
+    }
+
     /// Whether a column of another type has taken over its field.
-    pub(crate) fn is_retired(&self) -> bool {
+    pub fn is_retired(&self) -> bool {
         self.doc.as_deref().is_some_and(|doc| doc.starts_with(RETIRED_OPENING))
     }
 

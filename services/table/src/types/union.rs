@@ -35,6 +35,9 @@ fn unite_fields(fields: &mut Vec<Field>, needed: &[Field], is_outer: bool, last_
             missing.remove(field.source());
             unite(field, &needed.kind, last_id)?;
             field.set_content(needed.content());
+            if needed.has_misfits() {
+                field.note_misfits();
+            }
         }
     }
     // The fields of the value have no rank, and so come first.

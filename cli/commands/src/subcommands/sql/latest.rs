@@ -3,6 +3,7 @@
 //! Within a partition, the newest row of a key has the highest offset. Between partitions, the later timestamp decides.
 //! So the view is wrong for a table whose topic was created again, because offsets then repeat.
 
+use weir_table::debezium::Outline;
 use weir_table::types::names::{KEY, OFFSET, PARTITION, TIMESTAMP, TOMBSTONE};
 use weir_table::types::{Field, Type};
 
@@ -14,8 +15,7 @@ pub(super) fn newest_rows(view: &str, columns: &[Field]) -> String {
         r#"coalesce(CASE WHEN starts_with({KEY}, '{{"schema"') AND json_valid({KEY}) THEN {KEY} ->> '$.payload' END, {KEY})"#
     );
     let field = |path: &[&str]| column(columns, path).or_else(|| column(columns, &[&["payload"], path].concat()));
-    let is_envelope = field(&["after"]).or(field(&["before"])).or(field(&["source", "connector"])).is_some();
-    let op = field(&["op"]).filter(|_| is_envelope);
+    let op = field(&["op"]).filter(|_| is_envelope(columns));
     let marks = [(op.clone(), "d"), (field(&["__op"]), "d"), (field(&["__deleted"]), "true")].into_iter();
     let is_live =
         marks.filter_map(|(column, mark)| Some(format!(" AND {}::VARCHAR IS DISTINCT FROM '{mark}'", column?)));
@@ -38,6 +38,18 @@ pub(super) fn newest_rows(view: &str, columns: &[Field]) -> String {
     format!(
         r#"FROM ({newest}) ANTI JOIN (SELECT {PARTITION} AS "t p", {OFFSET} AS "t o", {stamp} AS "t s" FROM {view} WHERE {op}::VARCHAR = 't') ON CASE WHEN {PARTITION} = "t p" THEN {OFFSET} <= "t o" ELSE {stamp} < "t s" END"#
     )
+}
+
+/// Whether the columns are those of Debezium's envelope, which an earlier release has put inside `payload`.
+fn is_envelope(columns: &[Field]) -> bool {
+    let payload = columns.iter().find(|column| column.source() == "payload").map(|column| column.kind.children());
+    [columns].into_iter().chain(payload).any(|fields| {
+        let mut outline = Outline::new(column(fields, &["source", "connector"]).is_some());
+        for field in fields.iter().filter(|field| !field.name.starts_with('_') && !field.is_retired()) {
+            outline.add(field.source(), matches!(field.kind, Type::Struct(_)));
+        }
+        outline.is_envelope()
+    })
 }
 
 /// The column that the field at `path` fills.

@@ -6,9 +6,11 @@
 //! | `scan` | the query that reads one table, and the access to its files |
 //! | `latest` | the query of the newest row of each key |
 //! | `views` | the script that defines all views |
+//! | `gaps` | the warnings about columns that lack values |
 //! | `duckdb` | the process |
 
 mod duckdb;
+mod gaps;
 mod latest;
 mod scan;
 mod syntax;
@@ -66,7 +68,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         remark("there is no table that you may read; `weir delivery create TOPIC --table` makes one");
     }
     let views = Views::of(&tables, s3_endpoint.as_deref());
-    views.problems.iter().for_each(|problem| remark(problem));
+    views.problems.iter().chain(&gaps::warnings(&tables, query.as_deref())).for_each(|problem| remark(problem));
 
     let is_prompt = query.is_none() && io::stdin().is_terminal();
     let scripts = Scripts::new(&views.script, is_prompt)?;

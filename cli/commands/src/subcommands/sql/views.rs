@@ -66,8 +66,10 @@ impl Views {
 pub(super) fn is_named_in(query: &str, table: &str) -> bool {
     let query = query.to_ascii_lowercase();
     let is_of_word = |letter: char| letter.is_alphanumeric() || letter == '_';
-    query.match_indices(table).any(|(start, _)| {
-        let after = &query[start + table.len()..];
-        !query[..start].ends_with(is_of_word) && !after.strip_prefix(LATEST).unwrap_or(after).starts_with(is_of_word)
-    })
+    !table.is_empty()
+        && query.match_indices(table).any(|(start, _)| {
+            let after = &query[start + table.len()..];
+            !query[..start].ends_with(is_of_word)
+                && !after.strip_prefix(LATEST).unwrap_or(after).starts_with(is_of_word)
+        })
 }

@@ -1,4 +1,4 @@
-//! The commit of a buffer to a mirror: one data file, and a position delete file for each data file that loses rows.
+//! The commit of a buffer to a mirror: its data files, and a position delete file for each data file that loses rows.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -6,16 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use tokio::time::Instant;
+use weir_table::iceberg::DataFile;
 use weir_table::iceberg::inventory::LiveFile;
 use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::Change;
-use weir_table::iceberg::{DataFile, Partition};
 use weir_table::mirror::{Changes, Join};
 use weir_table::parquet::{RowSet, write_deletes};
-use weir_table::rows::Rows;
 
 use super::cache::no_scratch;
-use super::{Intake, Mirror, MirrorState};
+use super::stage::Staged;
+use super::{Mirror, MirrorState};
 use crate::halt::Halt;
 use crate::tables::flush::unwritable;
 use crate::tables::ledger::Ledger;
@@ -39,30 +39,22 @@ struct Edit {
 }
 
 impl Mirror<'_> {
-    /// Commits the rows and changes of a buffer. `base` has their columns, and `advance` moves the offsets.
+    /// Commits the files and changes of a buffer. `base` has their columns, and `advance` moves the offsets.
     pub(in crate::tables) async fn apply(
         &mut self,
         base: &Arc<Metadata>,
-        rows: Rows,
-        intake: Intake,
+        Staged { changes, files, horizon_micros, .. }: Staged,
         advance: Amend<'_>,
     ) -> Result<Outcome, Halt> {
         let table = self.table;
-        let mut changes = intake.changes;
-        changes.is_redrive = table.job.redrive.is_some();
         let changes = Arc::new(changes);
-        let file = self.write(base, rows, &changes).await?;
         table.job.step("table-files-written");
-        self.times.extend(changes.times());
-        self.is_behind = !intake.behind.is_empty();
-        let horizon_micros = self.horizon(&intake.behind);
-
         for _ in 0..MAX_PLANS {
             let head = table.head().await?;
             if !advance(&mut head.ledger.clone()) || base.last_sequence_number < head.ledger.fence {
                 return Ok(Outcome::Overtaken);
             }
-            let (change, state) = self.plan(&head, &changes, file.as_ref(), horizon_micros).await?;
+            let (change, state) = self.plan(&head, &changes, &files, horizon_micros).await?;
             table.job.step("table-deletes-written");
             let amend =
                 |ledger: &mut Ledger| ledger.mirror.replace(state.clone()) == head.ledger.mirror && advance(ledger);
@@ -75,26 +67,12 @@ impl Mirror<'_> {
         Err(Halt::wait(cause, "let them commit less often"))
     }
 
-    async fn write(&self, base: &Arc<Metadata>, rows: Rows, changes: &Arc<Changes>) -> Result<Option<DataFile>, Halt> {
-        let Some(batch) = rows.finish().pop() else { return Ok(None) };
-        let store = &self.table.store;
-        let spec = base.spec_without_fields().expect("`make_room` has added it");
-        let metadata = base.clone();
-        let changes = changes.clone();
-        let written = self.table.job.node.compute(move || changes.write(metadata.schema(), &batch)).await;
-        let written = written.map_err(unwritable)?;
-        let file =
-            DataFile::new(store.new_data_url(base.last_sequence_number), spec.spec_id, Partition::default(), &written);
-        store.put(&file.url, written.bytes).await?;
-        Ok(Some(file))
-    }
-
-    /// Finds the rows that the changes remove from `head` and from their own `file`, and stores the delete files.
+    /// Finds the rows that the changes remove from `head` and from their own `files`, and stores the delete files.
     async fn plan(
         &mut self,
         head: &Head,
         changes: &Arc<Changes>,
-        file: Option<&DataFile>,
+        files: &[DataFile],
         horizon_micros: i64,
     ) -> Result<(Change, MirrorState), Halt> {
         let table = self.table;
@@ -104,7 +82,7 @@ impl Mirror<'_> {
         let indexer = self.cache.indexer.clone();
         let changes = changes.clone();
         let mut join = node.compute(move || Join::new(changes, &indexer, truncate)).await;
-        let mut edit = Edit { added: Vec::from_iter(file.cloned()), ..Edit::default() };
+        let mut edit = Edit { added: files.to_vec(), ..Edit::default() };
 
         if !join.is_idle() {
             join = self.against_tombstones(join, &tombstones).await?;
@@ -122,9 +100,13 @@ impl Mirror<'_> {
                 }
             }
         }
-        if let Some(file) = file {
+        let superseded = join.superseded();
+        let mut first_row = 0;
+        for file in files {
+            let removed = (0..file.size.rows).filter(|row| superseded.contains(first_row + row)).collect();
+            first_row += file.size.rows;
             let live = LiveFile { file, deletes: Vec::new(), has_other_deletes: false };
-            self.delete(&head.metadata, &live, RowSet::default(), join.superseded(), &mut edit).await?;
+            self.delete(&head.metadata, &live, RowSet::default(), removed, &mut edit).await?;
         }
         edit.send(&table.store).await?;
         let truncate = join.truncate();

@@ -10,7 +10,7 @@ use futures_util::future::try_join_all;
 use weir_table::iceberg::inventory::{Inventory, LiveFile};
 use weir_table::iceberg::manifest::ManifestEntry;
 use weir_table::mirror::{Index, IndexError, Indexer, StoredRows, indexed_columns};
-use weir_table::parquet::{DELETED_POSITION_ID, Projection, RowSet, read_deletes};
+use weir_table::parquet::{DELETED_POSITION_ID, ParquetError, Projection, RowSet, read_deletes};
 use weir_table::types::Schema;
 
 use crate::halt::Halt;
@@ -106,13 +106,15 @@ impl<'a> Cache<'a> {
         add: impl Fn(&mut S, &Projection) -> Result<(), IndexError> + Copy + Send + 'static,
     ) -> Result<S, Halt> {
         projection::fold(self.table, url, bytes, ids, state, add).await?.map_err(|error| match error {
-            IndexError::File(cause) => {
-                let next = "put the file back from a copy, or rewrite it as Parquet";
-                Halt::wait(format_args!("{url:.300} cannot be read ({cause})"), next)
-            }
+            IndexError::File(cause) => unreadable(url, cause),
             IndexError::Scratch(cause) => no_scratch(cause),
         })
     }
+}
+
+pub(super) fn unreadable(url: &str, cause: ParquetError) -> Halt {
+    let next = "put the file back from a copy, or rewrite it as Parquet";
+    Halt::wait(format_args!("{url:.300} cannot be read ({cause})"), next)
 }
 
 pub(super) fn no_scratch(cause: std::io::Error) -> Halt {

@@ -5,7 +5,8 @@
 //! | `intake` | records as rows and changes |
 //! | `state` | the mirror's part of the ledger |
 //! | `cache` | the manifests, key indexes and deleted rows that the job has read |
-//! | `apply`, `tombstones` | the commit of a buffer: its data file, its position deletes, and the deletes that must be remembered |
+//! | `stage` | the data files of a buffer, with the values that updates leave unchanged |
+//! | `apply`, `tombstones` | the commit of those files: its position deletes, and the deletes that must be remembered |
 //! | `compact` | the rewrites that remove deleted rows and delete files |
 //!
 //! - One job reads all partitions and writes the table, since a key can move between partitions.
@@ -18,6 +19,7 @@ mod apply;
 mod cache;
 mod compact;
 mod intake;
+mod stage;
 mod state;
 mod tombstones;
 

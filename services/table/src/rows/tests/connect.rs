@@ -112,11 +112,6 @@ fn a_mirror_has_the_masked_fields_of_after() {
         let mut table = Table { is_mirror: true, ..masked("after.email op", "") };
         assert_eq!((table.write(&[entry]), table.columns().as_str()), (json!([{"id": 2}]), "id: long"));
     }
-    let audit = plain(r#"{"op":"update","after":{"x":1}}"#);
-    assert_eq!(
-        Table { is_mirror: true, ..Table::default() }.write(&[audit]),
-        json!([{"op": "update", "after": {"x": 1}}])
-    );
     let unwrapped = [
         plain(r#"{"id":2,"__deleted":"false"}"#),
         encoded(&avro(&[("__deleted", "string")]), r#"{"__deleted":"false"}"#),
@@ -125,8 +120,40 @@ fn a_mirror_has_the_masked_fields_of_after() {
 }
 
 #[test]
-fn a_mirror_has_no_column_that_spark_rejects() {
-    let entry = encoded(&avro(&[("at", r#"{"type":"int","logicalType":"time-millis"}"#)]), r#"{"at":60000}"#);
-    let mut table = Table { is_mirror: true, ..Table::default() };
-    assert_eq!((table.write(&[entry]), table.columns().as_str()), (json!([{"at": "00:01:00"}]), "at: string"));
+fn a_record_that_only_resembles_a_change_event_keeps_all_its_fields_in_a_mirror() {
+    let after = r#"{"type":"struct","fields":[{"type":"int64","field":"x"}],"field":"after"}"#;
+    let fields = format!(r#"{after},{{"type":"string","field":"op"}}"#);
+    let row = avro_record("V", &[("x", "long")]);
+    let forms = |value: &str, [in_wrapper, in_protobuf]: [&str; 2], in_avro: &[(&str, &str)]| {
+        [
+            plain(value),
+            wrapped(&format!("{fields}{in_wrapper}"), value),
+            encoded(&avro(&[&[("after", row.as_str()), ("op", "string")], in_avro].concat()), value),
+            encoded(
+                &protobuf(&format!("V after = 1; string op = 2; message V {{ int64 x = 1; }} {in_protobuf}")),
+                value,
+            ),
+        ]
+    };
+    let with_user = json!({"op": "u", "after": {"x": 1}, "user": "ann"});
+    let user = [r#",{"type":"string","field":"user"}"#, "string user = 3;"];
+    for entry in forms(&with_user.to_string(), user, &[("user", "string")]) {
+        assert_eq!(Table { is_mirror: true, ..Table::default() }.write(&[entry]), json!([with_user]));
+    }
+    let other_op = json!({"op": "update", "after": {"x": 1}});
+    let events = forms(r#"{"op":"u","after":{"x":2}}"#, [""; 2], &[]);
+    for (entry, mut event) in forms(&other_op.to_string(), [""; 2], &[]).into_iter().zip(events) {
+        event.value_schema.clone_from(&entry.value_schema);
+        let rows = Table { is_mirror: true, ..Table::default() }.write(&[entry.clone(), event, entry]);
+        assert_eq!(rows, json!([other_op, {"x": 2}, other_op]));
+    }
+}
+
+#[test]
+fn a_new_column_for_a_time_is_one_that_spark_accepts_and_an_existing_one_stays() {
+    let entries = [encoded(&avro(&[("at", r#"{"type":"int","logicalType":"time-millis"}"#)]), r#"{"at":60000}"#)];
+    let mut table = Table::default();
+    assert_eq!((table.write(&entries), table.columns().as_str()), (json!([{"at": "00:01:00"}]), "at: string"));
+    table.schema.fields[0].kind = Type::Primitive(Primitive::Time);
+    assert_eq!((table.write(&entries), table.columns().as_str()), (json!([{"at": 60_000_000}]), "at: time"));
 }

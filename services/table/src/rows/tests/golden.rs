@@ -15,8 +15,8 @@ bytes | "ab" | binary | "ab"
 {"type":"fixed","name":"F","size":2} | "ab" | binary | "ab"
 {"type":"enum","name":"E","symbols":["A","B"]} | "B" | string | "B"
 {"type":"int","logicalType":"date"} | -1 | date | -1
-{"type":"int","logicalType":"time-millis"} | 1 | time | 1000
-{"type":"long","logicalType":"time-micros"} | 1 | time | 1
+{"type":"int","logicalType":"time-millis"} | 1 | string | "00:00:00.001000"
+{"type":"long","logicalType":"time-micros"} | 1 | string | "00:00:00.000001"
 {"type":"long","logicalType":"timestamp-millis"} | -1 | timestamptz | -1000
 {"type":"long","logicalType":"timestamp-micros"} | 1 | timestamptz | 1
 {"type":"long","logicalType":"timestamp-nanos"} | -1001 | timestamptz | -2

@@ -93,7 +93,6 @@ fn a_value_that_no_reader_could_take_is_kept() {
         ),
         (framed(&protobuf("map<int32, bool> f = 1;"), [10, 0, 10, 2, 16, 1]), r#"{"0":false,"0":true}"#),
         (framed(&field(r#"{"type":"bytes","logicalType":"decimal","precision":2}"#), [2, 100]), "100"),
-        (encoded(&field(r#"{"type":"int","logicalType":"time-millis"}"#), r#"{"f":86400000}"#), "86400000000"),
         (
             encoded(&field(r#"{"type":"long","logicalType":"timestamp-millis"}"#), r#"{"f":9223372036854775807}"#),
             "9223372036854775807000",

@@ -1,5 +1,6 @@
 //! A table in memory, which puts rows together again from their levels.
 
+mod carried;
 mod connect;
 mod declared;
 mod evolution;
@@ -19,7 +20,8 @@ use weir_schema::frame::{FIRST_MESSAGE, SchemaId};
 use weir_schema::{Format, JsonStyle, Origin};
 
 use super::{Mode, Rows};
-use crate::columns::{Batch, Values};
+use crate::change::Classifier;
+use crate::columns::{Batch, Column, Values};
 use crate::entry::{Entry, Framing};
 use crate::mask::Mask;
 use crate::types::{Declared, Leaf, Primitive, Schema, Type, names};
@@ -46,6 +48,10 @@ impl Table {
     /// Returns the good records as objects without nulls.
     fn write_whole(&mut self, entries: &[Entry]) -> Vec<Value> {
         let mut rows = self.rows();
+        let mut entries = entries.to_vec();
+        for entry in entries.iter_mut().filter(|_| self.is_mirror) {
+            Classifier::default().classify(entry).0.unwrap();
+        }
         self.refused = entries.iter().filter_map(|entry| Some(rows.push_in(None, 3, entry).err()?.0)).collect();
         self.schema = self.schema.union(&rows.schema(), 0).unwrap();
         assert_eq!(self.schema.union(&rows.schema(), 0).unwrap(), self.schema);
@@ -130,9 +136,13 @@ fn encoded(schema: &Registered, json: &str) -> Entry {
 
 /// A map becomes a list of pairs, and a decimal its digits.
 fn assembled(schema: &Schema, batch: &Batch) -> Vec<Value> {
-    let mut rows = vec![json!({}); batch.rows()];
+    assembled_from(schema, batch.rows(), |leaf| batch.column(leaf))
+}
+
+fn assembled_from(schema: &Schema, count: usize, column_of: impl Fn(&Leaf<'_>) -> Column) -> Vec<Value> {
+    let mut rows = vec![json!({}); count];
     for leaf in schema.leaves() {
-        let column = batch.column(&leaf);
+        let column = column_of(&leaf);
         let mut values = values(column.values, leaf.primitive).into_iter();
         // The row, and the item in each list.
         let mut places = vec![0; leaf.path.len() + 1];

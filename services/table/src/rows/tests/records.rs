@@ -48,12 +48,39 @@ fn null_is_a_delete_and_a_byte_order_mark_is_skipped() {
         "null",
         r#"{"schema":null,"payload":null}"#,
         r#"{"schema":{"type":"string"},"payload":null}"#,
+        r#" { "payload": null, "schema": null } "#,
         "\u{feff}{\"a\":1}",
     ];
     let mut table = Table::default();
     let rows = table.write_whole(&values.map(plain));
-    assert_eq!(Vec::from_iter(rows.iter().map(|row| &row[names::TOMBSTONE])), [true, true, true, false]);
+    assert_eq!(Vec::from_iter(rows.iter().map(|row| &row[names::TOMBSTONE])), [true, true, true, true, false]);
     assert_eq!(table.columns(), "a: long");
+    let is_deleted = |mut table: Table| table.write_whole(&[plain("null")])[0][names::TOMBSTONE].clone();
+    let tables =
+        [masks::masked("", "value"), masks::masked("a.b", ""), Table { mode: Mode::Bytes, ..Table::default() }];
+    assert_eq!(tables.map(is_deleted), [true, true, false]);
+}
+
+#[test]
+fn a_lone_surrogate_is_replaced_in_columns_and_in_rest() {
+    let mut table = Table::default();
+    table.write_plain(&[r#"{"n":1}"#]);
+    let rows = table.write_plain(&[r#"{"s":"a\ud83d\ud83d\ude00\uDE00\\ud83d","n":["\ud83d"]}"#]);
+    assert_eq!(rows, json!([{"s": "a\u{fffd}\u{1f600}\u{fffd}\\ud83d", "_rest": {"n": ["\u{fffd}"]}}]));
+}
+
+#[test]
+fn the_comment_of_a_column_tells_that_it_has_missed_a_value() {
+    let mut table = Table::default();
+    table.write_plain(&[r#"{"qty":10,"tags":[1],"box":{"n":1},"id":1}"#]);
+    for _ in 0..2 {
+        table.write_plain(&[r#"{"qty":10.5,"tags":["a"],"box":{"n":true},"id":2}"#]);
+    }
+    let fields = &table.schema.fields;
+    assert_eq!(Vec::from_iter(fields[..4].iter().map(|field| field.has_misfits())), [true, true, false, false]);
+    assert!(fields[2].kind.children()[0].has_misfits());
+    assert_eq!(fields[0].doc.as_deref(), Some("Some values are in _rest. From the field `qty`"));
+    assert_eq!(table.write_plain(&[r#"{"qty":1}"#]), json!([{"qty": 1}]));
 }
 
 #[test]
