@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import shutil
 import signal
 import time
 
@@ -10,7 +11,7 @@ import pyarrow.parquet as pq
 import pytest
 import rig
 from feeds import Feed, local
-from harness import PATIENCE_S, eventually
+from harness import PATIENCE_S, eventually, register
 from test_mirrors import Database, wrapped
 from test_table_faults import SharedFeed, doom
 
@@ -123,6 +124,44 @@ def test_a_mirror_loses_the_current_and_the_deleted_rows_of_a_hashed_key(laptop)
     database.verify()
 
 
+def test_a_hashed_key_is_erased_in_each_spelling_and_from_partial_uploads(laptop):
+    feed = Feed(laptop)
+    tag = register(laptop, f"{feed.topic}-key", {"type": "string"})
+    feed.create("--hash", "key")
+    send(feed, [wrapped({"id": 7}, id=kind) for kind in ("int32", "int64")] + [json.dumps({"b": "ü", "a": 1}), tag + b"\x06ann"], "SECRET")
+    kept = send(feed, [wrapped({"id": 8}, id="int32"), tag + b"\x06bob"])
+    delivered(feed)
+    incoming = next(folder / ".incoming" for folder in feed.folder().parents if (folder / ".incoming").exists())
+    (partial := incoming / "killed").write_bytes(b"PAR1 SECRET")
+    (other := incoming / "other").write_bytes(b"no file of a table")
+
+    erasure = erase(feed, "--key", '{"id": 7}', "--key", '{"a":1,"b":"ü"}', "--key", '"ann"', "--key", '{"id": 9}')
+    assert (erasure["state"], erasure["rows"], erasure["unmatched"]) == ("done", 4, ['{"id": 9}'])
+    assert not files_with(feed, "SECRET") and not partial.exists() and other.exists()
+    other.unlink()
+    verify(feed, kept)
+
+    send(feed, [wrapped({"id": 1}, id=f"type{n}") for n in range(9)])
+    delivered(feed)
+    erasure = erase(feed, "--key", '{"id": 1}')
+    assert (erasure["state"], erasure["code"]) == ("incomplete", 1) and "exact text of the key" in erasure["remarks"]
+
+
+def test_a_file_of_keys_is_read_as_any_editor_saves_it_or_is_rejected(laptop, tmp_path):
+    feed = Feed(laptop)
+    feed.create()
+    send(feed, ["other"])
+    delivered(feed)
+    file = tmp_path / "keys"
+    saved = ["\ufeffann\r\n \r\n\ufeffmü ller\r".encode(), "ann\rmü ller".encode()]
+    for content in saved + ["ann\r\nmü ller".encode(encoding) for encoding in ("utf-16", "utf-16-be")]:
+        file.write_bytes(content)
+        assert erase(feed, "--keys-file", file)["unmatched"] == ["ann", "mü ller"]
+    for content, cause in {"ann\nmüller".encode("cp1252"): "line 2 is not text", b"ann \n": "line 1 begins or ends"}.items():
+        file.write_bytes(content)
+        assert cause in feed.command("erase", "--keys-file", file, check=False).stderr
+
+
 @pytest.mark.debug_build
 def test_a_node_is_killed_at_each_step_of_an_erasure(new_cluster):
     feed = Feed(new_cluster(), partitions=1)
@@ -202,8 +241,28 @@ def test_a_retention_removes_old_rows_from_every_kind_of_file(laptop):
     assert "more than 40d ago" in feed.command("alter", "--keep-rows", "40d", check=False).stderr
     # Rows may be a day overdue.
     eventually(lambda: feed.total() <= 3 * 42)
-    eventually(lambda: not any(name.endswith(".parquet") for name in files_with(feed, "OLD")))
+    eventually(lambda: not files_with(feed, "OLD"))
     assert "leave the table" not in feed.command("alter", "--keep-rows", "50d", check=False).stderr
     verify(feed, [*range(feed.total() - 3), *range(3 * 101, 3 * 102)])
     assert feed.total() >= 3 * 41
     eventually(lambda: set(feed.folder().glob("data/*")) == {local(it.file.file_path) for it in feed.table().scan().plan_files()})
+
+
+def test_old_rows_stay_until_the_hold_on_deletions_is_released(new_cluster):
+    feed = Feed(new_cluster(), partitions=1)
+    feed.create("--keep-rows", "40d")
+    node = feed.cluster.nodes[1]
+    node.stop()
+    data = node.folder / "data"
+    shutil.copytree(data.rename(node.folder / "original"), data, ignore=shutil.ignore_patterns(".weir-boot-id"))
+    node.start()
+    old = send(feed, ["old"], timestamp=int(time.time() * 1000) - 50 * DAY_MS)
+    new = []
+    # The retention looks once in each interval.
+    for _ in range(4):
+        new += send(feed, ["new"])
+        delivered(feed)
+    verify(feed, old + new)
+    feed.cluster.weir("cluster", "resume-deletions", "--yes")
+    eventually(lambda: feed.total() == len(new))
+    verify(feed, new)

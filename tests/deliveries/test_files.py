@@ -108,6 +108,12 @@ def test_csv_has_a_heading_and_no_formula(laptop):
     assert consume(laptop, f"{topic}.dead-letters", 1)[0].value() == b"no object"
 
 
+def test_fields_and_folders_look_inside_the_wrapper_of_connect(laptop):
+    topic = filled(laptop, [json.dumps({"schema": None, "payload": {"country": "DE", "n": 1}})])
+    (name,) = Files(laptop, topic, "--file-format=csv", "--exact", "--fields=n,payload.n", "--prefix=c={value.country}").settled(1)
+    assert "/c=DE/" in name and Path(name).read_text().split()[1] == "1,1"
+
+
 def test_no_value_leads_out_of_its_folder(laptop, db):
     values = ["..", "../../a b", "_staged", "Köln", 7, "", None, "x" * 5000]
     topic = filled(laptop, [*(json.dumps({"c": value}) for value in values), "{}"])

@@ -4,7 +4,8 @@ import json
 import struct
 from pathlib import Path
 
-from harness import eventually, register, unique
+from feeds import Feed
+from harness import eventually, register, secret_file, unique
 from rig import described, rows
 
 
@@ -79,3 +80,39 @@ def test_only_schemas_of_the_topic_decode_and_a_named_format_reads_numbers(lapto
     laptop.weir("delivery", "create", sums, "--table", "--interval=1s", "--key-format=int", "--value-format=long")
     assert [(row["_key"], row["value"]) for row in rows(laptop, sums.replace("-", "_"), 1)] == [("7", 20_000_000)]
     described(laptop, sums, lambda it: it["counts"]["dead_letters"] == 1)
+
+
+def test_keys_keep_their_form_after_a_later_schema_and_in_a_later_delivery(laptop):
+    feed = Feed(laptop, partitions=1)
+    schema = {"type": "string", "doc": feed.topic}
+    # This long begins like the tag of a schema that fits it.
+    key = register(laptop, f"{unique()}-key", schema) + b"\x04ab"
+
+    def keys_after_one_more():
+        laptop.produce(feed.topic, [{"key": key, "value": "{}"}])
+        feed.count += 1
+        return {row["_key"] for row in rows(laptop, feed.name, feed.count)}
+
+    feed.create()
+    assert keys_after_one_more() == {"\\x" + key.hex()}
+    assert key.startswith(register(laptop, f"{feed.topic}-key", schema))
+    assert len(keys_after_one_more()) == 1
+    feed.command("delete", "--yes")
+    assert "another --key-format" in feed.create("--key-format=long", check=False).stderr
+    feed.create()
+    assert len(keys_after_one_more()) == 1
+
+    feed.command("delete", "--purge", "--yes")
+    feed.create()
+    assert {row["_key"] for row in rows(laptop, feed.name, 3)} == {"ab"}
+    assert "another --key-format" in feed.command("alter", "--key-format=bytes", check=False).stderr
+
+    feed.command("delete", "--purge", "--yes")
+    first, second = (["--hash=key", "--hash-key-file", secret_file(laptop, text)] for text in ("first secret", "second secret"))
+    feed.create(*first)
+    feed.wait()
+    feed.command("delete", "--yes")
+    for options in (second, ["--hash=key"]):
+        assert "another --hash-key-file" in feed.create(*options, check=False).stderr
+    feed.create(*first)
+    assert len(keys_after_one_more()) == 1

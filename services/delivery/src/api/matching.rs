@@ -81,7 +81,11 @@ impl Matching {
         let parts = [("key", self.undecoded_keys), ("value", self.undecoded_values)];
         parts.into_iter().filter(|(_, count)| *count > 0).map(|(part, count)| Warning {
             what: format!("{part}s name a schema that is not registered for the topic ({count} so far)"),
-            effect: "They are not decoded.",
+            effect: if part == "key" {
+                "They are not decoded. In a table or an index they keep that form, so only a new one can decode them."
+            } else {
+                "They are not decoded."
+            },
             next: format!(
                 "give --schema-subject SUBJECT to decode them, or --{part}-format bytes if they have no schema"
             ),

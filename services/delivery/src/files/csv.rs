@@ -2,7 +2,7 @@
 //!
 //! Files follow RFC 4180, and begin with a byte order mark, which Excel needs, unless their cells are exact.
 //! With `--fields`, a value that is neither an object nor null is a dead letter.
-//! A null or missing field is an empty cell, objects and arrays are JSON, and
+//! Fields are also found inside Kafka Connect's wrapper. A null or missing field is an empty cell, objects and arrays are JSON, and
 //! bytes that are not UTF-8 are written as `base64:` and their encoding.
 
 use weir_admin::records::csv::{self, Cells};
@@ -10,6 +10,7 @@ use weir_admin::text::timestamp;
 use weir_json::{Json, Kind};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
+use weir_table::connect::Wrapper;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::types::{names, timestamp_micros};
 
@@ -57,6 +58,7 @@ pub(super) fn write_fields(
     if text.is_some() && value.is_none() {
         return Err(BadRecord("the value has no fields for --fields: it is no JSON object".to_owned()));
     }
+    let payload = value.and_then(Wrapper::of).map(|wrapper| wrapper.payload);
     let record = &entry.record;
     row(fields, out, &|field, out| match field {
         names::PARTITION => out.extend(partition.to_string().bytes()),
@@ -66,7 +68,10 @@ pub(super) fn write_fields(
         names::TOMBSTONE => out.extend(record.value.is_none().to_string().bytes()),
         names::KEY => key.iter().for_each(|key| cell(key, cells, out)),
         _ => {
-            let find = |path: &str| value?.get(path).or_else(|| path.split('.').try_fold(value?, Json::get));
+            let find = |path: &str| {
+                let mut holders = value.into_iter().chain(payload);
+                holders.find_map(|it| it.get(path).or_else(|| path.split('.').try_fold(it, Json::get)))
+            };
             // Masks and `--prefix` spell a field as `value.total`.
             let found = find(field).or_else(|| find(field.strip_prefix("value.")?).filter(|_| find("value").is_none()));
             match found.map(|json| (json.kind(), json)) {

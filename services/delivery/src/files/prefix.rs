@@ -1,12 +1,14 @@
 //! The folder of a record. No value can lead out of its folder, add one, or hide it from readers. Pure.
 //!
 //! Values are escaped as in Hive. A missing or empty value becomes `unknown`, or `__HIVE_DEFAULT_PARTITION__` after
-//! `=`. A value of more than 64 escaped bytes becomes its start, `~` and a hash. Fields are read after the masks.
+//! `=`. A value of more than 64 escaped bytes becomes its start, `~` and a hash. Fields are read after the masks,
+//! and also inside Kafka Connect's wrapper.
 
 use std::fmt::Write;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use weir_json::{Json, Kind};
+use weir_table::connect::Wrapper;
 use weir_table::entry::{BadRecord, Entry, Part};
 
 use super::texts::Texts;
@@ -37,8 +39,9 @@ pub(super) fn folder(
         let text = text.as_deref().unwrap_or_default();
         match Json::parse(text) {
             Some(json) if !path.is_empty() || entry.framing(part).is_some() => {
-                let found =
-                    path.iter().try_fold(json, |json, step| json.get(step)).filter(|it| it.kind() != Kind::Null);
+                let mut holders = [json].into_iter().chain(Wrapper::of(json).map(|wrapper| wrapper.payload));
+                let found = holders.find_map(|holder| path.iter().try_fold(holder, |json, step| json.get(step)));
+                let found = found.filter(|it| it.kind() != Kind::Null);
                 append(found.map(|it| it.as_str().unwrap_or(it.text().into())).unwrap_or_default().as_bytes(), name);
             }
             _ => append(if path.is_empty() { text } else { b"" }, name),

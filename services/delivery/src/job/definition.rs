@@ -17,9 +17,12 @@ use crate::state::{State, Transaction};
 
 /// The prefix of the keys of all definitions.
 pub(crate) const DEFINITIONS: &str = "delivery/";
-/// The key that marks a delivery whose schemas must belong to its topic. It is no field of the definition, because a
+/// The key that tells whether a delivery's schemas must belong to its topic. It is no field of the definition, because a
 /// node of an earlier release would drop that.
 const OWN_SUBJECTS_KEY: &str = "own-subjects";
+/// A sealed option without a value, in a delivery that got a mask or a filter from this release. A node of an earlier
+/// release waits at it, since it would not look inside Kafka Connect's wrapper, and would deliver the masked fields.
+const RULES_MARK: &str = "masks-and-filters-2";
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Definition {
@@ -113,17 +116,22 @@ impl Definition {
         (self.id, self.revision)
     }
 
-    /// Makes a new delivery decode only with the schemas of its topic.
-    pub(crate) fn keep_to_own_subjects(&self, transaction: &mut Transaction<'_>) {
-        transaction.put(self.key(OWN_SUBJECTS_KEY), &true);
+    /// Decides whether the delivery decodes only with the schemas of its topic, unless that is decided. Returns the decision.
+    pub(crate) fn keep_to_own_subjects(&self, transaction: &mut Transaction<'_>, keeps: bool) -> Result<bool, Halt> {
+        let key = self.key(OWN_SUBJECTS_KEY);
+        let decided = transaction.get(&key)?;
+        if decided.is_none() {
+            transaction.put(key, &keeps);
+        }
+        Ok(decided.unwrap_or(keeps))
     }
 
-    /// Whether it decodes with the schemas of all subjects. A delivery of an earlier release goes on doing so, for its
-    /// keys would otherwise change their form.
-    pub(crate) fn takes_any_subject(&self, state: &State) -> Result<bool, Halt> {
+    /// Whether it decodes with the schemas of all subjects. `None` for a delivery of an earlier release, which did so,
+    /// until its records have shown whether it needs them.
+    pub(crate) fn takes_any_subject(&self, state: &State) -> Result<Option<bool>, Halt> {
         Ok(match self.options.all("schema-subject") {
-            [] => state.get::<bool>(&self.key(OWN_SUBJECTS_KEY))?.is_none(),
-            subjects => subjects.iter().any(|subject| subject == ANY_SUBJECT),
+            [] => state.get::<bool>(&self.key(OWN_SUBJECTS_KEY))?.map(|keeps| !keeps),
+            subjects => Some(subjects.iter().any(|subject| subject == ANY_SUBJECT)),
         })
     }
 
@@ -178,14 +186,24 @@ impl Definition {
                 *value = host.seal(value.as_bytes(), &self.label(option))?;
             }
         }
+        let has_new = |name: &str| options.all(name).iter().any(|rule| !self.options.all(name).contains(rule));
+        let is_marked = |name: &str| has_new(name) || options.has(name) && self.has_present_rules();
+        if ["omit", "hash", "filter"].into_iter().any(is_marked) {
+            sealed.0.insert(RULES_MARK.to_owned(), Vec::new());
+        }
         (self.options, self.sealed) = (options.shown(), sealed);
         Ok(())
+    }
+
+    /// Whether it got a mask or a filter from this release, so that no earlier release runs it.
+    pub(crate) fn has_present_rules(&self) -> bool {
+        self.sealed.has(RULES_MARK)
     }
 
     /// The options with their secrets in the clear.
     pub(crate) fn open(&self, host: &dyn DeliveryHost) -> Result<Options, Halt> {
         let mut options = self.options.clone();
-        for (option, values) in &self.sealed.0 {
+        for (option, values) in self.sealed.0.iter().filter(|(option, _)| *option != RULES_MARK) {
             let open = |sealed: &String| {
                 String::from_utf8(host.open(sealed, &self.label(option))?).map_err(|_| "it is no text".to_owned())
             };

@@ -18,6 +18,9 @@ pub(crate) struct Erasure {
     pub(crate) round_ms: i64,
     /// The sequence number of a snapshot whose files lack the rows, once there is one.
     pub(crate) cut: Option<i64>,
+    /// Whether the hash of one of its keys depends on a spelling that the user has not given.
+    #[serde(default)]
+    pub(crate) needs_templates: bool,
     salt: Uuid,
     /// For each key, the digest of each of its forms.
     digests: Vec<Vec<u128>>,
@@ -43,7 +46,14 @@ impl Erasure {
             unmatched: (0..keys.len()).collect(),
             remains: Vec::new(),
         };
-        Self { status, round_ms: definition.round_ms, cut: None, salt, digests: digests(salt, keys) }
+        Self {
+            status,
+            round_ms: definition.round_ms,
+            cut: None,
+            needs_templates: false,
+            salt,
+            digests: digests(salt, keys),
+        }
     }
 
     pub(crate) fn key(definition: &Definition) -> String {

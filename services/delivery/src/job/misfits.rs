@@ -1,4 +1,6 @@
-//! The values that tables and Parquet files have kept in `_rest` and not in a column, by field. Time is an argument.
+//! The values that tables and Parquet files have kept in `_rest` and not in a column, by field, under `job/ID/misfits`.
+//!
+//! Unlike the counts with names, these fade and make room for each other. Time is an argument.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +8,12 @@ use serde::{Deserialize, Serialize};
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_table::rows::Fit;
 
+use super::Definition;
 use crate::api::Misfit;
+use crate::halt::Halt;
+use crate::state::{State, Transaction};
 
+const KEY: &str = "misfits";
 /// The most fields that are counted. Those with the oldest misfit make room.
 const MAX_FIELDS: usize = 20;
 const MAX_PATH_BYTES: usize = 512;
@@ -32,6 +38,21 @@ struct Count {
 }
 
 impl Misfits {
+    /// The stored counts, as far as this node knows.
+    pub(crate) fn load(state: &State, definition: &Definition) -> Result<Self, Halt> {
+        Ok(state.get(&definition.key(KEY))?.unwrap_or_default())
+    }
+
+    /// Adds these news to the stored counts.
+    pub(super) fn store(&self, transaction: &mut Transaction<'_>, definition: &Definition) -> Result<(), Halt> {
+        if !self.is_empty() {
+            let mut stored: Self = transaction.get(&definition.key(KEY))?.unwrap_or_default();
+            stored.merge(self);
+            transaction.put(definition.key(KEY), &stored);
+        }
+        Ok(())
+    }
+
     /// The news of one commit: its misfits, and the values that have fitted in the fields that `is_known` to have had some.
     pub(super) fn of(fits: BTreeMap<String, Fit>, is_known: impl Fn(&str) -> bool, now_ms: i64) -> Self {
         let fits =

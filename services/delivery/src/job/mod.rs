@@ -10,11 +10,13 @@
 //! | `redrive`, `fates` | the dead letters that are delivered again; their outcome, and the recent rejections |
 //! | `named_counts`, `matches` | its stored counts with names; those of masks and filters |
 //! | `erasure` | the keys whose rows leave its table, and the outcome |
+//! | `key_forms` | the forms in which its target has got keys |
 //! | `tally` | this node's positions, counts and halts |
 
 mod definition;
 mod erasure;
 mod fates;
+mod key_forms;
 mod matches;
 mod misfits;
 mod named_counts;
@@ -26,10 +28,11 @@ mod table_totals;
 mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use uuid::Uuid;
 use weir_client::Client;
 use weir_client::host::Caller;
 use weir_protocol::clock::now_ms;
@@ -39,8 +42,10 @@ use weir_table::rows::Fit;
 pub(crate) use definition::{DEFINITIONS, Definition};
 pub(crate) use erasure::{Erasure, KeySet};
 pub(crate) use fates::{Fate, Fates};
+pub(crate) use key_forms::{KeyForms, KeyTag};
 use matches::PendingMatches;
 pub(crate) use matches::{Event, matching};
+pub(crate) use misfits::Misfits;
 pub(crate) use named_counts::NamedCounts;
 pub use node::Node;
 pub(crate) use progress::Progress;
@@ -48,7 +53,6 @@ pub(crate) use redrive::{Offsets, Redrive, Selection, Stamp, Void};
 pub use schemas::{Found, SchemaError, Schemas, Subjects, Tie};
 pub(crate) use tally::Tally;
 
-use self::misfits::Misfits;
 pub(crate) use crate::api::Counts;
 use crate::halt::Halt;
 use crate::memory::Share;
@@ -79,8 +83,8 @@ pub(crate) struct Job {
     pub(crate) unwritten_letters: Mutex<BTreeSet<(i32, i64)>>,
     pub(crate) memory: Share,
     pub(crate) matches: PendingMatches,
-    /// See [`Definition::takes_any_subject`].
-    pub(crate) takes_any_subject: bool,
+    /// The UUID of the target, if that is a table. It is set before a record is read.
+    pub(crate) table: OnceLock<Uuid>,
     tally: Arc<Mutex<Tally>>,
     is_ending: watch::Receiver<bool>,
 }
@@ -112,7 +116,6 @@ impl Job {
         // A redrive tries records that were counted before.
         let matches =
             PendingMatches::new(&definition.options, partitions.iter().copied().filter(|_| redrive.is_none()));
-        let takes_any_subject = definition.takes_any_subject(&node.state)?;
         Ok(Self {
             node,
             definition,
@@ -126,7 +129,7 @@ impl Job {
             unwritten_letters: Mutex::default(),
             memory,
             matches,
-            takes_any_subject,
+            table: OnceLock::new(),
             tally,
             is_ending,
         })
@@ -199,7 +202,7 @@ impl Job {
     /// Notes how well the values of a commit have fitted their columns.
     pub(crate) fn count_misfits(&self, fits: BTreeMap<String, Fit>) {
         self.count_named(&matches::of_columns(&self.definition.options, &fits));
-        let stored = Progress::load(&self.node.state, &self.definition).unwrap_or_default().misfits;
+        let stored = Misfits::load(&self.node.state, &self.definition).unwrap_or_default();
         let mut tally = self.tally.lock();
         let news = Misfits::of(fits, |path| stored.has(path) || tally.progress.misfits.has(path), now_ms());
         tally.add_misfits(&news);

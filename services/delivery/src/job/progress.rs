@@ -20,12 +20,13 @@ pub(crate) struct Progress {
     /// The round of the positions.
     pub(crate) round: u32,
     pub(crate) positions: Positions,
-    #[serde(default, skip_serializing_if = "Misfits::is_empty")]
-    pub(crate) misfits: Misfits,
     pub(crate) counts: Counts,
     /// Only in a node's news. They are stored under a key of their own.
     #[serde(skip)]
     pub(crate) named: NamedCounts,
+    /// The same holds for these.
+    #[serde(skip)]
+    pub(crate) misfits: Misfits,
     /// The times of the last advance, dead letter and gap.
     pub(crate) advanced_ms: Option<i64>,
     pub(crate) letter_ms: Option<i64>,
@@ -63,6 +64,7 @@ impl Progress {
         stored.letter_ms = stored.letter_ms.max((added.dead_letters > 0).then(now_ms));
         stored.gap_ms = stored.gap_ms.max((added.skipped > 0).then(now_ms));
         transaction.put(current.key(KEY), &stored);
+        self.misfits.store(transaction, &current)?;
         self.named.store(transaction, &current)
     }
 
@@ -87,7 +89,6 @@ impl Progress {
             self.advance(&news.positions);
         }
         self.counts += news.counts;
-        self.misfits.merge(&news.misfits);
         self.advanced_ms = self.advanced_ms.max(news.advanced_ms);
         self.letter_ms = self.letter_ms.max(news.letter_ms);
         self.gap_ms = self.gap_ms.max(news.gap_ms);

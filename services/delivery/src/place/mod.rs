@@ -3,9 +3,11 @@
 //! | file | owns |
 //! |---|---|
 //! | `location` | the address of a folder, and the rules for it |
+//! | `partial` | the partial files that a killed node leaves in a directory |
 //! | `s3` | the store and the credentials for a place in S3 |
 
 mod location;
+mod partial;
 mod s3;
 
 use std::path::Path;
@@ -15,6 +17,7 @@ use uuid::Uuid;
 use weir_bucket::{BucketConfig, BucketError, Fault, Folder};
 
 use self::location::{Location, resolved, within_own};
+pub(crate) use self::partial::remove_partial_uploads;
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::settings::Aws;

@@ -216,7 +216,7 @@ pub(super) fn insert(
         return Err(overtaken());
     }
     replace(transaction, None, new)?;
-    new.keep_to_own_subjects(transaction);
+    new.keep_to_own_subjects(transaction, true)?;
     Ok(())
 }
 

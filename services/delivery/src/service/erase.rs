@@ -6,11 +6,11 @@ use weir_admin::finding::counted;
 use weir_private::Refused;
 use weir_protocol::acl::Operation;
 use weir_protocol::clock::now_ms;
-use weir_table::change::key_forms;
+use weir_table::change::{has_one_spelling, key_forms};
 use weir_table::mask::Mask;
 
 use super::commands::{Session, invalid, overtaken};
-use super::identity;
+use super::{identity, targets};
 use crate::api::{EraseAnswer, RedriveState, check_erased_keys};
 use crate::job::{Definition, Erasure, Fates, Redrive};
 use crate::settings::Kind;
@@ -33,14 +33,19 @@ impl Session {
              copies of the table's files, such as the versions in a versioned bucket.",
             definition.topic, definition.dead_letters
         )];
-        let mut mask = definition.settings(&*self.node.host)?.mask;
+        let settings = definition.settings(&*self.node.host)?;
+        let known = targets::key_forms(&self.node, &definition, &settings)?;
+        let needs_templates = settings.hashes_written_keys()
+            && !known.has_only_plain_keys()
+            && !keys.iter().all(|key| has_one_spelling(key));
+        let mut mask = settings.mask;
         let is_of_key = |path: &String| matches!(path.split('.').next(), Some("key" | "_key"));
         if definition.options.0.get("omit").is_some_and(|paths| paths.iter().any(is_of_key)) {
             // Without the omitted fields, a key would also match the rows of other keys.
             mask = Mask::default();
             notes.push("Because of --omit, a key matches only as the column _key shows it.".to_owned());
         }
-        let forms: Vec<_> = keys.iter().map(|key| key_forms(key, &mask)).collect();
+        let forms: Vec<_> = keys.iter().map(|key| key_forms(key, &mask, &known.templates)).collect();
 
         let previous = Erasure::load(&self.node.state, &definition)?;
         if let Some(running) = previous.as_ref().filter(|it| it.is_running()) {
@@ -50,7 +55,8 @@ impl Session {
             let next = format!("repeat the command when `weir delivery describe {name}` shows its end");
             return Err(invalid(format!("an erasure of other keys is running: {next}")));
         }
-        let erasure = Erasure::new(previous.as_ref(), &definition, &forms, now_ms());
+        let mut erasure = Erasure::new(previous.as_ref(), &definition, &forms, now_ms());
+        erasure.needs_templates = needs_templates;
         // A running redrive has chosen its letters already.
         let redrive = Redrive::load(&self.node.state, &definition)?;
         if Fates::load(&self.node.state, &definition)?.state_of(&redrive) == RedriveState::Running {

@@ -42,7 +42,7 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
         effect: format!("The target has a gap. Skipped offsets in all: {}.", progress.counts.skipped),
         next: format!("raise the retention of the topic {topic}, or delivery.retention.hold.ms"),
     });
-    [stop, gap, progress.misfits.trouble(name, now_ms)].into_iter().flatten()
+    [stop, gap].into_iter().flatten()
 }
 
 /// A problem while most records become dead letters, and otherwise a note on recent ones.

@@ -54,8 +54,15 @@ pub(super) async fn while_sole(node: &Node, work: impl Future<Output = Result<()
 }
 
 /// The stop for a reason of [`step_back`].
-pub(super) fn stop_after_step_back(name: &str, cause: &str) -> Halt {
-    Halt::stop(cause, format!("make sure that no other cluster delivers there, and run `weir delivery resume {name}`"))
+pub(super) fn stop_after_step_back(definition: &Definition, cause: &str) -> Halt {
+    let retention =
+        definition.options.get("keep-rows").map(|age| format!(" and that --keep-rows {age} is still right"));
+    let next = format!(
+        "make sure that no other cluster delivers there{}, and run `weir delivery resume {}`",
+        retention.unwrap_or_default(),
+        definition.name
+    );
+    Halt::stop(cause, next)
 }
 
 /// The reason why a delivery needs an operator's word, if the cluster has gone back in time since it last had one.

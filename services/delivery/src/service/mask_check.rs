@@ -7,11 +7,11 @@ use weir_private::Refused;
 use weir_table::entry::{Part, PartFormat};
 
 use super::commands::{Session, invalid};
-use super::mask_rules::{self, Declared, Version};
-use super::topic;
+use super::mask_rules::{self, Declared};
+use super::{targets, topic};
 use crate::halt::Halt;
 use crate::job::{Definition, SchemaError, Subjects};
-use crate::settings::{Options, Settings};
+use crate::settings::{Options, Settings, Version};
 use crate::source::{Sample, Sampler};
 
 /// Time for the sample and the schemas. A check that takes longer is left out, with a warning.
@@ -34,7 +34,11 @@ impl Session {
             && let Ok(old_settings) = old.settings(&*self.node.host)
         {
             let before = Version { options: &old.options, settings: &old_settings };
-            notes = mask_rules::check_change(before, Version { options: &new.options, settings }).map_err(invalid)?;
+            let after = Version { options: &new.options, settings };
+            let has_decoded_keys = targets::key_forms(&self.node, old, &old_settings)?.has_decoded;
+            notes = mask_rules::check_change(before, after, has_decoded_keys).map_err(invalid)?;
+        } else if old.is_some_and(|old| old.options.has("hash-key-file")) {
+            notes.push("The former hash key was not compared. Any other key changes all hashes.".to_owned());
         }
         let added = added_masks(old.map(|old| &old.options), &new.options);
         if added.is_empty() {
@@ -44,7 +48,7 @@ impl Session {
             mask_rules::check_new(option, path, &settings.target).map_err(invalid)?;
         }
         let takes_any_subject = if old.is_some() || new.options.has("schema-subject") {
-            new.takes_any_subject(&self.node.state)?
+            new.takes_any_subject(&self.node.state)?.unwrap_or(true)
         } else {
             false
         };
@@ -54,6 +58,8 @@ impl Session {
             for topic in topics {
                 let (more, fields) = self.inspect(topic, settings, takes_any_subject).await?;
                 sample.records += more.records;
+                sample.failed += more.failed;
+                sample.failure = sample.failure.or(more.failure);
                 sample.matched.extend(more.matched);
                 declared.push(fields);
                 if added.iter().all(|(index, ..)| sample.matched.contains(index)) {
@@ -76,7 +82,11 @@ impl Session {
             outcome.unwrap_or_else(|| Declared::default().check(index, option, path)).map_err(invalid)?;
             unmatched.push(format!("--{option} {}", path.escape_debug()));
         }
-        if sample.records > 0 && !unmatched.is_empty() {
+        if let Some(cause) = &sample.failure {
+            let Sample { failed, records, .. } = &sample;
+            notes.push(format!("{failed} of the topic's newest {records} records would become dead letters: {cause}."));
+        }
+        if sample.records > sample.failed && !unmatched.is_empty() {
             notes.push(format!(
                 "No match among the topic's newest records ({} checked): {}. A field with another path is delivered unmasked.",
                 sample.records,

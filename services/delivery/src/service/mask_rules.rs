@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_schema::{Format, Schema};
-use weir_table::entry::{Part, PartFormat};
-use weir_table::mask::{Mask, Root, Rule, SchemaRule};
+use weir_table::entry::Part;
+use weir_table::mask::{Mask, Root, SchemaRule};
 
-use crate::settings::{Options, Settings, Target};
+use crate::settings::{Target, Version};
 
 /// The most messages of one Protobuf file that are searched for a path.
 const MAX_MESSAGES: u32 = 100;
@@ -70,7 +70,7 @@ impl Declared {
 pub(super) fn check_new(option: &str, path: &str, target: &Target) -> Result<(), String> {
     match Root::split(path) {
         (Root::Key, names)
-            if option == "omit" && may_replace_by_key(target) && !matches!(names[..], [] | ["schema"]) =>
+            if option == "omit" && target.may_replace_by_key() && !matches!(names[..], [] | ["schema"]) =>
         {
             Err(format!(
                 "--omit {path} could make different keys equal, and their records would replace each other: use --hash \
@@ -81,52 +81,28 @@ pub(super) fn check_new(option: &str, path: &str, target: &Target) -> Result<(),
     }
 }
 
-/// A target topic may be compacted, now or later.
-fn may_replace_by_key(target: &Target) -> bool {
-    target.is_keyed() || matches!(target, Target::Topic(_))
-}
-
-/// The options of a delivery before or after `alter`.
-#[derive(Clone, Copy)]
-pub(super) struct Version<'a> {
-    pub(super) options: &'a Options,
-    pub(super) settings: &'a Settings,
-}
-
 /// Refuses a change after which a key would no longer replace or delete its earlier records. Returns warnings.
-pub(super) fn check_change(old: Version<'_>, new: Version<'_>) -> Result<Vec<String>, String> {
-    let mut notes = Vec::new();
-    let has_keys = may_replace_by_key(&new.settings.target) && *new.settings.mask.key() != Rule::Omit;
-    let refusal = |change: &str| {
-        Err(format!("{change} would change the form of keys, so each would be there twice: create another delivery"))
-    };
-    let hashed = hashed_keys(new.options);
-    if has_keys && hashed_keys(old.options) != hashed {
-        return refusal("another --hash on the key");
+pub(super) fn check_change(old: Version<'_>, new: Version<'_>, has_decoded_keys: bool) -> Result<Vec<String>, String> {
+    if let Some(change) = old.key_change(new, has_decoded_keys) {
+        return Err(format!(
+            "{change} would change the form of keys, so each would be there twice: create another delivery, with a new \
+             table, index or topic"
+        ));
     }
+    let mut notes = Vec::new();
     if old.options.has("hash") && new.options.has("hash") && old.settings.mask.hash(b"") != new.settings.mask.hash(b"")
     {
-        if has_keys && !hashed.is_empty() {
-            return refusal("another --hash-key-file");
-        }
         let guessable =
             if new.options.has("hash-key-file") { "" } else { " Without a key, guesses can be tested against them." };
         notes.push(format!("The hashes of new records differ from the earlier ones.{guessable}"));
     }
-    let key_format = new.settings.formats[Part::Key as usize];
-    let has_other_format = key_format != old.settings.formats[Part::Key as usize];
-    if has_keys && has_other_format && key_format != PartFormat::Bytes {
-        return refusal("another --key-format");
-    }
-    if has_keys && (has_other_format || old.settings.subjects != new.settings.subjects) {
-        notes.push("A key that is decoded differently from now on does not replace its earlier records.".to_owned());
+    let has_other_format = old.settings.formats[Part::Key as usize] != new.settings.formats[Part::Key as usize];
+    if new.settings.has_keys() && has_other_format {
+        notes.push("A key that an earlier release has decoded does not replace its earlier records.".to_owned());
+    } else if new.settings.has_keys() && old.settings.subjects != new.settings.subjects {
+        notes.push("Keys with a schema id that was delivered before keep their form, decoded or not.".to_owned());
     }
     Ok(notes)
-}
-
-fn hashed_keys(options: &Options) -> BTreeSet<Vec<&str>> {
-    let paths = options.all("hash").iter().map(|path| Root::split(path));
-    paths.filter(|(root, _)| *root == Root::Key).map(|(_, names)| names).collect()
 }
 
 /// The warning that `alter` gives for new masks.
@@ -144,6 +120,7 @@ mod tests {
     use weir_schema::Origin;
 
     use super::*;
+    use crate::settings::{Options, Settings};
 
     fn options(text: &str) -> Options {
         let mut options = Options::default();
@@ -191,11 +168,17 @@ mod tests {
             ("opensearch=http://a".to_owned(), "opensearch=http://a hash=key".to_owned(), None),
             ("table".to_owned(), "table key-format=long".to_owned(), None),
             ("table".to_owned(), "table key-format=bytes".to_owned(), Some(1)),
+            ("table key-format=long".to_owned(), "table key-format=bytes".to_owned(), None),
+            ("table".to_owned(), "table omit=key.schema".to_owned(), None),
+            ("table".to_owned(), "table omit=key".to_owned(), Some(0)),
+            ("table columns=bytes".to_owned(), r#"table columns=bytes filter={"key":["a"]}"#.to_owned(), None),
+            ("to-topic=u".to_owned(), r#"to-topic=u filter={"key":["a"]}"#.to_owned(), Some(0)),
         ] {
             let both = [options(&old), options(&new)];
             let settings = both.each_ref().map(|options| Settings::parse("d", "t", options).unwrap());
             let [before, after] = [0, 1].map(|index| Version { options: &both[index], settings: &settings[index] });
-            assert_eq!(check_change(before, after).ok().map(|notes| notes.len()), notes, "{old} to {new}");
+            assert_eq!(check_change(before, after, false).ok().map(|notes| notes.len()), notes, "{old} to {new}");
+            assert!(!new.contains("key-format") || check_change(before, after, true).is_err(), "{old} to {new}");
         }
     }
 }

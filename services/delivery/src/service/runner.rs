@@ -77,7 +77,7 @@ impl Runner {
                 store_instead(&self.node, definition, Definition { is_paused: true, ..definition.clone() }).await;
             }
         } else if let Some(cause) = step_back.filter(|_| definition.stop.is_none()) {
-            store_stop(&self.node, definition, identity::stop_after_step_back(&definition.name, cause)).await;
+            store_stop(&self.node, definition, identity::stop_after_step_back(definition, cause)).await;
         }
         loop {
             let found = topic::find(&self.client, &definition.topic).await.ok().flatten();

@@ -21,7 +21,7 @@ use super::patterns::{self, Pattern};
 use super::runner::Runner;
 use super::{health, topic};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, Fates, NamedCounts, Node, Progress, Redrive};
+use crate::job::{DEFINITIONS, Definition, Fates, Misfits, NamedCounts, Node, Progress, Redrive};
 
 /// Interval at which the holds and the troubles follow the stored progress.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
@@ -105,6 +105,7 @@ impl Supervisor {
             holds.push(Hold { topic: definition.topic_id, offsets: offsets.into_map() });
             if topic::is_first_broker(&self.client, &*self.node.host) {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
+                troubles.extend(Misfits::load(&self.node.state, definition)?.trouble(&definition.name, now_ms()));
                 let fates = Fates::load(&self.node.state, definition)?;
                 if !fates.are_settled(&Redrive::load(&self.node.state, definition)?, definition, progress.counts) {
                     troubles.extend(health::of_letters(definition, &progress, &fates, now_ms()));

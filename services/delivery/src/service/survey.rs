@@ -12,7 +12,7 @@ use super::board::Report;
 use super::{redrive, targets, topic};
 use crate::api::{Asked, Command, Description, Obstacle, PartitionProgress, Status};
 use crate::halt::Halt;
-use crate::job::{Definition, Erasure, Fates, NamedCounts, Node, Progress, Redrive, matching};
+use crate::job::{Definition, Erasure, Fates, Misfits, NamedCounts, Node, Progress, Redrive, matching};
 
 /// Time for all nodes to follow a change. It outlasts the end of a job.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -96,6 +96,7 @@ async fn describe_one(
     Ok(Description {
         place: targets::place(node, &definition),
         matching: matching(&definition.options, &NamedCounts::load(&node.state, &definition)?),
+        misfits: Misfits::load(&node.state, &definition)?.described(),
         erasure: Erasure::load(&node.state, &definition)?.map(|erasure| erasure.status),
         name: definition.name,
         topic: definition.topic,
@@ -111,7 +112,6 @@ async fn describe_one(
         lag: lag.filter(|_| !partitions.is_empty()),
         counts: progress.counts,
         advanced_ms: progress.advanced_ms,
-        misfits: progress.misfits.described(),
         partitions,
         silent_nodes: reports.missing.keys().map(|broker| broker.0).collect(),
         topics: None,

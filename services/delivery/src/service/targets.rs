@@ -5,7 +5,7 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, FutureExt};
 
 use crate::halt::Halt;
-use crate::job::{Definition, Job, Node, Progress};
+use crate::job::{Definition, Job, KeyForms, Node, Progress};
 use crate::position::Positions;
 use crate::settings::{Settings, Target};
 use crate::{files, push, tables, topics};
@@ -65,6 +65,15 @@ pub(super) async fn last_rollback(node: &Arc<Node>, settings: &Settings) -> Resu
         Target::Table(_) => tables::last_rollback(node, settings).boxed().await,
         _ => Ok(None),
     }
+}
+
+/// The forms in which the target has got its keys.
+pub(super) fn key_forms(node: &Node, definition: &Definition, settings: &Settings) -> Result<KeyForms, Halt> {
+    let table = match &settings.target {
+        Target::Table(table) => tables::uuid(&node.state, table)?,
+        _ => None,
+    };
+    KeyForms::load(&node.state, KeyForms::key(definition, settings, table).as_deref())
 }
 
 /// The URL of the table or of the files.

@@ -9,6 +9,7 @@
 //! | `address`, `template` | URLs, which may hold a secret; the templates of `--prefix` and `--index` |
 //! | `records`, `access` | the options that targets share: the choice of records; places and credentials |
 //! | `pattern` | the options of a pattern of topics, and those of its children |
+//! | `keys` | the options on which the form of a delivered key depends |
 //! | `table`, `files`, `calls`, `search` | the options of each target |
 
 mod access;
@@ -16,6 +17,7 @@ mod address;
 mod calls;
 mod files;
 mod flag;
+mod keys;
 mod kind;
 mod options;
 mod pattern;
@@ -32,6 +34,7 @@ pub use address::Address;
 pub use calls::{CallSettings, EventShape, HttpSettings, LambdaSettings, SchemaFormat};
 pub use files::{Compression, FileFormat, FilesSettings, MAX_FOLDER_VALUE_BYTES};
 pub use flag::{Flag, Section, Takes};
+pub(crate) use keys::Version;
 pub use kind::Kind;
 pub use options::{MAX_VALUE_BYTES, Options};
 pub use records::Start;
@@ -114,7 +117,7 @@ impl Settings {
         options.check(kind)?;
         let options = pattern::for_parsing(options)?;
         let values = &Values(&options);
-        let mask = records::mask(values)?;
+        let mask = records::mask(values, kind)?;
         Ok(Self {
             from: records::start(values, kind)?,
             filters: records::filters(values)?,

@@ -85,10 +85,11 @@ pub(super) fn filters(values: &Values<'_>) -> Result<Filter, String> {
     Filter::parse(values.all("filter")).map_err(|cause| format!("--filter: {cause}"))
 }
 
-pub(super) fn mask(values: &Values<'_>) -> Result<Mask, String> {
+pub(super) fn mask(values: &Values<'_>, kind: Kind) -> Result<Mask, String> {
     values.need(&[HASH_KEY], "hash")?;
     let key = values.secret(HASH_KEY)?;
-    Mask::new(values.all("omit"), values.all("hash"), key.as_ref().map(|key| key.expose().as_bytes()))
+    let mask = Mask::new(values.all("omit"), values.all("hash"), key.as_ref().map(|key| key.expose().as_bytes()))?;
+    Ok(if kind == Kind::Topic { mask.adapting_key_schemas() } else { mask })
 }
 
 pub(super) fn target_topic(values: &Values<'_>, name: &str, topic: &str) -> Result<String, String> {

@@ -7,7 +7,7 @@ use weir_table::mask::Mask;
 use super::framing::{Framer, SchemaCache};
 use crate::halt::Halt;
 use crate::job::{Schemas, Subjects};
-use crate::settings::{Columns, EventShape, HttpSettings, LambdaSettings, SchemaFormat, Settings, Target};
+use crate::settings::Settings;
 
 pub(super) struct Decoder {
     /// One for each part that may be decoded with a schema.
@@ -23,13 +23,13 @@ struct DecodedPart {
 
 /// The schemas for the entries of one chunk.
 pub(super) struct Framers {
-    framers: Vec<Framer>,
+    pub(super) framers: Vec<Framer>,
     formats: [PartFormat; 2],
 }
 
 impl Decoder {
     pub(super) fn new(topic: &str, settings: &Settings, takes_any_subject: bool) -> Self {
-        let parts = [Part::Key, Part::Value].into_iter().filter(|part| needs_schema(settings, *part));
+        let parts = [Part::Key, Part::Value].into_iter().filter(|part| settings.needs_schema(*part));
         let parts = parts.map(|part| DecodedPart {
             cache: SchemaCache::new(part),
             subjects: Subjects::new(topic, part, &settings.subjects, takes_any_subject),
@@ -67,18 +67,4 @@ impl Framers {
         }
         Ok(is_undecoded)
     }
-}
-
-/// Whether this part may have a schema, and anything looks inside it.
-fn needs_schema(settings: &Settings, part: Part) -> bool {
-    let takes_bytes = match &settings.target {
-        Target::Table(table) => matches!(table.columns, Columns::Bytes) && !table.is_mirror,
-        Target::Http(HttpSettings { calls, .. }) | Target::Lambda(LambdaSettings { calls, .. }) => {
-            matches!((&calls.event, &calls.schema_format), (EventShape::Lambda, SchemaFormat::Raw))
-        }
-        Target::Topic(_) => true,
-        Target::Files(_) | Target::Search(_) => false,
-    };
-    settings.formats[part as usize] == PartFormat::Auto
-        && (!takes_bytes || settings.filters.reads(part) || part.may_be_masked(&settings.mask))
 }

@@ -3,6 +3,7 @@
 //! Any bytes may begin like a tag. They count as one only if the schema belongs to the topic and, for a key, the payload
 //! fits. Eight bytes may be a long from 16,777,216 upwards, so they need a closer [`Tie`]: a schema that is registered
 //! for something else then changes no key. A tag in a header is no accident, so a wrong id there makes the record bad.
+//! In a keyed target, the [`KeyForms`] overrule the ties.
 
 use std::sync::Arc;
 
@@ -17,12 +18,14 @@ use weir_table::entry::{BadRecord, Entry, Framing, Part};
 use weir_table::mask::{Mask, SchemaRule};
 
 use crate::halt::Halt;
-use crate::job::{Found, SchemaError, Tie};
+use crate::job::{Found, KeyForms, KeyTag, SchemaError, Tie};
 
 /// Most schemas that are kept from one chunk to the next, and most rules for the messages of each.
 const MAX_KEPT: usize = 64;
 /// Most questions to the registry at once. Binary data may look like thousands of ids.
 const MAX_LOOKUPS: usize = 256;
+/// The highest id that a registry is expected to reach. Random keys mostly look like higher ones.
+const MAX_LIKELY_ID: i32 = 1 << 24;
 
 /// The registry's answer for an id.
 pub(super) type Lookup<'a> = BoxFuture<'a, Result<Found, SchemaError>>;
@@ -94,7 +97,7 @@ impl SchemaCache {
                 return Err(Halt::wait(cause, "allow Read on the topic that has the name of the schema's subject"));
             }
         }
-        Ok(Framer { part: self.part, schemas, last: None })
+        Ok(Framer { part: self.part, schemas, last: None, earlier_keys: None })
     }
 
     /// The ids that are not `kept`, each with whether all its records may be longs.
@@ -135,6 +138,8 @@ pub(super) struct Framer {
     schemas: AHashMap<SchemaId, Arc<Known>>,
     /// The last tag with its meaning. Most records repeat it.
     last: Option<(Bytes, Arc<Framing>, Tie)>,
+    /// The forms that keys must keep.
+    pub(super) earlier_keys: Option<Arc<KeyForms>>,
 }
 
 impl Framer {
@@ -143,12 +148,21 @@ impl Framer {
         let part = self.part;
         let Some(data) = part.of(&entry.record) else { return Ok(false) };
         let header = header_tag(part, &entry.record);
+        let was_decoded = self.earlier_keys.as_ref().and_then(|forms| forms.decodes(key_tag(header, data)?));
         let Some((framing, tie)) = self.read(header, data, mask) else {
+            if was_decoded == Some(true) {
+                let cause = "the key names a schema that has decoded earlier keys, and that is deleted or not readable";
+                return Err(BadRecord(cause.to_owned()));
+            }
             let unknown = || BadRecord(format!("the header of the {part}'s schema names none that the registry has"));
             return if header.is_some() { Err(unknown()) } else { Ok(false) };
         };
         let may_be_long = may_be_long(header, data);
-        if !is_used(tie, part, may_be_long) {
+        let is_used = is_used(tie, part, may_be_long);
+        if is_used && was_decoded == Some(false) {
+            return Ok(false);
+        }
+        if !is_used && was_decoded != Some(true) {
             let is_undecoded = !(may_be_long && tie == Tie::Foreign) && fits(&framing, data);
             if header.is_some() || is_undecoded && framing.rule.as_ref().is_some_and(|rule| !rule.is_keep()) {
                 let id = framing.id;
@@ -165,6 +179,24 @@ impl Framer {
             Part::Value => entry.value_schema = framing,
         }
         Ok(false)
+    }
+
+    /// The tag of a key, and whether its schema decodes keys, unless the earlier keys have settled that.
+    pub(super) fn new_reading(&self, record: &Record) -> Option<(KeyTag, bool)> {
+        let earlier_keys = self.earlier_keys.as_ref()?;
+        let tag @ (id, may_be_long) = key_tag(header_tag(Part::Key, record), record.key.as_ref()?)?;
+        let known = self.schemas.get(&SchemaId::Number(id));
+        let decodes = known.is_some_and(|known| is_used(known.tie, Part::Key, may_be_long));
+        earlier_keys.decodes(tag).is_none().then_some((tag, decodes))
+    }
+
+    /// Whether the part fits a schema outside the topic's own subjects, and cannot be a long that fits by chance.
+    pub(super) fn uses_other_subject(&mut self, record: &Record, mask: &Mask) -> bool {
+        let header = header_tag(self.part, record);
+        let data = self.part.of(record).filter(|data| !may_be_long(header, data));
+        data.is_some_and(|data| {
+            self.read(header, data, mask).is_some_and(|(it, tie)| tie != Tie::Own && fits(&it, data))
+        })
     }
 
     fn read(&mut self, header: Option<&[u8]>, data: &[u8], mask: &Mask) -> Option<(Arc<Framing>, Tie)> {
@@ -200,6 +232,14 @@ impl Framer {
 
 fn may_be_long(header: Option<&[u8]>, data: &[u8]) -> bool {
     header.is_none() && data.len() == size_of::<i64>()
+}
+
+/// `None` for a key that is always decoded, because its tag is a header or a GUID, and for one that never is.
+fn key_tag(header: Option<&[u8]>, key: &[u8]) -> Option<KeyTag> {
+    match Frame::read(None, key)?.id {
+        SchemaId::Number(id @ 1..=MAX_LIKELY_ID) if header.is_none() => Some((id, may_be_long(None, key))),
+        _ => None,
+    }
 }
 
 /// Whether a schema with this tie may decode the part.

@@ -8,6 +8,8 @@
 //! |---|---|
 //! | `chunk`, `piece` | the unit that a target gets; fetched batches, unpacked within a bound |
 //! | `framing`, `decoder` | the schemas that records name; the formats and schemas of both parts |
+//! | `reader` | the decoder of a job, with the subjects and the forms of keys that earlier runs have settled |
+//! | `upgrade` | the checks of a delivery that an earlier release has created |
 //! | `selection`, `sieve` | the filters' decision on a record; the way from a piece to a chunk |
 //! | `sample` | a mask tried on a topic's newest records |
 //! | `fetch`, `leaders` | one exchange with a leader; the requests in flight |
@@ -25,6 +27,7 @@ mod fetch;
 mod framing;
 mod leaders;
 mod piece;
+mod reader;
 mod replay;
 mod sample;
 mod scan;
@@ -32,6 +35,7 @@ mod selection;
 mod sieve;
 #[cfg(test)]
 mod tests;
+mod upgrade;
 mod written;
 
 use std::collections::{BTreeMap, VecDeque};

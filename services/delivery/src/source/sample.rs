@@ -7,7 +7,7 @@ use std::time::Duration;
 use weir_client::host::Caller;
 use weir_client::{Client, ClientError, Consumer, ConsumerConfig, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
-use weir_table::entry::{Entry, Part};
+use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Matches;
 
 use super::decoder::Decoder;
@@ -26,6 +26,9 @@ pub(crate) struct Sample {
     pub(crate) records: usize,
     /// The indexes of the paths that have matched any of them.
     pub(crate) matched: BTreeSet<usize>,
+    /// The number of records that would become dead letters, and the cause for the first.
+    pub(crate) failed: usize,
+    pub(crate) failure: Option<BadRecord>,
 }
 
 /// The topic and the rights with which a sample is read.
@@ -40,53 +43,61 @@ pub(crate) struct Sampler<'a> {
 impl Sampler<'_> {
     /// `ends` are the last stable offsets. The caller bounds the time.
     pub(crate) async fn sample(&self, ends: &BTreeMap<i32, i64>, settings: &Settings) -> Result<Sample, Halt> {
-        let entries = self.newest(ends).await?;
+        let entries = records_before(self.client, self.topic, ends).await?;
         let decoder = Decoder::new(self.topic, settings, self.takes_any_subject);
         let mut framers = decoder.framers(&*self.node.schemas, self.caller, &entries).await?;
         let mask = settings.mask.clone();
         let trial = move || {
-            let records = entries.len();
+            let mut sample = Sample { records: entries.len(), ..Sample::default() };
             let matches = Arc::new(Matches::default());
             for mut entry in entries {
                 entry.matches = Some(matches.clone());
                 // A part that cannot be masked matches nothing.
-                if framers.attach(&mut entry, &mask).is_ok() {
-                    let _ = [Part::Key, Part::Value].map(|part| entry.bytes(part, &mask));
-                    let _ = entry.headers(&mask);
+                let outcome = framers.attach(&mut entry, &mask).and_then(|_| {
+                    let [key, value] = [Part::Key, Part::Value].map(|part| entry.bytes(part, &mask));
+                    key.and(value).and(entry.headers(&mask).map(drop))
+                });
+                if let Err(cause) = outcome {
+                    sample.failed += 1;
+                    sample.failure.get_or_insert(cause);
                 }
             }
-            Sample { records, matched: matches.take_before(i64::MAX).into_keys().collect() }
+            Sample { matched: matches.take_before(i64::MAX).into_keys().collect(), ..sample }
         };
         Ok(self.node.compute(trial).await)
     }
+}
 
-    async fn newest(&self, ends: &BTreeMap<i32, i64>) -> Result<Vec<Entry>, ClientError> {
-        let filled = ends.iter().filter(|(_, end)| **end > 0).take(MAX_PARTITIONS);
-        let ends: BTreeMap<_, _> = filled.map(|(&index, &end)| (TopicPartition::new(self.topic, index), end)).collect();
-        let each = (MAX_RECORDS / ends.len().max(1)) as i64;
-        let config = ConsumerConfig {
-            isolation: Isolation::ReadCommitted,
-            max_bytes: MAX_BYTES as i32,
-            max_wait: POLL_WAIT,
-            reset: Some(OffsetSpec::Earliest),
-            max_decompressed_bytes: 8 * MAX_BYTES,
-            ..ConsumerConfig::default()
-        };
-        let mut consumer = Consumer::new(self.client, config);
-        consumer.assign_offsets(ends.iter().map(|(partition, end)| (partition.clone(), (end - each).max(0))));
-        let mut entries = Vec::new();
-        let mut size_bytes = 0;
-        while consumer.positions().iter().any(|(partition, offset)| *offset < ends[partition]) {
-            for polled in consumer.poll(POLL_WAIT).await? {
-                for record in &polled.records {
-                    if entries.len() == MAX_RECORDS || size_bytes > MAX_BYTES {
-                        return Ok(entries);
-                    }
-                    size_bytes +=
-                        entries.push_mut(Entry::new(record.clone(), polled.timestamp_type(record))).size_bytes();
+/// Reads the records just before these `ends` of partitions. The caller bounds the time.
+pub(super) async fn records_before(
+    client: &Client,
+    topic: &str,
+    ends: &BTreeMap<i32, i64>,
+) -> Result<Vec<Entry>, ClientError> {
+    let filled = ends.iter().filter(|(_, end)| **end > 0).take(MAX_PARTITIONS);
+    let ends: BTreeMap<_, _> = filled.map(|(&index, &end)| (TopicPartition::new(topic, index), end)).collect();
+    let each = (MAX_RECORDS / ends.len().max(1)) as i64;
+    let config = ConsumerConfig {
+        isolation: Isolation::ReadCommitted,
+        max_bytes: MAX_BYTES as i32,
+        max_wait: POLL_WAIT,
+        reset: Some(OffsetSpec::Earliest),
+        max_decompressed_bytes: 8 * MAX_BYTES,
+        ..ConsumerConfig::default()
+    };
+    let mut consumer = Consumer::new(client, config);
+    consumer.assign_offsets(ends.iter().map(|(partition, end)| (partition.clone(), (end - each).max(0))));
+    let mut entries = Vec::new();
+    let mut size_bytes = 0;
+    while consumer.positions().iter().any(|(partition, offset)| *offset < ends[partition]) {
+        for polled in consumer.poll(POLL_WAIT).await? {
+            for record in &polled.records {
+                if entries.len() == MAX_RECORDS || size_bytes > MAX_BYTES {
+                    return Ok(entries);
                 }
+                size_bytes += entries.push_mut(Entry::new(record.clone(), polled.timestamp_type(record))).size_bytes();
             }
         }
-        Ok(entries)
     }
+    Ok(entries)
 }

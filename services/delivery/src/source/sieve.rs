@@ -4,13 +4,15 @@
 
 use std::sync::Arc;
 
+use tokio::sync::OnceCell;
 use weir_protocol::records::RecordError;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Matches;
 
 use super::chunk::Chunk;
-use super::decoder::{Decoder, Framers};
+use super::decoder::Framers;
 use super::piece::{CHUNK_BYTES, Piece, Room};
+use super::reader::Reader;
 use super::selection::select;
 use crate::halt::Halt;
 use crate::job::{Event, Job};
@@ -25,12 +27,12 @@ const LEAST_RECORD_BYTES: usize = 8 << 20;
 
 pub(super) struct Sieve {
     job: Arc<Job>,
-    decoder: Decoder,
+    reader: OnceCell<Arc<Reader>>,
 }
 
 impl Sieve {
     pub(super) fn new(job: &Arc<Job>) -> Self {
-        Self { job: job.clone(), decoder: Decoder::new(&job.definition.topic, &job.settings, job.takes_any_subject) }
+        Self { job: job.clone(), reader: OnceCell::new() }
     }
 
     /// Returns the next chunk, and the rest of the piece.
@@ -40,11 +42,21 @@ impl Sieve {
             let topic = &self.job.definition.topic;
             Halt::wait(format!("{topic}-{partition} is damaged at offset {offset}: {error}"), "see `weir health`")
         })?;
-        let framers = self.decoder.framers(&*node.schemas, &*self.job.caller, &chunk.entries).await?;
-        if chunk.size_bytes <= INLINE_BYTES {
-            return Ok((self.sift(chunk, framers), piece));
+        if chunk.entries.is_empty() {
+            return Ok((chunk, piece));
         }
-        Ok((node.compute(move || self.sift(chunk, framers)).await, piece))
+        let open = || Box::pin(async { Reader::open(&self.job, &chunk).await.map(Arc::new) });
+        let reader = self.reader.get_or_try_init(open).await?.clone();
+        let mut framers = reader.framers(&chunk.entries).await?;
+        let is_small = chunk.size_bytes <= INLINE_BYTES;
+        let shared = reader.clone();
+        let sift = move || {
+            let chunk = self.sift(chunk, &mut framers);
+            (shared.new_forms(&framers, &chunk.entries), chunk)
+        };
+        let (new_forms, chunk) = if is_small { sift() } else { node.compute(sift).await };
+        reader.remember(&new_forms).await?;
+        Ok((chunk, piece))
     }
 
     async fn unpack(&self, mut piece: Piece) -> Result<(Chunk, Piece), RecordError> {
@@ -68,12 +80,12 @@ impl Sieve {
         }
     }
 
-    fn sift(&self, mut chunk: Chunk, mut framers: Framers) -> Chunk {
+    fn sift(&self, mut chunk: Chunk, framers: &mut Framers) -> Chunk {
         let matches = self.job.matches.of(chunk.partition);
         let count = chunk.entries.len();
         let is_mirror = self.job.definition.is_mirror();
         chunk.entries.retain_mut(|entry| {
-            match self.passes(entry, &mut framers, matches) {
+            match self.passes(entry, framers, matches) {
                 Ok(true) => return true,
                 Ok(false) => chunk.filtered += 1,
                 Err(cause) => chunk.letters.push(Letter::new(chunk.partition, &entry.record, cause)),

@@ -13,7 +13,7 @@ use weir_table::mask::Mask;
 use super::framing::{Lookup, SchemaCache};
 use super::piece::Room;
 use super::*;
-use crate::job::{Found, SchemaError, Tie};
+use crate::job::{Found, KeyForms, SchemaError, Tie};
 use crate::letters::Letter;
 
 const ROOM: Room = Room { batch_bytes: 10_000, record_bytes: 500_000, streams: false };
@@ -122,6 +122,35 @@ fn a_tag_counts_if_its_id_is_known_and_an_absent_registry_makes_no_record_bad() 
     assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x01"), b"\x02a"), Ok(Some(0)));
     assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x07"), b"x"), Err("bad"));
     assert_eq!(framed(Part::Value, Some(b"\0\0\0\0\x09"), b"x"), Err("waits"));
+}
+
+#[test]
+fn a_key_keeps_the_form_that_its_tag_has_had() {
+    let forms = KeyForms { decoded: [(5, false), (7, false)].into(), bytes: [(1, true)].into(), ..KeyForms::default() };
+    let read = |key: &'static [u8]| {
+        let mut entries = [Entry::new(Record { key: Some(key.into()), ..record(0, b"") }, TimestampType::CreateTime)];
+        let mut framer = SchemaCache::new(Part::Key).framer_for(&entries, look_up).now_or_never().unwrap().unwrap();
+        framer.earlier_keys = Some(Arc::new(forms.clone()));
+        framer.attach(&mut entries[0], &Mask::default()).ok()?;
+        Some((entries[0].key_schema.is_some(), framer.new_reading(&entries[0].record)))
+    };
+    assert_eq!(read(b"\0\0\0\0\x01\x04ab"), Some((false, None)), "a schema that was registered later");
+    assert_eq!(read(b"\0\0\0\0\x05\x02a"), Some((true, None)), "a subject that is no longer named");
+    assert_eq!(read(b"\0\0\0\0\x07\x02a"), None, "a schema that was deleted");
+    assert_eq!(read(b"\0\0\0\0\x01\x02a"), Some((true, Some(((1, false), true)))));
+    assert_eq!(read(b"\0\0\0\0\x08\x04ab"), Some((false, Some(((8, true), false)))));
+    assert_eq!(read(b"\0\0\0\0\0\0\0\x01"), Some((false, None)));
+}
+
+#[test]
+fn only_data_that_cannot_be_a_long_shows_that_a_topic_uses_another_subject() {
+    let shows = |value: &'static [u8]| {
+        let entries = [Entry::new(record(0, value), TimestampType::CreateTime)];
+        let mut framer = SchemaCache::new(Part::Value).framer_for(&entries, look_up).now_or_never().unwrap().unwrap();
+        framer.uses_other_subject(&entries[0].record, &Mask::default())
+    };
+    assert!(shows(b"\0\0\0\0\x05\x02a"));
+    assert!(!shows(b"\0\0\0\0\x05\x04ab") && !shows(b"\0\0\0\0\x05\x7f") && !shows(b"\0\0\0\0\x01\x02a"));
 }
 
 #[test]

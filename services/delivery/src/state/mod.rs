@@ -15,7 +15,9 @@
 //! | `delivery/NAME` | the definition; `revision` rises with each command, and `round` with each new start |
 //! | `pattern/NAME` | a pattern of topics: its definition, the ids of its children, and why a topic has none |
 //! | `job/ID/progress` | the round, each partition's offset and leader epoch, and the totals |
-//! | `job/ID/counts`, `job/ID/own-subjects` | the counts with names; the mark of a delivery that uses only its topic's schemas |
+//! | `job/ID/counts`, `job/ID/own-subjects` | the counts with names; whether the delivery uses only its topic's schemas |
+//! | `job/ID/misfits` | the counts of values that have fitted no column |
+//! | `job/ID/keys`, `keys/TABLE_UUID` | the forms in which a target has got its keys |
 //! | `job/ID/erasure` | the latest erasure: its outcome, and salted digests of its keys while it runs |
 //! | other keys below `job/ID/` | the files and the transactions that are being written; the partitions of a target topic |
 //! | `table/…` | a table, and the last delivery that has fed it |

@@ -16,9 +16,9 @@ use super::ledger::Ledger;
 use super::register::{Identity, OTHER_NAME, OTHER_TOPIC, Registered, catalog_of, key_of, refusal, table_of, taken};
 use super::table::{Outcome, Table, dropped};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, Job, Node};
+use crate::job::{DEFINITIONS, Definition, Job, KeyForms, Node};
 use crate::place::{self, Access};
-use crate::settings::{Columns, Settings, Target};
+use crate::settings::{Columns, Settings, Target, Version};
 
 /// Finds the reasons why [`claim`] would fail, and changes nothing.
 pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<(), Halt> {
@@ -52,7 +52,26 @@ pub(super) async fn check(node: &Arc<Node>, definition: &Definition, settings: &
     {
         place::try_out(&Identity::of(loaded).store(node, settings)?.folder).await?;
     }
+    if let Some(found) = found {
+        check_keys(node, found, Version { options: &definition.options, settings }, definition)?;
+    }
     layout::check(found, settings)
+}
+
+/// Refuses to continue the table of a deleted delivery with keys in another form.
+fn check_keys(node: &Node, found: &Metadata, new: Version<'_>, definition: &Definition) -> Result<(), Halt> {
+    let is_predecessor = |entry: &Registered| {
+        entry.definition.id != definition.id && entry.identity.as_ref().is_some_and(|it| it.uuid == found.table_uuid)
+    };
+    let predecessors = Registered::entries(&node.state)?.into_iter().filter(is_predecessor);
+    let Some(last) = predecessors.map(|entry| entry.definition).max_by_key(|it| it.created_ms) else { return Ok(()) };
+    // Options whose secrets are lost cannot be compared.
+    let Ok(settings) = last.settings(&*node.host) else { return Ok(()) };
+    let has_decoded = KeyForms::load(&node.state, Some(&KeyForms::key_of_table(found.table_uuid)))?.has_decoded;
+    let old = Version { options: &last.options, settings: &settings };
+    let Some(change) = old.key_change(new, has_decoded) else { return Ok(()) };
+    let cause = format!("was written with {change} and would get each key in a second form");
+    Err(refusal(table_of(new.settings), &cause, &format!("give the options of its last delivery, or {OTHER_NAME}")))
 }
 
 /// Opens the job's table. `None` if another node has changed the ledger meanwhile.

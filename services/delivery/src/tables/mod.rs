@@ -45,13 +45,14 @@ use std::sync::Arc;
 pub(crate) use self::listing::{listing, names};
 pub(crate) use self::positions::{last_rollback, positions, store_totals};
 pub(crate) use self::purge::purge;
-pub(crate) use self::register::location;
+pub(crate) use self::register::{location, uuid};
 use crate::halt::Halt;
 use crate::job::{Definition, Job, Node};
 use crate::settings::Settings;
 
 pub(crate) async fn run(job: &Arc<Job>) -> Result<(), Halt> {
     let Some(table) = claim::claim(job).await? else { return Ok(()) };
+    job.table.get_or_init(|| table.last_seen().table_uuid);
     tokio::select! {
         fed = Box::pin(feed::feed(&table)) => fed,
         halt = Box::pin(upkeep::run(&table)) => Err(halt),

@@ -6,7 +6,8 @@ use super::catalog::forget;
 use super::ledger::Ledger;
 use super::register::{Identity, MayRead, Registered, catalog_of, refusal, table_of};
 use crate::halt::Halt;
-use crate::job::{Definition, Node};
+use crate::job::{Definition, KeyForms, Node};
+use crate::place;
 
 /// Removes the newest table that a deleted delivery of this name was the last to feed, and returns whether there was one.
 /// `id` names the delivery that was deleted just now, whose namesakes keep their tables.
@@ -57,6 +58,7 @@ pub(crate) async fn purge(
         if entry.is_own {
             // The folder may hold a user's files too.
             let store = identity.store(node, &settings)?;
+            place::remove_partial_uploads(node, &store.folder).await?;
             for folder in ["data", "metadata"] {
                 let names = store.folder.list(folder).await?.into_iter().map(|file| file.name);
                 let ours = names.filter(|name| store.birth(name).is_some() || store.metadata_number(name).is_some());
@@ -75,7 +77,10 @@ async fn replace(node: &Node, old: &Registered, new: Option<&Registered>) -> Res
         }
         match new {
             Some(new) => state.put(&old.key, new),
-            None => state.delete(&old.key),
+            None => {
+                state.delete(&old.key);
+                old.identity.iter().for_each(|identity| state.delete(KeyForms::key_of_table(identity.uuid)));
+            }
         }
         Ok(())
     });

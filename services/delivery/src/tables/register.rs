@@ -123,6 +123,11 @@ pub(crate) fn location(state: &State, table: &TableSettings) -> Option<String> {
     Some(state.get::<Registered>(&key_of(table)).ok()??.identity?.location)
 }
 
+/// The UUID of the table, once it is made.
+pub(crate) fn uuid(state: &State, table: &TableSettings) -> Result<Option<Uuid>, Halt> {
+    Ok(state.get::<Registered>(&key_of(table))?.and_then(|entry| entry.identity).map(|identity| identity.uuid))
+}
+
 pub(super) fn key_of(table: &TableSettings) -> String {
     // The URL may hold a secret.
     let catalog = table.catalog.as_ref().map_or("own".to_owned(), |catalog| {

@@ -36,7 +36,7 @@ pub(super) async fn screen(table: &Table, mut chunk: Chunk) -> Result<Chunk, Hal
     let passed: Records = passed.collect();
     let absent = without_rows(table, &metadata, chunk.origin(), passed).await?;
 
-    let oldest_ms = oldest_kept_ms(table).unwrap_or(i64::MIN);
+    let oldest_ms = oldest_kept_ms(table).await?.unwrap_or(i64::MIN);
     let input = chunk.partition;
     let stays = |record: &Record| {
         let fate = match absent.get(&record.offset) {

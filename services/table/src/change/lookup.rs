@@ -4,12 +4,15 @@
 //! brought into the [form of a mirror's keys](super::write_key).
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use weir_json::{Json, tokens};
+use weir_json::{Json, Kind, tokens};
 use weir_protocol::records::{Record, TimestampType};
 
+use super::spelling::spellings;
 use super::write_key;
+use crate::connect::Wrapper;
 use crate::entry::{Entry, Part};
 use crate::mask::Mask;
 use crate::rows::readable;
@@ -23,19 +26,28 @@ pub fn comparable_key(shown: &[u8]) -> Cow<'_, [u8]> {
     shown.into()
 }
 
-/// The comparable forms of a key that is `given` as `_key` shows it, or as it was before `mask`.
-pub fn key_forms(given: &str, mask: &Mask) -> Vec<Vec<u8>> {
+/// The comparable forms of a key that is `given` as `_key` shows it, or as it was before `mask`. `templates` are those
+/// of the keys that `mask` has hashed as they were written.
+pub fn key_forms(given: &str, mask: &Mask, templates: &BTreeSet<String>) -> Vec<Vec<u8>> {
     let written = from_hex(given).unwrap_or_else(|| given.into());
+    let json = Json::parse(&written);
+    // A key whose schema is a string is shown, and hashed, without its quotes.
+    let unquoted = json.and_then(Json::as_str).map(|text| text.as_bytes().to_vec());
     // The hash of a key with a schema covers its JSON without spaces.
-    let compact = Json::parse(&written)
-        .filter(|_| written.starts_with(b"{"))
-        .map(|json| String::from_iter(tokens(json.text())).into_bytes());
-    let masked = [&written].into_iter().chain(&compact).filter_map(|key| entry(key).text(Part::Key, mask).ok()?);
-    let texts = masked.chain([Bytes::copy_from_slice(&written)]);
-    let mut shown: Vec<_> = texts.map(|text| readable(&text, &mut Vec::new()).to_vec()).collect();
-    let mut in_mirror = Vec::new();
-    if write_key(&entry(&written), mask, &mut in_mirror).is_ok() {
-        shown.push(in_mirror);
+    let compact = json.filter(|json| json.kind() == Kind::Object).map(|json| String::from_iter(tokens(json.text())));
+    let respelled = templates.iter().flat_map(|template| spellings(template, given));
+    let others: Vec<_> = compact.into_iter().chain(respelled).map(String::into_bytes).collect();
+
+    let as_shown = |text: &[u8]| readable(text, &mut Vec::new()).to_vec();
+    let masked = |key: &Vec<u8>| Some(as_shown(&entry(key).text(Part::Key, mask).ok()??));
+    let mut shown: Vec<_> = others.iter().filter_map(masked).collect();
+    for key in [&written].into_iter().chain(&unquoted) {
+        shown.push(as_shown(key));
+        shown.extend(masked(key));
+        let mut in_mirror = Vec::new();
+        if write_key(&entry(key), mask, &mut in_mirror).is_ok() {
+            shown.push(in_mirror);
+        }
     }
     let mut forms: Vec<_> = shown.iter().map(|key| comparable_key(key).into_owned()).collect();
     forms.sort();
@@ -58,6 +70,12 @@ pub fn forms_of_key(entry: &Entry, mask: &Mask) -> Vec<Vec<u8>> {
     shown.iter().map(|key| comparable_key(key).into_owned()).collect()
 }
 
+/// Whether a key is `given` as a hash or in Kafka Connect's wrapper, so that its hash needs no template.
+pub fn has_one_spelling(given: &str) -> bool {
+    let is_hash = given.len() == 64 && given.bytes().all(|byte| byte.is_ascii_hexdigit());
+    is_hash || Json::parse(given.as_bytes()).and_then(Wrapper::of).is_some()
+}
+
 fn entry(key: &[u8]) -> Entry {
     let key = Some(Bytes::copy_from_slice(key));
     Entry::new(Record { offset: 0, timestamp: 0, key, value: None, headers: Vec::new() }, TimestampType::CreateTime)
@@ -75,7 +93,8 @@ mod tests {
     use super::*;
 
     fn matches(given: &str, mask: &Mask, shown: &str) -> bool {
-        key_forms(given, mask).iter().any(|form| **form == *comparable_key(shown.as_bytes()))
+        let templates = [r#"{"schema":null,"payload":{"id":null}}"#.to_owned()].into();
+        key_forms(given, mask, &templates).iter().any(|form| **form == *comparable_key(shown.as_bytes()))
     }
 
     fn hashing(path: &str) -> (Mask, impl Fn(&[u8]) -> String) {
@@ -91,6 +110,7 @@ mod tests {
             ("ann", "Ann", false),
             ("ann", "anna", false),
             ("ann", r#""ann""#, false),
+            (r#""ann""#, "ann", true),
             ("", "", true),
             ("ann", r#"{"schema":{"type":"string"},"payload":"ann"}"#, true),
             (r#"{"area": "eu", "id": 7}"#, wrapped, true),
@@ -110,6 +130,9 @@ mod tests {
     fn a_hashed_key_matches_as_it_was_written_and_as_it_is_shown() {
         let (mask, hash) = hashing("key");
         assert!(matches("ann", &mask, &hash(b"ann")) && matches(&hash(b"ann"), &mask, &hash(b"ann")));
+        assert!(matches(r#""ann""#, &mask, &hash(b"ann")));
+        let wrapped = hash(br#"{"schema":null,"payload":{"id":7}}"#);
+        assert!(matches(r#"{"id": 7}"#, &mask, &wrapped) && !matches(r#"{"id": 8}"#, &mask, &wrapped));
         assert!(!matches("bob", &mask, &hash(b"ann")));
         assert!(matches(r"\x00ff", &mask, &hash(&[0, 255])));
         for hashed in [r#"{"b": 1, "a": 2}"#, r#"{"b":1,"a":2}"#, r#"{"a":2,"b":1}"#] {

@@ -3,7 +3,7 @@
 //! | file | owns |
 //! |---|---|
 //! | `key` | the one form of a key |
-//! | `lookup` | the comparison of a key that a user names with those of rows |
+//! | `lookup`, `spelling` | the comparison of a key that a user names with those of rows; its texts before a hash |
 //! | `json`, `typed` | the fields of a change event in JSON; in Avro and Protobuf |
 //! | `toast` | the placeholder for a value that PostgreSQL has not sent |
 //!
@@ -12,6 +12,7 @@
 mod json;
 mod key;
 mod lookup;
+mod spelling;
 #[cfg(test)]
 mod tests;
 mod toast;
@@ -22,7 +23,8 @@ use weir_schema::Format;
 
 pub use self::json::action_in;
 pub use self::key::write_key;
-pub use self::lookup::{comparable_key, forms_of_key, key_forms};
+pub use self::lookup::{comparable_key, forms_of_key, has_one_spelling, key_forms};
+pub use self::spelling::key_template;
 pub use self::toast::unchanged_fields;
 use self::typed::Layouts;
 use crate::entry::{BadRecord, Entry, Part, without_mark};

@@ -10,6 +10,9 @@ use weir_schema::{Format, Walker};
 use super::{BadRecord, Entry, Part, without_mark};
 use crate::mask::{Mask, Rewrite, Rule, SchemaRule};
 
+/// The headers in which Debezium repeats a key when a row's primary key changes.
+const KEY_HEADERS: [&[u8]; 2] = [b"__debezium.oldkey", b"__debezium.newkey"];
+
 /// The effect of a mask on a key or value.
 pub(super) enum Masked {
     /// The part is delivered as it is.
@@ -47,9 +50,10 @@ impl Entry {
         part.rule(mask).is_keep() && matches!(self.masked(part, mask), Ok(Masked::Kept))
     }
 
-    /// The masked headers.
+    /// The masked headers. A mask on the key removes the headers that repeat a key.
     pub fn headers(&self, mask: &Mask) -> Result<Cow<'_, [Header]>, BadRecord> {
-        if mask.headers().is_keep() || self.record.headers.is_empty() {
+        let has_masked_key = |name: &Bytes| !mask.key().is_keep() && KEY_HEADERS.contains(&&name[..]);
+        if self.record.headers.iter().all(|(name, _)| mask.headers().is_keep() && !has_masked_key(name)) {
             return Ok(Cow::Borrowed(&self.record.headers));
         }
         let mut headers = Vec::new();
@@ -57,10 +61,11 @@ impl Entry {
         for (name, value) in &self.record.headers {
             let value = match (mask.headers().find(&String::from_utf8_lossy(name), &mut matched), value) {
                 (Rule::Omit, _) => continue,
+                (Rule::Keep, _) if has_masked_key(name) => continue,
                 (Rule::Keep, _) | (_, None) => value.clone(),
                 (Rule::Hash, Some(value)) => Some(Bytes::copy_from_slice(&mask.hash(value))),
                 (rule, Some(value)) => {
-                    let json = Json::parse(without_mark(value)).ok_or("it is not JSON");
+                    let json = Json::parse(without_mark(value)).ok_or(Cow::from("it is not JSON"));
                     let output = json
                         .and_then(|json| Rewrite { mask, schema: None }.by_rule(rule, json))
                         .map_err(|cause| BadRecord(format!("a header cannot be masked: {cause}")))?;
@@ -127,9 +132,9 @@ impl Entry {
         let text = self.unmasked_text(part)?.unwrap_or_default();
         let output = match (Json::parse(without_mark(&text)), bound) {
             (Some(json), Some(bound)) => rewrite.by_rule(&bound.rule, json),
-            (Some(json), None) => rewrite.by_layout(layouts, json),
+            (Some(json), None) => rewrite.by_layout(part, json),
             (None, _) if has_only_guesses && !layouts.is_named_in(&text) => return Ok(Masked::Kept),
-            (None, _) => Err(Rewrite::NO_JSON),
+            (None, _) => Err(Rewrite::NO_JSON.into()),
         };
         let output = output.map_err(|cause| BadRecord(format!("the {part} cannot be masked: {cause}")))?;
         self.note(&output.matched);

@@ -72,6 +72,13 @@ impl DataFile {
         Self { content: Content::PositionDeletes, target: Some(self.url.clone()), ..file }
     }
 
+    /// Forgets the statistics of a data file that leaves the table, since its bounds are values of its rows.
+    pub(super) fn forget_statistics(&mut self) {
+        if !self.holds_deletes() {
+            self.details = Datum::Record(Vec::new()).encode(&FILE_DETAILS).expect("all details are optional");
+        }
+    }
+
     /// Whether it deletes rows by their values, and so holds those values.
     pub fn holds_equality_deletes(&self) -> bool {
         self.content == Content::EqualityDeletes

@@ -76,6 +76,7 @@ impl Change {
             entry.status = Status::Existing;
             if removed.contains(&entry.file.url) {
                 (entry.status, entry.snapshot_id) = (Status::Deleted, snapshot_id);
+                entry.file.forget_statistics();
             }
         }
         let new = |file| ManifestEntry {

@@ -2,6 +2,7 @@
 //!
 //! A path names a field inside the wrapper, with or without `payload` in front. A change event holds its row twice, so
 //! `email`, `before.email` and `after.email` each mask both copies. A mask on all of `before` leaves `after` alone.
+//! Any mask on a row also removes the texts that repeat the row's values: MySQL's statement and MongoDB's updated fields.
 
 use weir_json::Json;
 
@@ -12,6 +13,8 @@ const WRAPPER_MEMBERS: [&str; 2] = ["schema", "payload"];
 const ROWS: [&str; 2] = ["before", "after"];
 /// The other members of a change event.
 const EVENT_MEMBERS: [&str; 7] = ["op", "source", "transaction", "ts_ms", "ts_us", "ts_ns", "updateDescription"];
+/// The texts in those members that repeat values of the row.
+const ROW_TEXTS: [[&str; 2]; 2] = [["source", "query"], ["updateDescription", "updatedFields"]];
 
 /// The rules for keys or for values.
 #[derive(Clone, Debug, Default)]
@@ -66,13 +69,23 @@ fn is_change_event<'a>(names: impl Iterator<Item = &'a str>) -> bool {
 }
 
 fn for_change_event(rule: &Rule) -> Rule {
-    with_members(rule, &ROWS, &moved_into(rule, &ROWS, &EVENT_MEMBERS))
+    let mut event = with_members(rule, &ROWS, &moved_into(rule, &ROWS, &EVENT_MEMBERS));
+    if rule.fields().iter().any(|field| !field.is_guess && !is_among(field, &EVENT_MEMBERS)) {
+        for [member, text] in ROW_TEXTS {
+            let text = Field { rule: Rule::Omit, ..Field::default() }.named(text);
+            event.merge_field(&Field { rule: Rule::Within(vec![text]), ..Field::default() }.named(member).guessed());
+        }
+    }
+    event
+}
+
+fn is_among(field: &Field, names: &[&str]) -> bool {
+    names.iter().any(|name| is_same(name, &field.name))
 }
 
 /// The rule for the content of `holders`: the paths inside any of them, and the paths that leave them out. A path that
 /// begins with one of the envelope's own `members` becomes a guess.
 fn moved_into(rule: &Rule, holders: &[&str], members: &[&str]) -> Rule {
-    let is_among = |field: &Field, names: &[&str]| names.iter().any(|name| is_same(name, &field.name));
     let mut content = Rule::Keep;
     for holder in rule.fields().iter().filter(|field| is_among(field, holders) && field.rule.is_within()) {
         content.merge(&holder.rule);

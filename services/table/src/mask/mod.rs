@@ -12,8 +12,8 @@
 //! A hash covers a string's UTF-8, or another scalar's text in JSON. So it is the same for every format and target.
 //!
 //! Paths pass through arrays and unions, and can name a key of a map. A record is bad if a path leads through a string
-//! or number or names a branch of a union, or if a field to hash is an object. Null stays null. If an entry of a map is
-//! hashed or has a masked field, all values of that map become strings in a table.
+//! or number that is not empty or zero, or names a branch of a union, or if a field to hash is an object. Null stays
+//! null. If an entry of a map is hashed or has a masked field, all values of that map become strings in a table.
 //!
 //! A *guess* is a second reading of a path: `headers.token` may also mean a field `headers` of the value. It masks such
 //! a field, and leaves a record without one as it is.
@@ -62,6 +62,7 @@ pub struct Mask {
     /// The rules for the fields of keys and of values, with guesses.
     pub(crate) layouts: [Layouts; 2],
     secret: Option<Box<hmac::Key>>,
+    adapts_key_schemas: bool,
 }
 
 /// The part of a record that a path names.
@@ -138,6 +139,12 @@ impl Mask {
     pub(crate) fn with_columns(&self, columns: &[types::Field]) -> Self {
         let [key, value] = &self.layouts;
         Self { layouts: [key.clone(), Layouts::new(value.bare.with_columns(columns))], ..self.clone() }
+    }
+
+    /// Also adapts the schema in a key's wrapper, for consumers that read the key by it. Otherwise that schema stays as
+    /// it was written, because it is a part of stored document ids and of `_key`.
+    pub fn adapting_key_schemas(self) -> Self {
+        Self { adapts_key_schemas: true, ..self }
     }
 
     /// Whether it has no path.

@@ -58,6 +58,70 @@ fn a_path_looks_inside_the_wrapper_and_its_schema_follows() {
 }
 
 #[test]
+fn a_scalar_on_a_path_is_named_unless_it_can_hide_nothing() {
+    let harmless = r#"{"author":[false,0,"",null]}"#;
+    assert_eq!(masked(harmless, "author.email", ""), harmless);
+    for scalar in [r#""secret""#, "4111"] {
+        let cause = value(&plain(format!(r#"{{"a":{{"author":{scalar}}}}}"#)), "a.author.email", "").unwrap_err().0;
+        assert!(cause.ends_with("in the field author: mask that field as a whole"), "{cause}");
+    }
+}
+
+#[test]
+fn a_masked_map_and_its_schema_agree() {
+    let map = |keys: &str, values: &str, payload: &str| {
+        let field = format!(r#"{{"type":"map","keys":{{"type":"{keys}"}},"values":{values},"field":"m"}}"#);
+        format!(r#"{{"schema":{{"type":"struct","fields":[{field}]}},"payload":{{"m":{payload}}}}}"#)
+    };
+    let [number, string] = [r#"{"type":"int32"}"#, r#"{"type":"string"}"#];
+    let numbers = map("string", number, r#"{"a":"abc","b":2}"#);
+    assert_eq!(masked(&numbers, "", "m.a"), map("string", string, r##"{"a":"#","b":"2"}"##));
+    assert_eq!(masked(&numbers, "m.a", ""), map("string", number, r#"{"b":2}"#));
+    assert_eq!(masked(&map("int32", number, r#"[["abc",null]]"#), "", "m"), map("string", string, r##"{"#":null}"##));
+
+    let point = |x: &str, y: &str| format!(r#"{{"type":"struct","fields":[{{{x},"field":"x"}},{{{y},"field":"y"}}]}}"#);
+    let int = r#""type":"int32""#;
+    let points = map("string", &point(int, int), r#"{"a":{"x":"abc","y":1},"b":{"x":2,"y":3}}"#);
+    let shared = point(r#""type":"string""#, r#""optional":true,"type":"int32""#);
+    assert_eq!(masked(&points, "m.a.y", "m.a.x"), map("string", &shared, r##"{"a":{"x":"#"},"b":{"x":"2","y":3}}"##));
+}
+
+#[test]
+fn a_wrapped_key_keeps_its_schema_unless_consumers_read_by_it() {
+    let key = |kind: &str, id: &str| {
+        format!(
+            r#"{{"schema":{{"type":"struct","fields":[{{"type":"{kind}","field":"id"}}]}},"payload":{{"id":{id}}}}}"#
+        )
+    };
+    let mut entry = plain("{}");
+    entry.record.key = Some(key("int32", "7").into());
+    for path in ["key.payload.id", "key.id"] {
+        let mask = mask("", path).unwrap();
+        let hash = format!("{:?}", str::from_utf8(&mask.hash(b"7")).unwrap());
+        assert_eq!(entry.text(Part::Key, &mask).unwrap().unwrap(), key("int32", &hash));
+        assert_eq!(entry.text(Part::Key, &mask.adapting_key_schemas()).unwrap().unwrap(), key("string", &hash));
+    }
+}
+
+#[test]
+fn debezium_does_not_repeat_a_masked_value_in_a_header_or_a_statement() {
+    let event = |source: &str, update: &str| {
+        format!(r#"{{"after":null,"source":{{{source}}},"updateDescription":{{{update}}},"op":"u"}}"#)
+    };
+    let whole = event(r#""query":"SET email='a'""#, r#""updatedFields":"{\"email\":\"a\"}""#);
+    for path in ["email", "after.email", "before"] {
+        assert_eq!(masked(&whole, path, ""), event("", ""), "{path}");
+    }
+    assert_eq!(masked(&whole, "source.db", ""), whole);
+    assert_eq!(masked(r#"{"after":{},"source":"web","op":"c"}"#, "a", ""), r#"{"after":{},"source":"web","op":"c"}"#);
+
+    let mut entry = plain("{}");
+    entry.record.headers = ["__debezium.oldkey", "__debezium.newkey", "other"].map(|it| (it.into(), None)).into();
+    let kept = |path| entry.headers(&mask("", path).unwrap()).unwrap().len();
+    assert_eq!(["key", "key.id", "id"].map(kept), [1, 1, 3]);
+}
+
+#[test]
 fn a_field_of_a_change_event_is_masked_in_both_rows() {
     let expected = CHANGE.replace("abc", "#");
     let wrapped = |event: &str| format!(r#"{{"schema":null,"payload":{event}}}"#);

@@ -63,13 +63,12 @@ impl ValueReader {
             tree.insert(ROW, names::VALUE, Kind::Primitive(Primitive::Binary));
         }
         let column = |source: &str| table.fields.iter().find(|field| field.source() == source);
-        let is_version_1 = column(names::OFFSET).is_some_and(|it| it.doc.as_deref() != Some(names::MAPPING_DOC));
         let has_wrapper =
             column(PAYLOAD).is_some_and(|it| matches!(it.kind, Type::Struct(_)) || column(SCHEMA).is_some());
         Self {
             mode,
             takes_bytes,
-            keeps_wrapper: is_version_1 && has_wrapper,
+            keeps_wrapper: table.has_first_mapping() && has_wrapper,
             plans: Plans::default(),
             wrappers: Wrappers::default(),
             unescaped: String::new(),

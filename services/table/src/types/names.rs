@@ -81,6 +81,11 @@ impl Content {
 }
 
 impl Schema {
+    /// Whether the table was made under version 1 of the mapping, by an earlier release.
+    pub fn has_first_mapping(&self) -> bool {
+        self.fields.iter().any(|field| field.source() == OFFSET && field.doc.as_deref() != Some(MAPPING_DOC))
+    }
+
     /// The id of the outermost column with this source.
     pub fn id_of(&self, source: &str) -> Option<i32> {
         self.fields.iter().find(|field| field.source() == source).map(|field| field.id)

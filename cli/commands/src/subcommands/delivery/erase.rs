@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 use tokio::time::{sleep, timeout};
 use weir_admin::finding::counted;
 use weir_admin::text::quantity;
-use weir_client::Client;
+use weir_client::{Client, utf16};
 use weir_delivery::api::{
     self, ApiError, EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, MAX_ERASED_KEYS, Status,
 };
@@ -107,11 +107,35 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
 
 fn read(path: &str) -> io::Result<Vec<String>> {
     let file: Box<dyn Read> = if path == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
-    let text = io::read_to_string(file.take(MAX_FILE_BYTES as u64 + 1))?;
-    if text.len() > MAX_FILE_BYTES {
+    let mut bytes = Vec::new();
+    file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
+    if bytes.len() > MAX_FILE_BYTES {
         return Err(io::Error::other(format!("it has more than {MAX_FILE_BYTES} bytes")));
     }
-    Ok(text.trim_start_matches('\u{feff}').lines().filter(|line| !line.is_empty()).map(str::to_owned).collect())
+    keys_in(&bytes).map_err(io::Error::other)
+}
+
+/// Reads a key from each line that is not blank. Rejects a line whose key would miss its rows for an invisible reason.
+fn keys_in(bytes: &[u8]) -> Result<Vec<String>, String> {
+    let text = utf16::decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
+    let mut keys = Vec::new();
+    for (number, line) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
+        // Files that were joined have a byte order mark in the middle.
+        let line = line.trim_start_matches('\u{feff}');
+        let key = line.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{200b}');
+        if key.contains(|letter: char| letter == char::REPLACEMENT_CHARACTER || letter.is_control() && letter != '\t') {
+            return Err(format!(
+                "line {number} is not text in UTF-8: save the file as UTF-8, or write bytes as \\x00ff"
+            ));
+        }
+        if key != line && !key.is_empty() {
+            return Err(format!(
+                "line {number} begins or ends with white space: remove it, or give that key with --key"
+            ));
+        }
+        keys.extend((!key.is_empty()).then(|| key.to_owned()));
+    }
+    Ok(keys)
 }
 
 /// Keeps `latest` up to date for as long as the erasure can go on without a command, and tells each new obstacle.

@@ -20,6 +20,7 @@ use weir_client::{Isolation, Metadata, OffsetSpec};
 use weir_json::{Json, Kind};
 use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
+use weir_table::change::comparable_key;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Rule;
 
@@ -124,6 +125,9 @@ impl Search {
             let id = format!("{}.{partition}.{}.{}", definition.topic_id, record.offset, record.timestamp);
             return Ok(record.value.is_some().then(|| Action::Create(place(id, None))));
         };
+        if matches!(self.job.settings.mask.key(), Rule::Within(_)) && comparable_key(&key).as_ref() == b"{}" {
+            return Err(BadRecord("the masked key has no field left, so all such records would share one id".into()));
+        }
         let string = entry.framing(Part::Key).and_then(|_| Json::parse(&key)?.as_str());
         let id = naming::id_of_key(string.as_deref().map_or(&key, str::as_bytes));
         let version = naming::version(definition.round_ms, record.offset - definition.start_of(partition).offset);

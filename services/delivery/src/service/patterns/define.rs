@@ -15,9 +15,8 @@ use crate::api::{Alter, Asked, Changed, Command, Create};
 use crate::halt::Halt;
 use crate::job::Definition;
 use crate::service::commands::{Session, failed, invalid, overtaken, refused};
-use crate::service::mask_rules::{self, Version};
-use crate::service::{targets, topic};
-use crate::settings::{Options, Settings, Target};
+use crate::service::{mask_rules, targets, topic};
+use crate::settings::{Options, Settings, Target, Version};
 use crate::tables;
 
 /// The most patterns of a cluster.
@@ -62,7 +61,7 @@ impl Session {
                 )));
             }
             new.store(transaction);
-            new.definition.keep_to_own_subjects(transaction);
+            new.definition.keep_to_own_subjects(transaction, true)?;
             Ok(())
         })
         .await?;
@@ -115,7 +114,8 @@ impl Session {
             let settings = Settings::parse(&old.name, &old.topic, &options).map_err(invalid)?;
             if let Ok(old_settings) = old.settings(host) {
                 let before = Version { options: &old.options, settings: &old_settings };
-                mask_rules::check_change(before, Version { options: &options, settings: &settings })
+                let has_decoded_keys = targets::key_forms(&self.node, old, &old_settings)?.has_decoded;
+                mask_rules::check_change(before, Version { options: &options, settings: &settings }, has_decoded_keys)
                     .map_err(invalid)?;
             }
             let is_selected = parent.options.matches_topic(&old.topic);

@@ -99,7 +99,7 @@ impl Discovery<'_> {
     fn hindrance(&self, pattern: &Definition) -> Option<Halt> {
         let Definition { name, owner, .. } = pattern;
         if let Some(cause) = identity::step_back(self.node, pattern) {
-            return Some(identity::stop_after_step_back(name, cause));
+            return Some(identity::stop_after_step_back(pattern, cause));
         }
         if !self.node.host.act_for(owner).may(Operation::Alter, Resource::Cluster) {
             return Some(Halt::wait(

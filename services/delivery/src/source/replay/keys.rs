@@ -28,7 +28,8 @@ impl<'a> Keys<'a> {
         settings: &'a Settings,
         caller: &'a dyn Caller,
     ) -> Result<Self, Halt> {
-        let decoder = Decoder::new(&definition.topic, settings, definition.takes_any_subject(&node.state)?);
+        let decoder =
+            Decoder::new(&definition.topic, settings, definition.takes_any_subject(&node.state)?.unwrap_or(true));
         Ok(Self { node, caller, decoder, mask: &settings.mask })
     }
 

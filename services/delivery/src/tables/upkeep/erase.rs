@@ -4,7 +4,7 @@
 //! 2. The manifests that name removed files are written again, since their bounds are values of removed rows. The snapshot
 //!    after that is the *cut*, and is stored with the erasure.
 //! 3. The fence is raised above the cut, so that no writer can commit an earlier file.
-//! 4. All snapshots before the cut expire, and all files from before it that no snapshot uses are deleted.
+//! 4. All snapshots before the cut expire, and all files from before it that no snapshot uses are deleted, also partial ones.
 
 use std::collections::HashSet;
 
@@ -17,7 +17,8 @@ use super::expire;
 use super::removal::Obstacle;
 use super::sweep::Sweeper;
 use crate::halt::Halt;
-use crate::job::Erasure;
+use crate::job::{Erasure, KeyForms};
+use crate::place;
 use crate::tables::ledger::Ledger;
 use crate::tables::table::{Outcome, Table};
 
@@ -40,11 +41,12 @@ pub(super) async fn once(table: &Table, sweeper: &mut Sweeper) -> Result<(), Hal
                 continue;
             }
             Some(cut) => {
-                let Some(remains) = delete_before(table, sweeper, cut).await? else {
+                let Some(mut remains) = delete_before(table, sweeper, cut).await? else {
                     erasure.amend(job, |it| it.set_cut(None, Vec::new())).await?;
                     continue;
                 };
                 job.step("table-erase-swept");
+                remains.extend(unknown_spellings(table, &erasure)?);
                 remains
             }
         };
@@ -53,6 +55,17 @@ pub(super) async fn once(table: &Table, sweeper: &mut Sweeper) -> Result<(), Hal
         tracing::info!(delivery = job.definition.name, erasure = erasure.status.number, rows, "an erasure has ended");
     }
     Ok(())
+}
+
+/// A sentence if the table may have the hash of a key in a spelling that the erasure has not tried.
+fn unknown_spellings(table: &Table, erasure: &Erasure) -> Result<Option<String>, Halt> {
+    let metadata = table.last_seen();
+    let forms = KeyForms::load(&table.job.node.state, Some(&KeyForms::key_of_table(metadata.table_uuid)))?;
+    // An earlier release has stored no templates.
+    let may_be_earlier = metadata.schema().has_first_mapping() && !erasure.status.unmatched.is_empty();
+    let sentence = "With --hash key, a key matches only in its producer's spelling, and not all spellings in this table \
+                    are known. Give the exact text of the key, with Kafka Connect's wrapper if it has one.";
+    Ok((erasure.needs_templates && (forms.lacks_templates || may_be_earlier)).then(|| sentence.to_owned()))
 }
 
 /// Returns the cut, and a sentence for each kind of file in it that may still hold the rows.
@@ -118,6 +131,8 @@ async fn delete_before(table: &Table, sweeper: &mut Sweeper, cut: i64) -> Result
     }
     table.job.step("table-erase-fenced");
     sweeper.release(table, expire::chosen(table, &|metadata| expirable(metadata, cut)).await?);
+    // This comes first, because an upload that finishes meanwhile leaves a file for the sweep.
+    place::remove_partial_uploads(&table.job.node, &table.store.folder).await?;
     let (metadata, foreign) = sweeper.sweep_now(table).await?;
     let foreign = foreign.map(|url| {
         format!("No snapshot uses {url:.300}, which Weir has not written. Delete such orphan files with your engine.")

@@ -3,6 +3,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use weir_admin::brokers::ask;
+use weir_client::Client;
+use weir_private::backups::{BackupAnswer, BackupRequest};
 use weir_protocol::clock::now_ms;
 use weir_table::iceberg::aging::{Times, Verdict};
 use weir_table::iceberg::inventory::LiveFile;
@@ -11,14 +14,12 @@ use weir_table::types::names;
 
 use super::removal::{self, Failure, Obstacle, Removal};
 use crate::halt::Halt;
-use crate::job::Definition;
+use crate::job::{Definition, Job};
 use crate::tables::table::Table;
 
 const DAY_MS: i64 = 86_400_000;
 /// Rows may outlive the retention by a quarter of it, and by this at most. A day's files are then dropped, not rewritten.
 const MAX_SLACK_MS: i64 = DAY_MS;
-/// The time after a step back of the cluster in which no row is removed. The retention may have been raised since.
-const HOLD_MS: i64 = DAY_MS;
 
 /// The manifests that have nothing to remove yet, by their URL. They never change, so each is read again only when it is due.
 #[derive(Default)]
@@ -36,9 +37,6 @@ impl Retention {
     pub(super) async fn once(&mut self, table: &Table, keep: Duration) -> Result<bool, Halt> {
         let store = &table.store;
         let now_ms = now_ms();
-        if is_held(&table.job.definition, table.job.node.host.copied_at_ms(), now_ms) {
-            return Ok(false);
-        }
         let keep_ms = keep.as_millis() as i64;
         let cutoff = (now_ms - keep_ms) * 1000;
         let slack = (keep_ms / 4).min(MAX_SLACK_MS) * 1000;
@@ -53,10 +51,15 @@ impl Retention {
                 continue;
             }
             let inventory = removal::inventory(store, &manifests, manifest, store.entries(manifest).await?).await?;
+            let verdict = |live: &LiveFile<'_>| Times::of(live.file, column).judge(cutoff, slack);
+            let is_due = inventory.files().into_iter().any(|live| !matches!(verdict(&live), Verdict::KeepUntil(_)));
+            if is_due && !may_remove(&table.job).await? {
+                return Ok(false);
+            }
             let mut removal = Removal::new(table, &base);
             let mut rest = Rest { until: i64::MAX, blocked: None };
             for live in inventory.files() {
-                let (until, outcome) = match Times::of(live.file, column).judge(cutoff, slack) {
+                let (until, outcome) = match verdict(&live) {
                     Verdict::KeepUntil(until) => (until, Ok(())),
                     Verdict::Drop => (cutoff + slack, removal.drop_file(&live).map_err(Failure::from)),
                     Verdict::Rewrite if removal.is_full() => (cutoff, Ok(())),
@@ -106,32 +109,24 @@ async fn rewrite(
 }
 
 /// The time before which rows are removed now, if any are.
-pub(in crate::tables) fn oldest_kept_ms(table: &Table) -> Option<i64> {
-    let now_ms = now_ms();
-    let keep = table.settings().keep_rows?;
-    (!is_held(&table.job.definition, table.job.node.host.copied_at_ms(), now_ms))
-        .then(|| now_ms - keep.as_millis() as i64)
+pub(in crate::tables) async fn oldest_kept_ms(table: &Table) -> Result<Option<i64>, Halt> {
+    let Some(keep) = table.settings().keep_rows else { return Ok(None) };
+    let oldest_ms = now_ms() - keep.as_millis() as i64;
+    Ok(may_remove(&table.job).await?.then_some(oldest_ms))
 }
 
-/// Whether the delivery was resumed after a restore, or its cluster started from a copy of a disk, within [`HOLD_MS`].
-fn is_held(definition: &Definition, copied_at_ms: Option<i64>, now_ms: i64) -> bool {
-    let resumed_ms = Some(definition.round_ms).filter(|_| definition.restores > 0);
-    resumed_ms.max(copied_at_ms).is_some_and(|since_ms| since_ms > definition.created_ms && now_ms < since_ms + HOLD_MS)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_row_is_removed_for_a_day_after_a_step_back() {
-        let held = |restores, round_ms, copied_at_ms| {
-            let definition = Definition { created_ms: 5, restores, round_ms, ..Definition::sample("a", "b") };
-            [10, DAY_MS + 10].map(|now_ms| is_held(&definition, copied_at_ms, now_ms))
-        };
-        assert_eq!(held(1, 10, None), [true, false]);
-        assert_eq!(held(0, 5, Some(10)), [true, false]);
-        assert_eq!(held(0, 10, None), [false, false], "a new start is no step back");
-        assert_eq!(held(1, 5, Some(4)), [false, false], "the delivery was created afterwards");
+/// Whether rows may be removed now. After a step back in time, `--keep-rows` may be older than the table, so the cluster's
+/// hold on deletions applies. A node that was frozen or cut off may not have heard of a later change yet.
+async fn may_remove(job: &Job) -> Result<bool, Halt> {
+    let Job { node, definition, .. } = job;
+    node.state.catch_up().await?;
+    if node.state.get(&Definition::key_of(&definition.name))?.as_ref() != Some(definition) {
+        return Ok(false);
     }
+    let question = BackupRequest::ResumeDeletions { dry_run: true };
+    let client = Client::connect(node.host.own_client()).await?;
+    let answer = ask(&client, node.host.node_id(), &question).await.map_err(|cause| {
+        Halt::wait(format_args!("the node does not tell whether deletions are on hold: {cause}"), "see `weir health`")
+    })?;
+    Ok(answer == BackupAnswer::Hold(None))
 }

@@ -1,0 +1,135 @@
+//! The forms in which a keyed target has got its keys, under `keys/TABLE_UUID` or `job/ID/keys`.
+//!
+//! A key replaces and deletes only the records whose key has the same form. So the first reading of a schema id is final:
+//! a schema that is registered later does not decode keys like those that were delivered as bytes. A form is stored before
+//! its first key is delivered, and a table's forms outlive its delivery.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::{Definition, Job};
+use crate::halt::Halt;
+use crate::settings::{Settings, Target};
+use crate::state::State;
+
+/// The most tags of keys that are bytes. Keys with so many are binary data, and no further tag is decoded.
+const MAX_BYTES_TAGS: usize = 1000;
+const MAX_TEMPLATES: usize = 8;
+const MAX_TEMPLATE_BYTES: usize = 16 << 10;
+
+/// The schema id in front of a key, and whether the key has the eight bytes of a long.
+pub(crate) type KeyTag = (i32, bool);
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(crate) struct KeyForms {
+    /// The tags whose schemas decode keys. The registry's schemas bound their number.
+    pub(crate) decoded: BTreeSet<KeyTag>,
+    /// The tags of keys that stay bytes.
+    pub(crate) bytes: BTreeSet<KeyTag>,
+    /// Whether a schema has decoded any key, also by a GUID or a header.
+    pub(crate) has_decoded: bool,
+    /// The [templates](weir_table::change::key_template) of the keys that were hashed as they were written.
+    pub(crate) templates: BTreeSet<String>,
+    /// Whether there were more templates, or a larger one.
+    pub(crate) lacks_templates: bool,
+}
+
+impl KeyForms {
+    /// The key in the state; `None` if the target's keys depend on no schema, or need not keep their form.
+    pub(crate) fn key(definition: &Definition, settings: &Settings, table: Option<Uuid>) -> Option<String> {
+        match settings.target {
+            _ if !settings.has_keys() => None,
+            Target::Table(_) => table.map(Self::key_of_table),
+            Target::Topic(_) if settings.mask.key().is_keep() => None,
+            _ => Some(definition.key("keys")),
+        }
+    }
+
+    pub(crate) fn key_of_table(table: Uuid) -> String {
+        format!("keys/{table}")
+    }
+
+    pub(crate) fn load(state: &State, key: Option<&str>) -> Result<Self, Halt> {
+        Ok(key.map_or(Ok(None), |key| state.get(key))?.unwrap_or_default())
+    }
+
+    /// Adds these forms to the stored ones, and returns all. Fails if another node has read a tag differently.
+    pub(crate) async fn store(&self, job: &Job, key: &str) -> Result<Self, Halt> {
+        let update = job.node.state.update(|transaction| {
+            job.confirm(transaction)?;
+            let old: Self = transaction.get(key)?.unwrap_or_default();
+            let conflict = || Halt::wait("a key schema was registered while keys were delivered", "wait a moment");
+            let new = old.with(self).ok_or_else(conflict)?;
+            if new != old {
+                transaction.put(key, &new);
+            }
+            Ok(new)
+        });
+        update.await
+    }
+
+    /// Whether keys with this tag are decoded; `None` if that is still open.
+    pub(crate) fn decodes(&self, tag: KeyTag) -> Option<bool> {
+        if self.decoded.contains(&tag) {
+            return Some(true);
+        }
+        (self.bytes.contains(&tag) || self.bytes.len() >= MAX_BYTES_TAGS).then_some(false)
+    }
+
+    /// Whether all keys are known to have been hashed as plain text or bytes, which have one spelling.
+    pub(crate) fn has_only_plain_keys(&self) -> bool {
+        !self.lacks_templates && self.templates.iter().eq([""])
+    }
+
+    /// `None` if `news` contradict these forms.
+    fn with(&self, news: &Self) -> Option<Self> {
+        if news.decoded.iter().any(|tag| self.decodes(*tag) == Some(false)) || !news.bytes.is_disjoint(&self.decoded) {
+            return None;
+        }
+        let mut all = self.clone();
+        all.decoded.extend(&news.decoded);
+        all.bytes.extend(news.bytes.difference(&self.bytes).take(MAX_BYTES_TAGS.saturating_sub(self.bytes.len())));
+        all.has_decoded |= news.has_decoded;
+        for template in news.templates.difference(&self.templates) {
+            if all.templates.len() < MAX_TEMPLATES && template.len() <= MAX_TEMPLATE_BYTES {
+                all.templates.insert(template.clone());
+            } else {
+                all.lacks_templates = true;
+            }
+        }
+        Some(all)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tags(decoded: &[i32], bytes: impl IntoIterator<Item = i32>) -> KeyForms {
+        let decoded = decoded.iter().map(|id| (*id, true)).collect();
+        KeyForms { decoded, bytes: bytes.into_iter().map(|id| (id, true)).collect(), ..KeyForms::default() }
+    }
+
+    #[test]
+    fn the_first_reading_of_a_tag_is_final() {
+        let first = tags(&[1], [2]);
+        assert_eq!([1, 2, 3].map(|id| first.decodes((id, true))), [Some(true), Some(false), None]);
+        assert_eq!(first.with(&tags(&[2], [])), None);
+        assert_eq!(first.with(&tags(&[], [1])), None);
+        let full = first.with(&tags(&[3], 4..5000)).unwrap();
+        assert_eq!(full.bytes.len(), MAX_BYTES_TAGS);
+        assert_eq!([3, 4999].map(|id| full.decodes((id, true))), [Some(true), Some(false)]);
+    }
+
+    #[test]
+    fn templates_beyond_the_limit_are_known_to_be_missing() {
+        let kept = |count: usize| {
+            let news = KeyForms { templates: (0..count).map(|n| " ".repeat(n)).collect(), ..KeyForms::default() };
+            let all = KeyForms::default().with(&news).unwrap();
+            (all.templates.len(), all.lacks_templates, all.has_only_plain_keys())
+        };
+        assert_eq!([0, 1, 8, 9].map(kept), [(0, false, false), (1, false, true), (8, false, false), (8, true, false)]);
+    }
+}
