@@ -147,6 +147,17 @@ def test_a_hashed_key_is_erased_in_each_spelling_and_from_partial_uploads(laptop
     assert (erasure["state"], erasure["code"]) == ("incomplete", 1) and "exact text of the key" in erasure["remarks"]
 
 
+def test_a_table_is_erased_after_its_topic_was_deleted(laptop):
+    feed = Feed(laptop)
+    feed.create()
+    kept = send(feed, ["ann", "bob"])[1:]
+    delivered(feed)
+    laptop.weir("topic", "delete", feed.topic, "--yes")
+    feed.shows("needs no erasure")
+    assert erase(feed, "--key", "ann")["state"] == "done"
+    verify(feed, kept)
+
+
 def test_a_file_of_keys_is_read_as_any_editor_saves_it_or_is_rejected(laptop, tmp_path):
     feed = Feed(laptop)
     feed.create()

@@ -126,6 +126,13 @@ def test_a_key_has_one_document_and_a_late_repetition_changes_nothing(laptop, se
     assert not has_letters(laptop, name)
 
 
+def test_the_null_of_kafka_connect_deletes_a_document(laptop, model):
+    nulls = [{"key": "a", "value": "null"}, {"key": "b", "value": '{"schema": null, "payload": null}'}]
+    name = deliver(laptop, [keyed("a", 1), keyed("b", 2), *nulls, keyed("c", 3)], "--opensearch", model.url)
+    holds(model, name, {"c": 3})
+    assert not has_letters(laptop, name)
+
+
 def test_a_bad_document_is_set_aside_and_its_neighbours_are_not(laptop, server):
     name = deliver(laptop, ['{"n": 1}', '{"n": "one"}', '{"_id": 1}', "[1]", "{", '{"n": 2}'], "--opensearch", server.url)
     causes = letters(laptop, name, 4)

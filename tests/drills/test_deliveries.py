@@ -31,7 +31,7 @@ def work(outlets, lost_letters=0):
 def restore(site, outlets, *flags):
     outlets.cluster.kill()
     outlets.cluster = site.start("--restore", *flags, settings=SETTINGS)
-    # The option may have been raised after the backup, so no row is removed for a day.
+    # The option may have been raised after the backup, so no row is removed during the hold on deletions.
     outlets.may_keep_old_rows = True
     eventually(lambda: outlets.stopped() == {MIRROR, HISTORY, COPY})
     assert not outlets.cluster.health().ok

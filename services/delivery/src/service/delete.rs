@@ -10,7 +10,7 @@ use weir_protocol::error_code::ErrorCode;
 use super::commands::{Session, invalid, overtaken, refused};
 use super::{identity, survey, topic};
 use crate::api::Changed;
-use crate::job::Definition;
+use crate::job::{Definition, Erasure};
 use crate::settings::Kind;
 use crate::{files, tables, topics};
 
@@ -49,6 +49,12 @@ impl Session {
             };
             notes.extend(published.await.err().map(|halt| format!("Its last files may be missing: {}.", halt.cause)));
             notes.push("Its files stay. A new delivery writes their records again, unless it has --from.".to_owned());
+        }
+        if Erasure::load(&self.node.state, definition).is_ok_and(|it| it.as_ref().is_some_and(Erasure::is_running)) {
+            notes.push(
+                "Its unfinished erasure is cancelled. Unless the table is purged, it may still have the rows."
+                    .to_owned(),
+            );
         }
         let key = Definition::key_of(&definition.name);
         self.change(&format!("deleted delivery {}", definition.name), &|transaction| {

@@ -18,7 +18,7 @@ const MAX_DELAY: Duration = Duration::from_secs(600);
 const RECENT: Duration = Duration::from_secs(3600);
 /// Time after its last dead letter for which a delivery that rejects most records is a problem.
 const REJECTING: Duration = Duration::from_secs(24 * 3600);
-const RECORDS_WAIT: &str = "Its records wait in the topic, for as long as retention keeps them.";
+const RECORDS_WAIT: &str = "Its undelivered records wait for as long as the topic keeps them.";
 
 pub(super) fn troubles(board: &Board, now_ms: i64) -> Vec<Trouble> {
     let mut troubles = board.shared_troubles.lock().clone();

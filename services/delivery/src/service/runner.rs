@@ -24,7 +24,9 @@ use super::board::{Slot, View};
 use super::member::Member;
 use super::{identity, topic};
 use crate::halt::Halt;
-use crate::job::{Definition, Node, Progress};
+use crate::job::{Definition, Job, Node, Progress};
+use crate::settings::Kind;
+use crate::tables;
 
 /// Time in which a job may finish up.
 const GRACE: Duration = Duration::from_secs(4);
@@ -97,6 +99,7 @@ impl Runner {
             tokio::select! {
                 () = next_order => {}
                 () = self.until_resized(definition, count) => {}
+                () = self.keep_table(definition), if count == Some(0) && has_table(definition) => {}
             }
         });
         let (mut member, mut is_over) = (Member::new(&*self.node.host, definition, &self.slot), false);
@@ -129,6 +132,25 @@ impl Runner {
         member.leave().await;
     }
 
+    /// Lets one node go on with the erasures and the retention of a table whose topic was deleted. Never resolves.
+    async fn keep_table(&self, definition: &Definition) {
+        let (_end, is_ending) = watch::channel(false);
+        loop {
+            let upkeep = async {
+                let tally = self.slot.tally.clone();
+                let job =
+                    Job::open(self.node.clone(), definition.clone(), [0].into(), tally, is_ending.clone()).await?;
+                tables::keep_up(&Arc::new(job)).await
+            };
+            if topic::is_first_broker(&self.client, &*self.node.host)
+                && let Err(halt) = Box::pin(identity::while_sole(&self.node, upkeep)).await
+            {
+                self.slot.tally.lock().fail(now_ms(), Some(0), halt);
+            }
+            sleep(TOPIC_INTERVAL).await;
+        }
+    }
+
     fn show(&self, definition: &Definition, partitions: &BTreeSet<i32>) {
         self.load_positions(definition, partitions);
         self.slot.tally.lock().recover_all();
@@ -153,10 +175,12 @@ impl Runner {
             match self.count_partitions(definition).await {
                 Some(count) if Some(count) != known => return,
                 // Without partitions no job runs that could tell.
-                Some(0) => self.slot.fail(Halt::wait(
-                    format_args!("the topic {} was deleted", definition.topic),
-                    format!("run `weir delivery delete {}`", definition.name),
-                )),
+                Some(0) => {
+                    let when =
+                        if has_table(definition) { ", once its table needs no erasure and no --keep-rows" } else { "" };
+                    let next = format!("run `weir delivery delete {}`{when}", definition.name);
+                    self.slot.fail(Halt::wait(format_args!("the topic {} was deleted", definition.topic), next));
+                }
                 _ => {}
             }
         }
@@ -206,6 +230,10 @@ impl Runner {
             self.slot.tally.lock().keep_news(&news);
         }
     }
+}
+
+fn has_table(definition: &Definition) -> bool {
+    definition.options.kind() == Ok(Kind::Table)
 }
 
 /// The partitions that this node reads. The node that is assigned partition 0 of a mirror reads all `count` of them.

@@ -59,6 +59,12 @@ pub(crate) async fn run(job: &Arc<Job>) -> Result<(), Halt> {
     }
 }
 
+/// Does only the upkeep, for a table whose topic was deleted.
+pub(crate) async fn keep_up(job: &Arc<Job>) -> Result<(), Halt> {
+    let Some(table) = claim::claim(job).await? else { return Ok(()) };
+    Err(Box::pin(upkeep::run(&table)).await)
+}
+
 /// Refuses a definition that cannot feed its table.
 pub(crate) async fn check(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<(), String> {
     claim::check(node, definition, settings).await.map_err(|halt| halt.to_string())

@@ -20,7 +20,7 @@ use weir_client::{Isolation, Metadata, OffsetSpec};
 use weir_json::{Json, Kind};
 use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
-use weir_table::change::comparable_key;
+use weir_table::change::{comparable_key, is_null};
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Rule;
 
@@ -71,7 +71,7 @@ impl Search {
         let Some(action) = self.action(partition, entry)? else { return Ok(()) };
         serde_json::to_writer(&mut *out, &action).expect("an action can be written to memory");
         out.push(b'\n');
-        if entry.record.value.is_some() {
+        if !matches!(action, Action::Delete(_)) {
             let value = entry.text(Part::Value, &self.job.settings.mask)?.unwrap_or_default();
             let document = Json::parse(&value).filter(|json| json.kind() == Kind::Object);
             document
@@ -132,7 +132,10 @@ impl Search {
         let id = naming::id_of_key(string.as_deref().map_or(&key, str::as_bytes));
         let version = naming::version(definition.round_ms, record.offset - definition.start_of(partition).offset);
         let place = place(id.into_owned(), (!self.have_keys_moved).then_some(version));
-        Ok(Some(if record.value.is_some() { Action::Index(place) } else { Action::Delete(place) }))
+        // Kafka Connect writes a delete as the text `null`, with or without its wrapper.
+        let may_be_json = entry.value_schema.is_none() && entry.format(Part::Value).may_be_object();
+        let is_delete = record.value.as_ref().is_none_or(|value| may_be_json && is_null(value));
+        Ok(Some(if is_delete { Action::Delete(place) } else { Action::Index(place) }))
     }
 }
 
