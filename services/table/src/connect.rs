@@ -38,7 +38,7 @@ pub(crate) fn unwrapped(text: &[u8]) -> Option<Json<'_>> {
 
 /// Whether a value is the text `null`, which `JsonConverter` writes for a tombstone, or a wrapper around it.
 #[inline]
-pub(crate) fn is_null(value: &[u8]) -> bool {
+pub fn is_null(value: &[u8]) -> bool {
     let value = value.trim_ascii();
     let Some(members) = value.strip_prefix(b"{").and_then(|rest| rest.strip_suffix(b"}")).map(<[u8]>::trim_ascii)
     else {

@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use weir_json::{Json, Kind};
 
-use super::json::unwrapped;
+use crate::connect::unwrapped;
 
 /// Deeper objects count as one value.
 const MAX_DEPTH: usize = 16;

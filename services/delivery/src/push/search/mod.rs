@@ -20,7 +20,8 @@ use weir_client::{Isolation, Metadata, OffsetSpec};
 use weir_json::{Json, Kind};
 use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
-use weir_table::change::{comparable_key, is_null};
+use weir_table::change::comparable_key;
+use weir_table::connect::is_null;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Rule;
 
