@@ -68,8 +68,7 @@ pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &F
         severity,
         what: format!("delivery {name} {what}"),
         effect: format!(
-            "The target lacks them until a redrive, and they expire with the retention of {dead_letters}. Dead letters \
-             in all: {}.",
+            "They wait for a redrive, and expire with the retention of {dead_letters}. Dead letters in all: {}.",
             progress.counts.dead_letters
         ),
         next: format!(

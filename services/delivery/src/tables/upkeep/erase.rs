@@ -62,9 +62,9 @@ fn unknown_spellings(table: &Table, erasure: &Erasure) -> Result<Option<String>,
     let metadata = table.last_seen();
     let forms = KeyForms::load(&table.job.node.state, Some(&KeyForms::key_of_table(metadata.table_uuid)))?;
     // An earlier release has stored no templates.
-    let may_be_earlier = metadata.schema().has_first_mapping() && !erasure.status.unmatched.is_empty();
+    let may_be_earlier = metadata.schema().has_first_mapping();
     let sentence = "With --hash key, a key matches only in its producer's spelling, and not all spellings in this table \
-                    are known. Give the exact text of the key, with Kafka Connect's wrapper if it has one.";
+                    are known. If the key had others, give the exact text of each, or its hash.";
     Ok((erasure.needs_templates && (forms.lacks_templates || may_be_earlier)).then(|| sentence.to_owned()))
 }
 
