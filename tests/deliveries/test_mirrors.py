@@ -178,6 +178,33 @@ def test_avro_keys_stay_the_same_when_they_are_widened(laptop):
     verify(feed, {0: "b", 2: "a"})
 
 
+def test_the_truncate_of_one_of_several_source_tables_removes_no_other_rows(laptop):
+    def event(op, table, number=None):
+        value = {"op": op, "after": number and {"id": number}, "source": {"connector": "postgresql", "table": table}}
+        return {"key": number and str(number), "value": json.dumps(value)}
+
+    feed = Feed(laptop, partitions=1)
+    laptop.produce(feed.topic, [event("c", "a", 1), event("c", "b", 2), event("t", "a"), event("c", "a", 3)])
+    laptop.weir("delivery", "create", f"{feed.topic}-mirror", "--topic", feed.topic, "--table", "--upsert", "--wait", "0s")
+    feed.count = 4
+    feed.create()
+    feed.wait()
+    assert sql(feed, f"SELECT after.id FROM {feed.name}_latest ORDER BY 1") == [(2,), (3,)]
+    rig.shows(laptop, f"{feed.topic}-mirror", '"stopped"', "truncate at offset 2 of partition 0")
+
+
+def test_a_bad_value_removes_its_row_and_a_key_that_cannot_be_read_stops_the_mirror(laptop):
+    feed = Feed(laptop, partitions=1)
+    tag = register(laptop, f"{feed.topic}-key", {"type": "record", "name": "Key", "fields": [{"name": "id", "type": "int"}]})
+    values = [(0, '{"id": 0, "v": "a"}'), (1, '{"id": 1, "v": "a"}'), (0, "broken")]
+    laptop.produce(feed.topic, [{"key": tag + bytes([2 * number]), "value": value} for number, value in values])
+    feed.count = len(values)
+    feed.create("--upsert", "--value-format", "json")
+    verify(feed, {1: "a"})
+    laptop.produce(feed.topic, [{"key": b"\2", "value": "{}", "headers": {"__key_schema_id": b"\0\0\1\0\0"}}])
+    feed.shows('"stopped"', "the key at offset 3")
+
+
 def test_a_table_either_appends_or_mirrors(laptop):
     for options, others, words in [([], ["--upsert"], "cannot become a mirror"), (["--upsert"], [], "needs --upsert")]:
         feed = Feed(laptop, partitions=1)

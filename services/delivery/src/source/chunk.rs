@@ -20,6 +20,7 @@ pub(crate) struct Chunk {
     /// The records that are already known to be bad. The target sends them.
     pub(crate) letters: Vec<Letter>,
     /// Records that were filtered out or have become letters; all of them for a mirror, where they still remove rows.
+    /// One that is too large for the memory has only its key.
     pub(crate) dropped: Vec<Entry>,
     /// The number of records that matched no filter.
     pub(crate) filtered: u64,

@@ -24,6 +24,8 @@ struct DecodedPart {
 /// The schemas for the entries of one chunk.
 pub(super) struct Framers {
     pub(super) framers: Vec<Framer>,
+    /// The offset of the first record whose key names a schema that cannot be used, and the cause.
+    pub(super) bad_key: Option<(i64, BadRecord)>,
     formats: [PartFormat; 2],
 }
 
@@ -48,7 +50,7 @@ impl Decoder {
         for DecodedPart { cache, subjects, is_masked } in &self.parts {
             framers.push(cache.framer_for(entries, |id| registry.find(owner, id, subjects, *is_masked)).await?);
         }
-        Ok(Framers { framers, formats: self.formats })
+        Ok(Framers { framers, bad_key: None, formats: self.formats })
     }
 }
 
@@ -59,7 +61,11 @@ impl Framers {
         // The key gets its schema before the value can fail, since a mirror still removes the row of that key.
         let mut is_undecoded = [false; 2];
         for framer in &mut self.framers {
-            is_undecoded[framer.part as usize] = framer.attach(entry, mask)?;
+            let attached = framer.attach(entry, mask);
+            if let (Part::Key, Err(cause), None) = (framer.part, &attached, &self.bad_key) {
+                self.bad_key = Some((entry.record.offset, cause.clone()));
+            }
+            is_undecoded[framer.part as usize] = attached?;
         }
         // An endpoint gets the bytes as they are, so nothing else would check them.
         for part in [Part::Key, Part::Value].into_iter().filter(|part| entry.format(*part) != PartFormat::Auto) {

@@ -7,6 +7,7 @@
 //! | file | owns |
 //! |---|---|
 //! | `chunk`, `piece` | the unit that a target gets; fetched batches, unpacked within a bound |
+//! | `large_record` | the key of a record that does not fit the memory |
 //! | `framing`, `decoder` | the schemas that records name; the formats and schemas of both parts |
 //! | `reader` | the decoder of a job, with the subjects and the forms of keys that earlier runs have settled |
 //! | `upgrade` | the checks of a delivery that an earlier release has created |
@@ -25,6 +26,7 @@ mod cursor;
 mod decoder;
 mod fetch;
 mod framing;
+mod large_record;
 mod leaders;
 mod piece;
 mod reader;

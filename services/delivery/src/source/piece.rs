@@ -8,9 +8,11 @@ use weir_protocol::messages::fetch_response::AbortedTransaction;
 use weir_protocol::records::{
     Aborts, BatchError, BatchHeader, Header, Record, RecordError, RecordSkim, RecordView, RecordViews, batch, batches,
 };
+use weir_schema::frame::KEY_HEADER;
 use weir_table::entry::Entry;
 
 use super::chunk::Chunk;
+use super::large_record::{self, Key};
 use crate::letters::Letter;
 use crate::position::Position;
 
@@ -168,6 +170,7 @@ impl Filling<'_> {
     /// Adds copies of records, and decompresses only one at a time. Returns whether all fitted.
     fn stream(&mut self, batch: &[u8]) -> Result<bool, RecordError> {
         let mut skim = RecordSkim::new(batch, i32::MAX as usize)?.with_max_window_bytes(self.room.record_bytes);
+        let mut index = 0;
         while !self.is_full() {
             let Some(record) = skim.next_shown(|view| self.add(view, Bytes::copy_from_slice)).transpose()? else {
                 return Ok(true);
@@ -175,8 +178,10 @@ impl Filling<'_> {
             let offset = self.header.base_offset.saturating_add(record.offset_delta.into());
             // A record that was shown has moved the position.
             if offset >= self.chunk.next.offset {
-                self.refuse(offset, record.timestamp);
+                let key = large_record::key(&self.header, batch, index, self.room.record_bytes);
+                self.refuse(offset, record.timestamp, key);
             }
+            index += 1;
         }
         Ok(false)
     }
@@ -195,7 +200,10 @@ impl Filling<'_> {
         let headers = view.headers().map(|(name, value)| size_of::<Header>() + name.len() + length(value));
         let content_bytes = length(view.key) + length(view.value) + headers.sum::<usize>();
         if content_bytes > self.room.record_bytes {
-            return self.refuse(offset, timestamp);
+            let header = view.headers().filter(|(name, _)| *name == KEY_HEADER.as_bytes()).last();
+            let header = header.map(|(name, value)| (own(name), value.map(&own)));
+            let key = view.key.filter(|key| key.len() <= self.room.record_bytes);
+            return self.refuse(offset, timestamp, key.map(|key| Key { bytes: own(key), header }));
         }
         let mut headers = Vec::with_capacity(view.headers_count());
         headers.extend(view.headers().map(|(name, value)| (own(name), value.map(&own))));
@@ -204,7 +212,12 @@ impl Filling<'_> {
         self.pass(offset, size_of::<Entry>() + content_bytes);
     }
 
-    fn refuse(&mut self, offset: i64, timestamp: i64) {
+    fn refuse(&mut self, offset: i64, timestamp: i64, key: Option<Key>) {
+        if let Some(Key { bytes, header }) = key {
+            let record = Record { offset, timestamp, key: Some(bytes), value: None, headers: Vec::from_iter(header) };
+            self.chunk.size_bytes +=
+                self.chunk.dropped.push_mut(Entry::new(record, self.header.timestamp_type())).size_bytes();
+        }
         let cause =
             format!("the record takes more than {} bytes of memory: see delivery.memory.bytes", self.room.record_bytes);
         let letter = Letter::without_copy(self.chunk.partition, offset, timestamp, cause);

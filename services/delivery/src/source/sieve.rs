@@ -38,23 +38,37 @@ impl Sieve {
     /// Returns the next chunk, and the rest of the piece.
     pub(super) async fn next_chunk(self: Arc<Self>, piece: Piece) -> Result<(Chunk, Piece), Halt> {
         let (node, partition, offset) = (self.job.node.clone(), piece.partition, piece.position.offset);
-        let (chunk, piece) = self.unpack(piece).await.map_err(|error| {
+        let (mut chunk, piece) = self.unpack(piece).await.map_err(|error| {
             let topic = &self.job.definition.topic;
             Halt::wait(format!("{topic}-{partition} is damaged at offset {offset}: {error}"), "see `weir health`")
         })?;
+        // A mirror also needs the schemas of the keys of records that are too large.
+        let is_mirror = self.job.definition.is_mirror();
+        let count = chunk.entries.len();
+        chunk.entries.extend(chunk.dropped.drain(..).filter(|_| is_mirror));
         if chunk.entries.is_empty() {
             return Ok((chunk, piece));
         }
         let open = || Box::pin(async { Reader::open(&self.job, &chunk).await.map(Arc::new) });
         let reader = self.reader.get_or_try_init(open).await?.clone();
         let mut framers = reader.framers(&chunk.entries).await?;
+        chunk.dropped = chunk.entries.split_off(count);
+        let origin = chunk.origin();
         let is_small = chunk.size_bytes <= INLINE_BYTES;
         let shared = reader.clone();
         let sift = move || {
             let chunk = self.sift(chunk, &mut framers);
-            (shared.new_forms(&framers, &chunk.entries), chunk)
+            (shared.new_forms(&framers, &chunk.entries), chunk, framers.bad_key)
         };
-        let (new_forms, chunk) = if is_small { sift() } else { node.compute(sift).await };
+        let (new_forms, chunk, bad_key) = if is_small { sift() } else { node.compute(sift).await };
+        if let Some((offset, cause)) = bad_key.filter(|_| is_mirror) {
+            return Err(Halt::stop(
+                format!(
+                    "the key at offset {offset} of partition {origin} cannot be read, so its row would stay outdated ({cause})"
+                ),
+                "restore that schema or name its subject with --schema-subject, and resume; or mirror a new snapshot",
+            ));
+        }
         reader.remember(&new_forms).await?;
         Ok((chunk, piece))
     }
@@ -84,6 +98,10 @@ impl Sieve {
         let matches = self.job.matches.of(chunk.partition);
         let count = chunk.entries.len();
         let is_mirror = self.job.definition.is_mirror();
+        for entry in &mut chunk.dropped {
+            // The record has its letter, and `framers` notes a bad key.
+            let _ = framers.attach(entry, &self.job.settings.mask);
+        }
         chunk.entries.retain_mut(|entry| {
             match self.passes(entry, framers, matches) {
                 Ok(true) => return true,

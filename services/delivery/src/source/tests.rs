@@ -72,6 +72,23 @@ fn a_record_beyond_the_memory_becomes_a_letter_and_its_neighbours_pass() {
 }
 
 #[test]
+fn a_record_beyond_the_memory_still_tells_its_key() {
+    let header = (Bytes::from(weir_schema::frame::KEY_HEADER), Some(Bytes::from("id")));
+    let large = |offset: i64| Record {
+        key: Some(format!("k{offset}").into()),
+        headers: vec![("other".into(), Some(vec![0; 999].into())), header.clone()],
+        ..record(offset, &vec![0; 600_000])
+    };
+    let records = [record(0, b"a"), large(1), Record { key: None, ..large(2) }, large(200)];
+    for codec in [Codec::None, Codec::Zstd] {
+        let chunks = chunks(piece(0, batch(codec, &records), 201));
+        let found = chunks.iter().flat_map(|chunk| &chunk.dropped).map(|entry| entry.record.clone());
+        let expected = [1, 200].map(|offset| Record { value: None, headers: vec![header.clone()], ..large(offset) });
+        assert_eq!(Vec::from_iter(found), expected);
+    }
+}
+
+#[test]
 fn damage_is_an_error_after_the_records_before_it() {
     let mut bytes = [0, 1].map(|offset| batch(Codec::None, &[record(offset, b"a")])).concat();
     *bytes.last_mut().unwrap() ^= 1;

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use memchr::memmem::Finder;
 use weir_json::{Json, Kind};
 
-use super::{Action, Fields, action_of};
+use super::{Action, Fields, action_of, sources};
 use crate::connect::{is_null, unwrapped};
 use crate::debezium::{AFTER, Outline};
 
@@ -36,9 +36,12 @@ fn fields_of(json: Json<'_>) -> Fields {
             AFTER => fields.has_after = value.kind() != Kind::Null,
             "source" => {
                 for (name, value) in value.members() {
-                    match name.text() {
-                        r#""connector""# => outline.has_connector = true,
-                        r#""lsn""# => fields.lsn = value.text().parse().ok(),
+                    match name.text().trim_matches('"') {
+                        "connector" => outline.has_connector = true,
+                        "lsn" => fields.lsn = value.text().parse().ok(),
+                        name if sources::NAMES.contains(&name) => {
+                            fields.table.add(value.as_str().unwrap_or_default().as_bytes());
+                        }
                         _ => {}
                     }
                 }

@@ -1,11 +1,13 @@
 //! The one form of a key, which is a mirror's `_key` and the identity of its row. It is a format.
 //!
 //! The key is decoded, and loses Connect's wrapper. An object of JSON loses its spaces and needless escapes, and its members
-//! are sorted by name. So a key stays the same when its schema or its converter changes. A hash of the whole key covers that form.
+//! are sorted by name. A decimal field is a number without trailing zeros, and bytes are base64.
+//! So a key stays the same when its schema or its converter changes. A hash of the whole key covers that form.
 
 use weir_json::{Json, Kind, write_string};
 
-use crate::connect::unwrapped;
+use super::key_fields::KeyFields;
+use crate::connect::Wrapper;
 use crate::entry::{BadRecord, Entry, Part};
 use crate::mask::{Mask, Rule};
 use crate::rows::readable;
@@ -22,13 +24,15 @@ pub fn write_key(entry: &Entry, mask: &Mask, out: &mut Vec<u8>) -> Result<(), Ba
     let masked = entry.text(Part::Key, mask)?;
     let text = if is_hashed { entry.unmasked_text(Part::Key)? } else { masked }.ok_or_else(missing)?;
     let is_json = entry.is_json(Part::Key) || text.starts_with(b"{");
-    let mut key = match is_json.then(|| unwrapped(&text)).flatten() {
+    let written = is_json.then(|| Json::parse(&text)).flatten();
+    let wrapper = written.and_then(Wrapper::of);
+    let mut key = match wrapper.map(|wrapper| wrapper.payload).or(written) {
         None => text.clone(),
         Some(json) if json.kind() == Kind::Null => return Err(missing()),
         Some(json) if let Some(string) = json.as_str() => string.into_owned().into(),
         Some(json) => {
             let mut canonical = Vec::with_capacity(json.text().len());
-            write_canonical(json, 0, &mut canonical);
+            write_canonical(json, &KeyFields::of(entry.framing(Part::Key), wrapper), 0, &mut canonical);
             canonical.into()
         }
     };
@@ -39,21 +43,26 @@ pub fn write_key(entry: &Entry, mask: &Mask, out: &mut Vec<u8>) -> Result<(), Ba
     Ok(())
 }
 
-fn write_canonical(json: Json<'_>, depth: usize, out: &mut Vec<u8>) {
+fn write_canonical(json: Json<'_>, fields: &KeyFields<'_>, depth: usize, out: &mut Vec<u8>) {
     match json.kind() {
         Kind::String if json.text().contains('\\') => match json.as_str() {
             Some(string) => write_string(&string, out),
             None => json.write(out),
         },
+        Kind::Number if depth > 0 && json.text().contains('.') && !json.text().contains(['e', 'E']) => {
+            out.extend_from_slice(json.text().trim_end_matches('0').trim_end_matches('.').as_bytes());
+        }
         Kind::Object if depth < MAX_DEPTH => {
             let mut members: Vec<_> = json.members().collect();
             members.sort_by_key(|(name, _)| name.as_str());
             out.push(b'{');
             for (index, (name, value)) in members.into_iter().enumerate() {
                 out.extend((index > 0).then_some(b','));
-                write_canonical(name, depth, out);
+                write_canonical(name, fields, depth, out);
                 out.push(b':');
-                write_canonical(value, depth + 1, out);
+                let decoded = (depth == 0).then(|| fields.decoded(name, value)).flatten();
+                let value = decoded.as_ref().and_then(|text| Json::parse(text.as_bytes())).unwrap_or(value);
+                write_canonical(value, fields, depth + 1, out);
             }
             out.push(b'}');
         }
@@ -61,7 +70,7 @@ fn write_canonical(json: Json<'_>, depth: usize, out: &mut Vec<u8>) {
             out.push(b'[');
             for (index, item) in json.items().enumerate() {
                 out.extend((index > 0).then_some(b','));
-                write_canonical(item, depth + 1, out);
+                write_canonical(item, fields, depth + 1, out);
             }
             out.push(b']');
         }

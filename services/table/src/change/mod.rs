@@ -2,16 +2,19 @@
 //!
 //! | file | owns |
 //! |---|---|
-//! | `key` | the one form of a key |
+//! | `key`, `key_fields` | the one form of a key; its decimals and bytes |
 //! | `lookup`, `spelling` | the comparison of a key that a user names with those of rows; its texts before a hash |
 //! | `json`, `typed` | the fields of a change event in JSON; in Avro and Protobuf |
+//! | `sources` | whether the events come from several source tables |
 //! | `toast` | the placeholder for a value that PostgreSQL has not sent |
 //!
 //! Values are classified unmasked. A value that is no change event is the new row of its key.
 
 mod json;
 mod key;
+mod key_fields;
 mod lookup;
+mod sources;
 mod spelling;
 #[cfg(test)]
 mod tests;
@@ -24,6 +27,8 @@ use weir_schema::Format;
 pub use self::json::action_in;
 pub use self::key::write_key;
 pub use self::lookup::{comparable_key, forms_of_key, has_one_spelling, key_forms};
+pub use self::sources::SourceTables;
+use self::sources::TableId;
 pub use self::spelling::key_template;
 pub use self::toast::unchanged_fields;
 use self::typed::Layouts;
@@ -74,12 +79,15 @@ struct Fields {
     ts_ms: Option<i64>,
     ts_us: Option<i64>,
     lsn: Option<i64>,
+    table: TableId,
 }
 
 /// Classifies the records of one topic.
 #[derive(Default)]
 pub struct Classifier {
     layouts: Layouts,
+    /// The source tables of the events that it has classified.
+    pub sources: SourceTables,
 }
 
 impl Classifier {
@@ -100,7 +108,11 @@ impl Classifier {
         } else {
             Ok(fields.action())
         };
-        (action, fields.stamp(entry.record.timestamp))
+        let stamp = fields.stamp(entry.record.timestamp);
+        if fields.op != Some(Action::Ignore) {
+            self.sources.note(fields.table, stamp.micros);
+        }
+        (action, stamp)
     }
 }
 

@@ -147,3 +147,63 @@ fn a_key_is_the_same_under_every_schema_and_converter() {
     assert_eq!(others.map(|it| key(&it, &Mask::default()).unwrap()), ["a b", "a b", r"\x00ff", "{a"]);
     assert!(key(&wrapped("null"), &Mask::default()).unwrap_err().0.contains("no key"));
 }
+
+#[test]
+fn a_decimal_or_binary_key_is_the_same_under_every_scale_and_converter() {
+    let connect = |kind: &str, value: &str| {
+        let schema = format!(r#"{{"type":"struct","fields":[{{{kind},"field":"id"}}]}}"#);
+        plain(format!(r#"{{"schema":{schema},"payload":{{"id":{value}}}}}"#).as_bytes())
+    };
+    let scaled = |scale: u8, value| {
+        let name = "org.apache.kafka.connect.data.Decimal";
+        connect(&format!(r#""type":"bytes","name":"{name}","parameters":{{"scale":"{scale}"}}"#), value)
+    };
+    let avro = |kind: &str, value: &str| {
+        let schema = format!(r#"{{"type":"record","name":"K","fields":[{{"name":"id","type":{kind}}}]}}"#);
+        encoded(Format::Avro, &schema, &format!(r#"{{"id":{value}}}"#))
+    };
+    let protobuf = |kind: &str, value: &str| {
+        let schema =
+            format!("syntax = 'proto3'; import 'confluent/type/decimal.proto'; message K {{ {kind} id = 1; }}");
+        encoded(Format::Protobuf, &schema, &format!(r#"{{"id":{value}}}"#))
+    };
+    for (entry, expected) in [
+        (scaled(2, r#""ZA==""#), "1"),
+        (scaled(4, r#""JxA=""#), "1"),
+        (scaled(4, r#""ZA==""#), "0.01"),
+        (scaled(0, r#""ZA==""#), "100"),
+        (scaled(2, "1.00"), "1"),
+        (
+            connect(
+                r#""type":"struct","name":"io.debezium.data.VariableScaleDecimal""#,
+                r#"{"scale":1,"value":"ZA=="}"#,
+            ),
+            "10",
+        ),
+        (avro(r#"{"type":"bytes","logicalType":"decimal","precision":9,"scale":4}"#, "1"), "1"),
+        (protobuf("confluent.type.Decimal", r#"{"value":"JxA=","scale":4}"#), "1"),
+        (connect(r#""type":"bytes""#, r#""/wc=""#), r#""/wc=""#),
+        (avro(r#""bytes""#, r#""\u00ff\u0007""#), r#""/wc=""#),
+        (protobuf("bytes", r#""/wc=""#), r#""/wc=""#),
+        (avro(r#""string""#, r#""1.0""#), r#""1.0""#),
+    ] {
+        assert_eq!(key(&entry, &Mask::default()).unwrap(), format!(r#"{{"id":{expected}}}"#));
+    }
+}
+
+#[test]
+fn several_source_tables_count_from_the_first_event_of_the_second() {
+    let schema = r#"{"type":"record","name":"E","fields":[{"name":"op","type":"string"},{"name":"ts_us","type":"long"},
+        {"name":"source","type":{"type":"record","name":"S","fields":[{"name":"connector","type":"string"},
+        {"name":"table","type":"string"}]}}]}"#;
+    let mut classifier = Classifier::default();
+    let mut since = |op: &str, table: &str, micros: i64| {
+        let event = format!(r#"{{"op":"{op}","ts_us":{micros},"source":{{"connector":"c","table":"{table}"}}}}"#);
+        for mut entry in [plain(event.as_bytes()), encoded(Format::Avro, schema, &event)] {
+            classifier.classify(&mut entry).0.unwrap();
+        }
+        (0..100).find(|micros| classifier.sources.are_several_at(*micros))
+    };
+    let events = [("d", "a", 10), ("m", "x", 11), ("d", "a", 12), ("t", "b", 30), ("d", "c", 40), ("d", "c", 20)];
+    assert_eq!(events.map(|(op, table, at)| since(op, table, at)), [None, None, None, Some(30), Some(30), Some(20)]);
+}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use weir_schema::shape::{ROOT, Shape, Sink, Value, Wanted};
 use weir_schema::{BadPayload, Schema, Walker};
 
-use super::{Fields, action_of};
+use super::{Fields, action_of, sources};
 use crate::debezium;
 use crate::entry::Framing;
 
@@ -22,6 +22,7 @@ enum Role {
     Millis,
     Micros,
     Lsn,
+    Table,
     Deleted,
     UnwrappedOp,
 }
@@ -61,14 +62,16 @@ fn roles(shapes: &[Shape]) -> Option<Vec<Role>> {
     let field = |name: &str| debezium::field(shapes, ROOT, name);
     let of_source = |name: &str| debezium::field(shapes, field("source")?, name);
     let found = if debezium::is_envelope(shapes) {
-        vec![
+        let mut found = vec![
             (field("op"), Role::Op),
             (field(debezium::AFTER), Role::After),
             (field("ts_ms"), Role::Millis),
             (field("ts_us"), Role::Micros),
             (field("source"), Role::Outer),
             (of_source("lsn"), Role::Lsn),
-        ]
+        ];
+        found.extend(sources::NAMES.map(|name| (of_source(name), Role::Table)));
+        found
     } else {
         vec![(field("__deleted"), Role::Deleted), (field("__op"), Role::UnwrappedOp)]
     };
@@ -98,6 +101,7 @@ impl Sink for Reader<'_> {
             (Role::Millis, Value::Integer(time)) => fields.ts_ms = Some(time),
             (Role::Micros, Value::Integer(time)) => fields.ts_us = Some(time),
             (Role::Lsn, Value::Integer(lsn)) => fields.lsn = Some(lsn),
+            (Role::Table, Value::Text(name)) => fields.table.add(name),
             (Role::Deleted, Value::Text(b"true") | Value::Boolean(true)) | (Role::UnwrappedOp, Value::Text(b"d")) => {
                 fields.is_deleted = true;
             }

@@ -29,7 +29,7 @@ const MAX_SCALE: u32 = 1000;
 
 /// The way in which JSON holds bytes.
 #[derive(Clone, Copy)]
-pub(super) enum Encoding {
+pub(crate) enum Encoding {
     Base64,
     /// Avro's: a character for each byte.
     Latin1,
@@ -142,7 +142,7 @@ fn nanos_of(time: Json<'_>) -> Option<i64> {
 }
 
 /// The number in the bytes of a decimal, or in a struct with such bytes and their scale.
-fn decimal(value: Json<'_>, scale: Option<i32>, encoding: Encoding) -> Option<String> {
+pub(crate) fn decimal(value: Json<'_>, scale: Option<i32>, encoding: Encoding) -> Option<String> {
     let (digits, scale) = match value.kind() {
         JsonKind::Object => (value.get("value")?, part(value, "scale")?),
         _ => (value, scale?),

@@ -7,6 +7,8 @@ use crate::types::{Primitive, names};
 
 const DOUBLE: Kind = Kind::Primitive(Primitive::Double);
 const LONG: Kind = Kind::Primitive(Primitive::Long);
+/// The scale that is advised for a decimal column which has missed a fraction.
+const ADVISED_SCALE: u8 = 18;
 
 /// One such value. `found` is the type that a new column would get for it.
 #[derive(Clone, Copy)]
@@ -122,6 +124,11 @@ impl Count {
     /// A type that holds the values of the column `has` as well as the others.
     fn wanted(&self, has: Kind) -> Kind {
         match self.found[..] {
+            // A double would round an amount.
+            [(DOUBLE, _)] if let Kind::Primitive(Primitive::Decimal { scale: scale @ 1.., .. }) = has => {
+                let wider = Primitive::Decimal { precision: Primitive::MAX_PRECISION, scale: ADVISED_SCALE };
+                Kind::Primitive(if scale < ADVISED_SCALE { wider } else { Primitive::String })
+            }
             [(found, _)] if found != has && is_number(found) && is_number(has) => found,
             _ if self.found.iter().all(|(kind, _)| kind.primitive().is_some()) && has.primitive().is_some() => {
                 Kind::Primitive(Primitive::String)

@@ -59,6 +59,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+pub(crate) use self::convert::{Encoding, decimal};
 pub use self::misfits::Fit;
 use self::misfits::Misfits;
 use self::ours::Ours;

@@ -34,9 +34,12 @@ pub(super) fn newest_rows(view: &str, columns: &[Field]) -> String {
         number(&["ts_us"]),
         number(&["source", "lsn"])
     );
+    // A truncate concerns only its own source table.
+    let table = ["db", "schema", "table"].map(|name| field(&["source", name]).unwrap_or_else(|| "NULL".to_owned()));
+    let table = format!("concat_ws('.', {})", table.join(", "));
     // The names have spaces, which no column of a field has.
     format!(
-        r#"FROM ({newest}) ANTI JOIN (SELECT {PARTITION} AS "t p", {OFFSET} AS "t o", {stamp} AS "t s" FROM {view} WHERE {op}::VARCHAR = 't') ON CASE WHEN {PARTITION} = "t p" THEN {OFFSET} <= "t o" ELSE {stamp} < "t s" END"#
+        r#"FROM ({newest}) ANTI JOIN (SELECT {PARTITION} AS "t p", {OFFSET} AS "t o", {stamp} AS "t s", {table} AS "t t" FROM {view} WHERE {op}::VARCHAR = 't') ON {table} = "t t" AND CASE WHEN {PARTITION} = "t p" THEN {OFFSET} <= "t o" ELSE {stamp} < "t s" END"#
     )
 }
 

@@ -208,7 +208,8 @@ impl Selector<'_> {
         }
         let mut scan = log.scan(from.into_iter().map(|(partition, from)| (partition, from..i64::MAX)));
         while let Some(chunk) = scan.next().await? {
-            let mut records: Vec<_> = chunk.entries.into_iter().map(|entry| entry.record).collect();
+            let mut records: Vec<_> =
+                chunk.entries.into_iter().chain(chunk.dropped).map(|entry| entry.record).collect();
             if let Some(keys) = &keys {
                 keys.canonicalize(&mut records).await?;
             }

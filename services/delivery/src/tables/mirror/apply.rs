@@ -10,7 +10,7 @@ use weir_table::iceberg::DataFile;
 use weir_table::iceberg::inventory::LiveFile;
 use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::Change;
-use weir_table::mirror::{Changes, Join};
+use weir_table::mirror::{Changes, Join, Truncate};
 use weir_table::parquet::{RowSet, write_deletes};
 
 use super::cache::no_scratch;
@@ -78,10 +78,20 @@ impl Mirror<'_> {
         let table = self.table;
         let node = &table.job.node;
         let inventory = self.cache.inventory(head).await?;
-        let MirrorState { truncate, tombstones } = head.ledger.mirror.clone().unwrap_or_default();
+        let MirrorState { truncate, tombstones, mut sources } = head.ledger.mirror.clone().unwrap_or_default();
         let indexer = self.cache.indexer.clone();
         let changes = changes.clone();
         let mut join = node.compute(move || Join::new(changes, &indexer, truncate)).await;
+        sources.merge(&self.sources);
+        if let Some(Truncate(origin)) = join.truncate().filter(|it| sources.are_several_at(it.0.stamp.micros)) {
+            let place = format!("offset {} of partition {}", origin.offset, origin.partition);
+            return Err(Halt::stop(
+                format!(
+                    "the truncate at {place} concerns one of several source tables, whose rows cannot be told apart"
+                ),
+                "set skipped.operations=t in the connector, create a new mirror with --from end, and take a new snapshot",
+            ));
+        }
         let mut edit = Edit { added: files.to_vec(), ..Edit::default() };
 
         if !join.is_idle() {
@@ -111,7 +121,10 @@ impl Mirror<'_> {
         edit.send(&table.store).await?;
         let truncate = join.truncate();
         let tombstones = self.next_tombstones(&head.metadata, join, tombstones, horizon_micros).await?;
-        Ok((inventory.change(&head.metadata, edit.added, edit.removed, false), MirrorState { truncate, tombstones }))
+        Ok((
+            inventory.change(&head.metadata, edit.added, edit.removed, false),
+            MirrorState { truncate, tombstones, sources },
+        ))
     }
 
     /// Adds the delete file for the `removed` rows of a file, of which others are `deleted` already.

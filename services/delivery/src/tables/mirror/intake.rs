@@ -24,7 +24,7 @@ pub(in crate::tables) struct Intake {
     /// The records with unchanged fields, by partition and offset. Each may still become a dead letter.
     pub(super) incomplete: BTreeMap<(i32, i64), Record>,
     incomplete_bytes: usize,
-    classifier: Classifier,
+    pub(super) classifier: Classifier,
     mask: Mask,
     /// The key of the present record.
     key: Vec<u8>,

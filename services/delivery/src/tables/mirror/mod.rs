@@ -26,6 +26,7 @@ mod tombstones;
 use std::collections::{BTreeMap, HashSet};
 
 use tokio::time::Instant;
+use weir_table::change::SourceTables;
 
 use self::cache::Cache;
 pub(super) use self::intake::Intake;
@@ -40,6 +41,8 @@ pub(super) struct Mirror<'a> {
     cache: Cache<'a>,
     /// The time of the last change that was read from each partition, in microseconds.
     times: BTreeMap<i32, i64>,
+    /// The source tables of the events that the job has read.
+    sources: SourceTables,
     last_flush: Instant,
     /// Whether the last flush has left records unread.
     is_behind: bool,
@@ -56,6 +59,7 @@ impl<'a> Mirror<'a> {
             table,
             cache: Cache::open(table)?,
             times: BTreeMap::new(),
+            sources: SourceTables::default(),
             last_flush: Instant::now(),
             is_behind: false,
             settled: None,

@@ -46,7 +46,8 @@ impl Mirror<'_> {
     ) -> Result<Option<Staged>, Halt> {
         let table = self.table;
         let node = &table.job.node;
-        let Intake { mut changes, behind, incomplete, .. } = intake;
+        let Intake { mut changes, behind, incomplete, classifier, .. } = intake;
+        self.sources.merge(&classifier.sources);
         changes.is_redrive = table.job.redrive.is_some();
         self.times.extend(changes.times());
         self.is_behind = !behind.is_empty();

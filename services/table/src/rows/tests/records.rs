@@ -121,3 +121,11 @@ fn periods_are_rounded_down_and_share_their_columns_and_a_wild_time_is_null() {
         assert!(assembled(&schema, &batches[0]).iter().all(|row| row[names::TIMESTAMP].is_null()));
     }
 }
+
+#[test]
+fn the_advice_for_a_decimal_column_is_no_double() {
+    let declared = Declared::parse(&["p=decimal(10,2)".to_owned()]).unwrap();
+    let mut rows = Table { declared, ..Table::default() }.rows();
+    rows.push_in(None, 0, &plain(r#"{"p":1.2345}"#)).unwrap();
+    assert_eq!(rows.fits()["p"].wanted.as_deref(), Some("decimal(38, 18)"));
+}
