@@ -144,7 +144,7 @@ def test_a_hashed_key_is_erased_in_each_spelling_and_from_partial_uploads(laptop
     send(feed, [wrapped({"id": 1}, id=f"type{n}") for n in range(9)])
     delivered(feed)
     erasure = erase(feed, "--key", '{"id": 1}')
-    assert (erasure["state"], erasure["code"]) == ("incomplete", 1) and "exact text of the key" in erasure["remarks"]
+    assert (erasure["state"], erasure["code"]) == ("incomplete", 1) and "give the exact text" in erasure["remarks"]
 
 
 def test_a_table_is_erased_after_its_topic_was_deleted(laptop):
