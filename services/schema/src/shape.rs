@@ -92,12 +92,55 @@ pub enum Value<'a> {
     Integer(i64),
     /// A float or a double.
     Real(f64),
-    /// The digits of a decimal, without its point; or the microseconds of a time that 64 bits cannot hold.
+    /// The digits of a decimal, without its point.
     Decimal(i128),
     /// Valid UTF-8.
     Text(&'a [u8]),
     /// Any bytes.
     Bytes(&'a [u8]),
+}
+
+/// A date or a time as a payload has it.
+#[derive(Clone, Copy, Debug)]
+pub enum Time {
+    /// Days or microseconds, as its form says.
+    Plain(i64),
+    /// Milliseconds.
+    Millis(i64),
+    /// Nanoseconds.
+    Nanos(i64),
+    /// Protobuf's `Timestamp`.
+    Parts {
+        /// The seconds since 1970.
+        seconds: i64,
+        /// The nanoseconds after them.
+        nanos: i32,
+    },
+}
+
+impl Time {
+    /// The integer of its form, rounded down, if 64 bits hold that.
+    #[inline]
+    pub fn integer(self) -> Option<i64> {
+        match self {
+            Self::Plain(count) => Some(count),
+            Self::Millis(millis) => millis.checked_mul(1000),
+            Self::Nanos(nanos) => Some(nanos.div_euclid(1000)),
+            Self::Parts { seconds, nanos } => {
+                seconds.checked_mul(1_000_000)?.checked_add(nanos.div_euclid(1000).into())
+            }
+        }
+    }
+
+    /// The nanoseconds that [`Self::integer`] lacks.
+    #[inline]
+    pub fn remainder_nanos(self) -> i64 {
+        match self {
+            Self::Plain(_) | Self::Millis(_) => 0,
+            Self::Nanos(nanos) => nanos.rem_euclid(1000),
+            Self::Parts { nanos, .. } => nanos.rem_euclid(1000).into(),
+        }
+    }
 }
 
 /// The way in which a [`Sink`] takes the values of a shape.
@@ -120,6 +163,10 @@ pub trait Sink {
     fn wanted(&self, shape: usize) -> Wanted;
     /// Takes a value.
     fn value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload>;
+    /// Takes a date or a time; by default as the value of [`Time::integer`], if it has one.
+    fn time(&mut self, shape: usize, time: Time) -> Result<(), BadPayload> {
+        time.integer().map_or(Ok(()), |number| self.value(shape, Value::Integer(number)))
+    }
     /// Begins a record, union, list or map.
     fn begin(&mut self, shape: usize) -> Result<(), BadPayload>;
     /// Begins an item of a list.

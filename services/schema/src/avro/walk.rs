@@ -7,7 +7,7 @@ use super::fault::{Fault, Problem};
 use super::types::{Kind, TypeId, Types};
 use super::unfold::{Step, Unit};
 use super::{AvroSchema, decimal, decode, validate};
-use crate::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
+use crate::shape::{Form, ROOT, Shape, Sink, Time, Value, Wanted};
 use crate::terms::{BadPayload, JsonStyle};
 
 pub(crate) fn walk(
@@ -117,15 +117,13 @@ impl<'a, S: Sink> Walk<'a, S> {
 
     #[inline]
     fn integer(&mut self, index: usize, number: i64) -> Result<(), Fault<'a>> {
-        let number = match self.steps[index].unit {
-            Unit::Same => number,
-            Unit::Millis => match number.checked_mul(1000) {
-                Some(micros) => micros,
-                None => return self.give(index, Value::Decimal(i128::from(number) * 1000)),
-            },
-            Unit::Nanos => number.div_euclid(1000),
+        let time = match (self.shapes[index].form, self.steps[index].unit) {
+            (_, Unit::Millis) => Time::Millis(number),
+            (_, Unit::Nanos) => Time::Nanos(number),
+            (Form::Date | Form::Time | Form::Timestamp | Form::LocalTimestamp, Unit::Same) => Time::Plain(number),
+            (_, Unit::Same) => return self.give(index, Value::Integer(number)),
         };
-        self.give(index, Value::Integer(number))
+        self.tell(|sink| sink.time(index, time))
     }
 
     fn bytes(&mut self, index: usize, bytes: &[u8]) -> Result<(), Fault<'a>> {

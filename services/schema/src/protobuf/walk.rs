@@ -8,7 +8,7 @@ use super::unfold::{Member, Step};
 use super::wire::Raw;
 use super::{ProtobufSchema, json, validate};
 use crate::limits::MAX_JSON_BYTES;
-use crate::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
+use crate::shape::{Form, ROOT, Shape, Sink, Time, Value, Wanted};
 use crate::terms::BadPayload;
 
 /// The most fields that are looked at for one payload. Two bytes can stand for a message with thousands of defaults.
@@ -60,10 +60,9 @@ impl<S: Sink> Walk<'_, S> {
             }
             (_, Form::Record | Form::Envelope, _) => self.message(index, raw),
             _ if let Some(kind) = &step.wrapped => self.sink.value(index, scalar(kind, raw.field(1))),
-            (_, Form::Timestamp, _) => {
-                let micros = nanos(raw).div_euclid(1000);
-                self.sink.value(index, i64::try_from(micros).map_or(Value::Decimal(micros), Value::Integer))
-            }
+            (_, Form::Timestamp, _) => self
+                .sink
+                .time(index, Time::Parts { seconds: raw.field(1).bits as i64, nanos: raw.field(2).bits as i32 }),
             (_, _, Kind::Message(_duration)) => self.sink.value(index, Value::Decimal(nanos(raw))),
             (_, _, Kind::Enum(symbols)) => match symbols.get_value(raw.bits as i32) {
                 Some(symbol) => self.sink.value(index, Value::Text(symbol.name().as_bytes())),
@@ -184,7 +183,7 @@ fn scalar<'a>(kind: &Kind, raw: Raw<'a>) -> Value<'a> {
     }
 }
 
-/// A `Timestamp` or a `Duration` in nanoseconds.
+/// A `Duration` in nanoseconds.
 fn nanos(raw: Raw<'_>) -> i128 {
     i128::from(raw.field(1).bits as i64) * 1_000_000_000 + i128::from(raw.field(2).bits as i32)
 }

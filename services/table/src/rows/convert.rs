@@ -5,12 +5,12 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_json::{Json, Kind as JsonKind};
 use weir_schema::Logical;
-use weir_schema::shape::{Form, Value};
+use weir_schema::shape::{Form, Time, Value};
 
 use super::json;
 use super::plan::kind_of;
 use super::row::Row;
-use super::times::{self, READABLE_DAYS, READABLE_MICROS};
+use super::times::{self, DAY_MICROS, READABLE_DAYS, READABLE_MICROS};
 use super::tree::Kind;
 use crate::entry::BadRecord;
 use crate::types::Primitive;
@@ -23,9 +23,14 @@ const INFINITE_TIMESTAMPS: [i64; 4] = [INFINITY, MINUS_INFINITY, i64::MAX, i64::
 /// The same for dates. Older releases send the second number.
 const INFINITY_DAYS: [i64; 2] = [2_146_033_979, -2_147_472_692];
 const MINUS_INFINITY_DAYS: i64 = -2_147_472_691;
-/// The longest decimal that is converted, and the largest scale. Conversion takes quadratic time.
-const MAX_DECIMAL_BYTES: usize = 512;
-const MAX_SCALE: u32 = 1000;
+/// The longest decimal that is converted, and the largest scale. Conversion takes quadratic time. Both cover PostgreSQL's
+/// `numeric(1000, S)`, whose negative scales Debezium sends as `2048 + S`.
+const MAX_DECIMAL_BYTES: usize = 1280;
+const MAX_SCALE: u32 = 2047;
+/// The largest scale that a column of PostgreSQL really has. The zeros of a larger one are padding.
+const MAX_DECLARED_SCALE: i32 = 1000;
+/// The decimal digits that one division yields. 64 bits hold them and another byte.
+const GROUP_DIGITS: usize = 16;
 
 /// The way in which JSON holds bytes.
 #[derive(Clone, Copy)]
@@ -37,15 +42,46 @@ pub(crate) enum Encoding {
 
 /// Puts a value of the type `form` into a column of any type.
 pub(super) fn put(row: &mut Row<'_>, node: usize, form: Form, value: Value<'_>) -> Result<(), BadRecord> {
-    if let (Form::Timestamp | Form::LocalTimestamp, Value::Decimal(micros)) = (form, value)
-        && let Ok(millis @ (INFINITY | MINUS_INFINITY)) = i64::try_from(micros / 1000)
-    {
-        return put_infinity(row, node, millis > 0);
-    }
     if kind_of(form) == Some(row.tree[node].kind) && row.try_put(node, value)? {
         return Ok(());
     }
     json::read_value(row, node, to_json(form, value).as_bytes())
+}
+
+/// Puts a date or time of Avro or Protobuf. `_rest` has the original if the column has none, or lacks its nanoseconds.
+#[inline]
+pub(super) fn put_time(row: &mut Row<'_>, node: usize, form: Form, time: Time) -> Result<(), BadRecord> {
+    let readable = match form {
+        Form::Date => READABLE_DAYS,
+        Form::Time => 0..=DAY_MICROS - 1,
+        _ => READABLE_MICROS,
+    };
+    match (time.integer(), time) {
+        (Some(number), _) if readable.contains(&number) => {
+            put(row, node, form, Value::Integer(number))?;
+            if time.remainder_nanos() == 0 { Ok(()) } else { row.keep(node, &original(time)) }
+        }
+        (Some(micros), _) if form == Form::Time && row.tree[node].kind.primitive() == Some(Primitive::String) => {
+            json::read_value(row, node, format!("\"{}\"", times::clock(i128::from(micros) * 1000)).as_bytes())
+        }
+        (_, Time::Millis(end @ (INFINITY | MINUS_INFINITY))) => put_infinity(row, node, end > 0),
+        _ => json::read_value(row, node, original(time).as_bytes()),
+    }
+}
+
+/// The JSON of a time: Avro's number, Protobuf's text, or the fields of a `Timestamp` that has no text.
+fn original(time: Time) -> String {
+    match time {
+        Time::Plain(count) | Time::Millis(count) | Time::Nanos(count) => count.to_string(),
+        Time::Parts { seconds, nanos } => {
+            let text = time.integer().and_then(|micros| {
+                let date = times::text(micros.div_euclid(DAY_MICROS), Primitive::Date)?;
+                let clock = times::clock((micros.rem_euclid(DAY_MICROS) * 1000 + time.remainder_nanos()).into());
+                Some(format!("\"{date}T{clock}Z\""))
+            });
+            text.unwrap_or_else(|| format!(r#"{{"seconds":{seconds},"nanos":{nanos}}}"#))
+        }
+    }
 }
 
 fn to_json(form: Form, value: Value<'_>) -> String {
@@ -61,7 +97,7 @@ fn to_json(form: Form, value: Value<'_>) -> String {
         (Value::Real(real), Form::Float) => format!("{:?}", real as f32),
         (Value::Real(real), _) => format!("{real:?}"),
         (Value::Decimal(digits), Form::Decimal { scale, .. }) => with_point(&digits.to_string(), scale.into()),
-        (Value::Decimal(micros), _) => micros.to_string(),
+        (Value::Decimal(digits), _) => digits.to_string(),
         (Value::Text(text), _) => quoted(&String::from_utf8_lossy(text)),
         (Value::Bytes(bytes), _) => quoted(&BASE64_STANDARD.encode(bytes)),
     }
@@ -153,7 +189,12 @@ pub(crate) fn decimal(value: Json<'_>, scale: Option<i32>, encoding: Encoding) -
         Encoding::Latin1 => text.chars().map(u8::try_from).collect::<Result<_, _>>().ok()?,
     };
     let is_convertible = (1..=MAX_DECIMAL_BYTES).contains(&bytes.len()) && scale.unsigned_abs() <= MAX_SCALE;
-    is_convertible.then(|| with_point(&integer_text(bytes), scale))
+    let number = is_convertible.then(|| with_point(&integer_text(bytes), scale))?;
+    Some(if scale > MAX_DECLARED_SCALE {
+        number.trim_end_matches('0').trim_end_matches('.').to_owned()
+    } else {
+        number
+    })
 }
 
 /// The decimal digits of an integer in two's complement, big endian.
@@ -165,17 +206,20 @@ fn integer_text(mut bytes: Vec<u8>) -> String {
             (*byte, carry) = (!*byte).overflowing_add(carry.into());
         }
     }
-    let mut reversed = String::new();
-    while reversed.is_empty() || bytes.iter().any(|byte| *byte != 0) {
+    let divisor = 10_u64.pow(GROUP_DIGITS as u32);
+    let mut groups = Vec::new();
+    while bytes.iter().any(|byte| *byte != 0) {
         let mut remainder = 0;
         for byte in &mut bytes {
-            let dividend = remainder * 256 + u16::from(*byte);
-            *byte = (dividend / 10) as u8;
-            remainder = dividend % 10;
+            let dividend = remainder * 256 + u64::from(*byte);
+            *byte = (dividend / divisor) as u8;
+            remainder = dividend % divisor;
         }
-        reversed.push(char::from(b'0' + remainder as u8));
+        groups.push(remainder);
     }
-    reversed.chars().chain(is_negative.then_some('-')).rev().collect()
+    let mut text = format!("{}{}", if is_negative { "-" } else { "" }, groups.pop().unwrap_or(0));
+    text.extend(groups.iter().rev().map(|group| format!("{group:0GROUP_DIGITS$}")));
+    text
 }
 
 /// An integer divided by ten to the power of `scale`, as a number of JSON.

@@ -3,6 +3,7 @@
 //! `null`, `[]` and `{}` tell no type, and so make no column. A value that fits no column goes into `_rest`.
 //! The depth of the columns bounds the recursion.
 
+use weir_json::Json;
 use weir_schema::shape::Value;
 
 use super::literals;
@@ -62,9 +63,13 @@ impl Reader<'_, '_> {
         let start = self.scanner.position();
         let mut is_exact = true;
         let value = match (first, self.row.tree[node].kind) {
-            (b'"', Kind::Text | Kind::Primitive(String | Binary | Uuid)) => {
-                Some(Value::Text(self.scanner.string()?.as_bytes()))
+            (b'"', Kind::Text) => {
+                let text = self.scanner.string()?.as_bytes();
+                // The cell of the string `"1"` is also that of the number.
+                is_exact = Json::parse(text).is_none();
+                Some(Value::Text(text))
             }
+            (b'"', Kind::Primitive(String | Binary | Uuid)) => Some(Value::Text(self.scanner.string()?.as_bytes())),
             (b'"', Kind::Primitive(column @ (Date | Time | Timestamp | Timestamptz))) => {
                 let moment = Moment::parse(self.scanner.string()?).and_then(|moment| moment.for_column(column));
                 is_exact = moment.as_ref().is_some_and(|moment| moment.is_exact);
@@ -72,8 +77,9 @@ impl Reader<'_, '_> {
             }
             (b'-' | b'0'..=b'9', Kind::Primitive(column @ (Int | Long | Float | Double | Decimal { .. }))) => {
                 let number = self.scanner.number()?;
-                is_exact = column != Double || !literals::is_rounded(number);
-                literals::number(number, column)
+                let value = literals::number(number, column);
+                is_exact = value.is_some_and(|value| !literals::is_rounded(number, column, value));
+                value
             }
             (b't', Kind::Primitive(Boolean)) if self.scanner.take("true") => Some(Value::Boolean(true)),
             (b'f', Kind::Primitive(Boolean)) if self.scanner.take("false") => Some(Value::Boolean(false)),
@@ -127,10 +133,10 @@ impl Reader<'_, '_> {
         // Amounts often travel as strings, to be safe from rounding.
         if column.origin == Origin::Declared
             && is_number(column.kind)
-            && let Some(value) = column.kind.primitive().and_then(|column| quoted_number(json, column))
+            && let Some((value, is_rounded)) = column.kind.primitive().and_then(|column| quoted_number(json, column))
             && self.row.try_put(node, value)?
         {
-            return Ok(());
+            return if is_rounded { self.row.keep(node, json) } else { Ok(()) };
         }
         self.row.note(Misfit::Kept { node, found });
         self.row.keep(node, json)
@@ -251,11 +257,11 @@ fn kind_of_next(scanner: &mut Scanner<'_>, field: &str) -> Result<Kind, BadRecor
     Ok(kind)
 }
 
-/// The value for a numeric column, if `json` is a string with nothing but a number that it keeps.
-fn quoted_number(json: &str, column: Primitive) -> Option<Value<'static>> {
+/// The value for a numeric column, if `json` is a string with nothing but a number, and whether it is rounded.
+fn quoted_number(json: &str, column: Primitive) -> Option<(Value<'static>, bool)> {
     let text = json.strip_prefix('"')?.strip_suffix('"')?;
     let mut unescaped = String::new();
     let number = Scanner::new(text.as_bytes(), &mut unescaped).ok()?.number().ok()?;
-    let is_kept = number.text == text && (column != Primitive::Double || !literals::is_rounded(number));
-    literals::number(number, column).filter(|_| is_kept)
+    let value = literals::number(number, column).filter(|_| number.text == text)?;
+    Some((value, literals::is_rounded(number, column, value)))
 }

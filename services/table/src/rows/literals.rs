@@ -1,5 +1,7 @@
 //! The numbers of JSON as values of a column. An integer never loses a digit.
 
+use std::io::Cursor;
+
 use weir_schema::shape::Value;
 
 use super::scanner::Number;
@@ -37,13 +39,43 @@ fn names_measure(name: &str) -> bool {
     MEASURES.split(' ').any(|measure| word.eq_ignore_ascii_case(measure.as_bytes()))
 }
 
-/// Whether a fraction has more digits than a double keeps.
+/// Whether `value`, which [`number`] has given for this column, is another number than the text.
+///
+/// The text that a program writes for a float or double counts as exact: its shortest form, or its correct rounding to
+/// at most 17 digits, as in `%.17g`.
 #[inline]
-pub(super) fn is_rounded(Number { text, is_integer }: Number<'_>) -> bool {
-    let significant = || text.split(['e', 'E']).next().unwrap_or(text).trim_matches(['-', '0', '.']);
-    text.len() > MAX_DOUBLE_DIGITS + 1
-        && !is_integer
-        && significant().bytes().filter(u8::is_ascii_digit).count() > MAX_DOUBLE_DIGITS
+pub(super) fn is_rounded(Number { text, is_integer }: Number<'_>, column: Primitive, value: Value<'_>) -> bool {
+    let (Value::Real(real), false) = (value, is_integer) else { return false };
+    let is_float = column == Primitive::Float;
+    let is_normal = if is_float { (real as f32).is_normal() } else { real.is_normal() };
+    let safe_digits = if is_float { f32::DIGITS } else { f64::DIGITS } as usize;
+    // One byte of the text is a point or an `e`.
+    !(is_normal && text.len() <= safe_digits + 1 || is_form_of(text.as_bytes(), real, is_float))
+}
+
+fn is_form_of(text: &[u8], real: f64, is_float: bool) -> bool {
+    let count = significant(text).count();
+    if count == 0 || count > MAX_DOUBLE_DIGITS {
+        return count == 0;
+    }
+    let mut buffer = Cursor::new([0; 32]);
+    let written = if is_float {
+        serde_json::to_writer(&mut buffer, &(real as f32))
+    } else {
+        serde_json::to_writer(&mut buffer, &real)
+    };
+    let is_same = |form: &[u8]| significant(form).eq(significant(text));
+    written.is_ok() && is_same(&buffer.get_ref()[..buffer.position() as usize])
+        || is_same(format!("{real:.*e}", count - 1).as_bytes())
+}
+
+/// The digits of a number, without the zeros around them.
+fn significant(number: &[u8]) -> impl Iterator<Item = &u8> {
+    let mantissa = number.split(|byte| matches!(byte, b'e' | b'E')).next().unwrap_or(number);
+    let is_significant = |byte: &u8| matches!(byte, b'1'..=b'9');
+    let start = mantissa.iter().position(is_significant).unwrap_or(0);
+    let end = mantissa.iter().rposition(is_significant).map_or(0, |last| last + 1);
+    mantissa[start..end].iter().filter(|byte| **byte != b'.')
 }
 
 /// A number for a numeric column.

@@ -30,8 +30,7 @@
 //! - Protobuf: fields have their declared names, a wrapper such as `Int32Value` is its content, and an enum is its name
 //!   or else its number.
 //! - JSON Schema: properties that the schema lacks are inferred, and a `date-time` without an offset is UTC. Values are
-//!   checked against their columns, not against the schema. In a string of JSON, a value that is a string has no
-//!   quotes.
+//!   checked against their columns, not against the schema.
 //! - A column that another engine has added is filled by the field of exactly that name, and is made optional.
 
 mod convert;

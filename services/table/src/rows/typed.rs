@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use weir_json::Json;
-use weir_schema::shape::{Shape, Sink, Value, Wanted};
+use weir_schema::shape::{Shape, Sink, Time, Value, Wanted};
 use weir_schema::{BadPayload, Format, Walker};
 
 use super::convert::{self, Encoding};
@@ -90,6 +90,12 @@ impl Sink for Typed<'_, '_> {
             Target::Column(node) if self.row.try_put(node, value).map_err(refused)? => Ok(()),
             _ => self.other_value(shape, value),
         }
+    }
+
+    #[inline]
+    fn time(&mut self, shape: usize, time: Time) -> Result<(), BadPayload> {
+        let node = self.node(shape)?;
+        convert::put_time(self.row, node, self.shapes[shape].form, time).map_err(refused)
     }
 
     fn begin(&mut self, shape: usize) -> Result<(), BadPayload> {

@@ -95,7 +95,7 @@ fn a_value_that_no_reader_could_take_is_kept() {
         (framed(&field(r#"{"type":"bytes","logicalType":"decimal","precision":2}"#), [2, 100]), "100"),
         (
             encoded(&field(r#"{"type":"long","logicalType":"timestamp-millis"}"#), r#"{"f":9223372036854775807}"#),
-            "9223372036854775807000",
+            "9223372036854775807",
         ),
         (
             framed(

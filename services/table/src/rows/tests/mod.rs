@@ -10,6 +10,7 @@ mod inference;
 mod limits;
 mod logs;
 mod masks;
+mod originals;
 mod records;
 
 use std::sync::Arc;
