@@ -31,6 +31,7 @@ pub(crate) struct Misfits(BTreeMap<String, Count>);
 struct Count {
     column: Option<String>,
     wanted: Option<String>,
+    wanted_at: Option<String>,
     missed: u64,
     missed_ms: i64,
     recently_missed: u64,
@@ -57,9 +58,9 @@ impl Misfits {
     pub(super) fn of(fits: BTreeMap<String, Fit>, is_known: impl Fn(&str) -> bool, now_ms: i64) -> Self {
         let fits =
             fits.into_iter().filter(|(path, fit)| path.len() <= MAX_PATH_BYTES && (fit.missed > 0 || is_known(path)));
-        let count = |Fit { column, stored, missed, wanted }| {
+        let count = |Fit { column, stored, missed, wanted, wanted_at }| {
             let missed_ms = if missed > 0 { now_ms } else { 0 };
-            Count { column, wanted, missed, missed_ms, recently_missed: missed, recently_stored: stored }
+            Count { column, wanted, wanted_at, missed, missed_ms, recently_missed: missed, recently_stored: stored }
         };
         Self(fits.map(|(path, fit)| (path, count(fit))).collect())
     }
@@ -84,6 +85,7 @@ impl Misfits {
                 };
             }
             count.wanted = news.wanted.clone().or(count.wanted.take());
+            count.wanted_at = news.wanted_at.clone().or(count.wanted_at.take());
             count.missed += news.missed;
             count.missed_ms = count.missed_ms.max(news.missed_ms);
             count.recently_missed += news.recently_missed;
@@ -120,12 +122,14 @@ impl Misfits {
                 "`weir delivery alter {delivery} {option}`, with its other --column options, starts a column that holds \
                  them; earlier rows keep their values in the old column"
             ),
-            None => "query _rest, or keep an object with many keys in one column with --column PATH=json".to_owned(),
+            None if count.column.is_some() => "query _rest".to_owned(),
+            None => Misfit::remedy_for_limit(),
         };
+        let field = if count.column.is_none() && path == "*" { "fields without a column" } else { path };
         Some(Trouble {
             facts: Facts::default(),
             severity,
-            what: format!("delivery {delivery} keeps {share} values of {} in the column _rest", path.escape_debug()),
+            what: format!("delivery {delivery} keeps {share} values of {} in the column _rest", field.escape_debug()),
             effect: format!(
                 "They are not lost, but only queries that read _rest see them. Values in all: {}.",
                 count.missed
@@ -147,6 +151,7 @@ impl Count {
             field: path.to_owned(),
             column_type: self.column.clone(),
             suggested_type: self.wanted.clone(),
+            suggested_path: self.wanted_at.clone(),
             values: self.missed,
             last_ms: self.missed_ms,
         }
@@ -159,7 +164,8 @@ mod tests {
 
     fn commit(all: &mut Misfits, column: &str, stored: u64, missed: u64) -> Option<Severity> {
         let wanted = (missed > 0).then(|| "double".to_owned());
-        let fits = [("qty".to_owned(), Fit { column: Some(column.to_owned()), stored, missed, wanted })];
+        let fits =
+            [("qty".to_owned(), Fit { column: Some(column.to_owned()), stored, missed, wanted, wanted_at: None })];
         all.merge(&Misfits::of(fits.into(), |path| all.has(path), 0));
         all.trouble("orders", 1).map(|trouble| trouble.severity)
     }
@@ -175,6 +181,16 @@ mod tests {
         assert_eq!(commit(all, "long", 100, 0), Some(Severity::Note));
         assert_eq!(commit(all, "double", 1, 0), None);
         assert_eq!(all.described()[0].values, 21);
+    }
+
+    #[test]
+    fn fields_without_a_column_get_the_limit_or_the_object_to_declare() {
+        let inner = Fit { wanted: Some("json".to_owned()), wanted_at: Some("a".to_owned()), ..Fit::default() };
+        for (path, fit, advice) in [("*", Fit::default(), "at most 2000 columns"), ("a.*", inner, "--column a=json")] {
+            let all = Misfits::of([(path.to_owned(), Fit { missed: 1, ..fit })].into(), |_| false, 0);
+            assert!(all.described()[0].to_string().contains(advice));
+            assert!(all.trouble("orders", 1).unwrap().next.contains(advice));
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::tree::{Kind, ROW, Tree};
-use crate::types::{Primitive, names};
+use crate::types::{Declared, Primitive, names};
 
 const DOUBLE: Kind = Kind::Primitive(Primitive::Double);
 const LONG: Kind = Kind::Primitive(Primitive::Long);
@@ -32,6 +32,8 @@ pub struct Fit {
     pub missed: u64,
     /// A type for `--column` that would hold the latter.
     pub wanted: Option<String>,
+    /// The path for that type, if it is that of an object around the field.
+    pub wanted_at: Option<String>,
 }
 
 /// The counts by node.
@@ -96,6 +98,8 @@ impl Misfits {
             if count.no_column > 0 {
                 let fit = fits.entry(tree.path_of(node, "*")).or_default();
                 fit.missed += count.no_column;
+                fit.wanted_at = declarable_path(tree, node);
+                fit.wanted = fit.wanted_at.as_ref().map(|_| Kind::Json.name().into_owned());
             }
             let is_ours = node == ROW || tree[node].parent == ROW && names::is_ours(&tree[node].source);
             if is_ours || count.kept + stored(node) == 0 {
@@ -107,13 +111,23 @@ impl Misfits {
             fit.column.get_or_insert_with(|| tree[node].kind.name().into_owned());
             fit.stored += if matches!(tree[node].kind, Kind::List | Kind::Map) { 0 } else { stored(node) };
             fit.missed += count.kept;
-            if count.kept > 0 {
-                let wanted = if is_field { count.wanted(tree[node].kind) } else { Kind::Json };
+            if count.kept > 0
+                && let Some(path) = declarable_path(tree, node)
+            {
+                fit.wanted_at = Some(path).filter(|path| *path != tree.path(node));
+                let wanted =
+                    if is_field && fit.wanted_at.is_none() { count.wanted(tree[node].kind) } else { Kind::Json };
                 fit.wanted = Some(wanted.name().into_owned());
             }
         }
         fits
     }
+}
+
+/// The path of `node` if `--column` takes it, or else the nearest such path around it.
+fn declarable_path(tree: &Tree, node: usize) -> Option<String> {
+    let nodes = std::iter::successors(Some(node), |node| Some(tree[*node].parent)).take_while(|node| *node != ROW);
+    nodes.map(|node| tree.path(node)).find(|path| Declared::is_path(path) && !path.contains(char::is_control))
 }
 
 impl Count {

@@ -64,6 +64,7 @@ use self::misfits::Misfits;
 use self::ours::Ours;
 pub(crate) use self::ours::readable;
 use self::row::{Bypass, Row, Scratch};
+pub use self::tree::MAX_COLUMNS;
 use self::tree::{Kind, Node, ROW, Tree};
 use self::trial::Trial;
 pub use self::value::Mode;

@@ -11,7 +11,7 @@ use crate::types::{Declared, DeclaredType, Field, Primitive, Type};
 /// The node of the whole row.
 pub(super) const ROW: usize = 0;
 /// The most columns that records may make, with the nested ones.
-const MAX_COLUMNS: usize = 2000;
+pub const MAX_COLUMNS: usize = 2000;
 /// The deepest column. A schema may need one level for a value that is no record.
 const MAX_DEPTH: usize = shape::MAX_DEPTH + 1;
 /// The field with which Debezium's `ExtractNewRecordState` marks deletes.

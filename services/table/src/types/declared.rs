@@ -27,8 +27,7 @@ impl Declared {
             let Some((path, name)) = declaration.rsplit_once('=') else {
                 return Err(format!("{declaration:?} has no type: write PATH=TYPE, such as total=double"));
             };
-            let is_foreign = |name: &str| matches!(name, "" | "$") || name.contains(['[', '*']) || name.trim() != name;
-            if path.split('.').any(is_foreign) {
+            if !Self::is_path(path) {
                 return Err(format!("{path:?} is not the path of one field: join names by dots, as in items.price"));
             }
             let kind = match name.trim().to_ascii_lowercase().as_str() {
@@ -49,12 +48,26 @@ impl Declared {
         Ok(declared)
     }
 
+    /// Whether a declaration can have this path.
+    pub(crate) fn is_path(path: &str) -> bool {
+        let is_foreign = |name: &str| matches!(name, "" | "$") || name.contains(['[', '*']) || name.trim() != name;
+        !path.split('.').any(is_foreign)
+    }
+
+    /// The paths whose type holds no text.
+    pub fn paths_without_text(&self) -> impl Iterator<Item = &str> {
+        use Primitive::{Binary, String};
+        let holds_text = |kind| matches!(kind, DeclaredType::Json | DeclaredType::Primitive(String | Binary));
+        self.0.iter().filter(move |(_, kind)| !holds_text(*kind)).map(|(path, _)| path.as_str())
+    }
+
     /// Whether no type is declared.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
+    /// The paths, in the order of their declarations.
+    pub fn paths(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|(path, _)| path.as_str())
     }
 

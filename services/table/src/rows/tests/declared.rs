@@ -42,3 +42,23 @@ fn a_bad_declaration_is_refused() {
         assert!(error.contains(cause), "{error}");
     }
 }
+
+#[test]
+fn the_advised_declaration_is_accepted_and_holds_the_values() {
+    let many = Value::from_iter((0..301).map(|index| (format!("k{index}"), index)));
+    for (first, second, advice) in [
+        (json!({"exports": {".": "a"}}), json!({"exports": {".": {"b": 1}}}), Some("exports=json")),
+        (json!({"x": [{"a.[0]": {"n": 1}}]}), json!({"x": [{"a.[0]": {"n": "b"}}]}), Some("x=json")),
+        (json!({"scores": many}), json!({"scores": many}), Some("scores=json")),
+        (json!({"*": 1}), json!({"*": "a"}), None),
+    ] {
+        let mut table = Table::default();
+        table.write_plain(&[&first.to_string()]);
+        let mut rows = table.rows();
+        rows.push_in(None, 0, &plain(second.to_string())).unwrap();
+        let (path, fit) = rows.fits().into_iter().find(|(_, fit)| fit.missed > 0).unwrap();
+        assert_eq!(fit.wanted.map(|kind| format!("{}={kind}", fit.wanted_at.unwrap_or(path))).as_deref(), advice);
+        declare(&mut table, advice.as_slice());
+        assert_eq!(table.write_plain(&[&second.to_string()])[0]["_rest"].is_null(), advice.is_some());
+    }
+}
