@@ -73,6 +73,23 @@ def test_a_form_changes_only_what_was_edited_and_shows_no_secret(cluster):
     assert options(cluster, topic) == before | {"omit": ["b"]}
 
 
+def test_options_without_a_value_are_shown_and_can_be_turned_off(cluster):
+    topic, visitor = cluster.topic(), cluster.visitor()
+    mirror, files = f"deliveries/{topic}", f"deliveries/{topic}-files"
+    cluster.weir("delivery", "create", topic, "--table", "--upsert", "--wait", "0s")
+    cluster.weir("delivery", "create", topic, "--files", "--exact", "--wait", "0s")
+    assert {"Target": "Mirror", "--upsert": "on"}.items() <= visitor.get(mirror).facts.items()
+    assert not visitor.get(f"{mirror}/alter").select("[name=keep-rows]")
+    described = " ".join(cluster.weir("delivery", "describe", topic).split())
+    assert "to a mirror" in described and "--upsert on" in described and "--partition-by" not in described
+
+    form = visitor.get(f"{files}/alter")
+    assert visitor.get(files).facts["--exact"] == "on" and form.select("[name=exact][checked]")
+    assert visitor.preview(f"{files}/alter", as_sent(form), exact="on").commands == [f"weir delivery alter {topic}-files"]
+    assert visitor.act(f"{files}/alter", as_sent(form)).status == 200
+    assert "exact" not in options(cluster, f"{topic}-files")
+
+
 def test_a_pattern_is_created_and_shows_its_topics(cluster):
     topic, visitor = cluster.topic(), cluster.visitor()
     cluster.produce(topic, ['{"total": 1}'])

@@ -65,7 +65,8 @@ def test_event_time_and_a_field_prune_exactly_before_and_after_a_merge(laptop):
     }
     send(feed, rows[:1])
     feed.create("--partition-by", "day(at),country")
-    feed.shows("has no column country")
+    described(laptop, feed.topic, lambda it: (it["status"], it["missing_partition_columns"]) == ("running", ["country"]))
+    assert "has no column country" in feed.command("describe")
     for start in range(1, len(rows), 100):
         send(feed, rows[start : start + 100])
         feed.wait()
@@ -77,7 +78,7 @@ def test_event_time_and_a_field_prune_exactly_before_and_after_a_merge(laptop):
             assert len(list(table.scan("country = 'se'").plan_files())) == 6 < feed.total("data-files") / 3
     eventually(lambda: any(it.summary.operation.value == "replace" for it in feed.table().snapshots()))
     check_filters(feed.table(), rows, filters)
-    described(laptop, feed.topic, lambda it: it["status"] == "running")
+    described(laptop, feed.topic, lambda it: not it["missing_partition_columns"] and not it["own_partitions"])
 
 
 def test_unique_values_cost_one_file_and_a_partition_shows_only_the_hash(laptop):
@@ -132,7 +133,18 @@ def test_a_new_delivery_tells_where_it_continues_and_counts_the_gap(laptop):
     for words in ["partition:offset 0:20", "lack 10 offsets", "--partition-by has no effect", "at most 200 snapshots"]:
         assert words in notes
     described(laptop, feed.topic, lambda it: (it["counts"]["records"], it["counts"]["skipped"]) == (10, 10))
+    eventually(lambda: "own partitions (_timestamp_day: day) have overruled" in feed.command("describe"))
     assert [n for (n,) in feed.query("SELECT id FROM t ORDER BY id")] == [*range(10), *range(20, 30)]
+
+
+def test_create_checks_the_paths_of_declared_columns(laptop):
+    feed = Feed(laptop, partitions=1)
+    feed.write(total=1)
+    for path in ["Total", "value.total"]:
+        assert 'write "total"' in feed.create("--column", f"{path}=string", check=False).stderr
+    notes = feed.create("--column", "totl=string", "--column", "id=int", check=False).stderr
+    assert "newest records: --column totl." in notes
+    feed.verify()
 
 
 @pytest.fixture

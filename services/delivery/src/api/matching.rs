@@ -13,6 +13,10 @@ pub struct Matching {
     pub matches: Vec<MatchCount>,
     /// The values of `--column` whose field has never had a value.
     pub unmatched_columns: Vec<String>,
+    /// The columns of `--partition-by` that the table's rows have not brought.
+    pub missing_partition_columns: Vec<String>,
+    /// The partitions that the table has had instead of those of `--partition-by` or its default, in words.
+    pub own_partitions: Vec<String>,
     /// Keys that were delivered as bytes although they fit a schema, because that does not belong to the topic.
     pub undecoded_keys: u64,
     /// The same for values.
@@ -45,7 +49,24 @@ pub struct Warning {
 impl Matching {
     /// All warnings.
     pub fn warnings(&self) -> impl Iterator<Item = Warning> {
-        self.of_masks().into_iter().chain(self.of_schemas()).chain(self.of_columns())
+        self.of_masks().into_iter().chain(self.of_schemas()).chain(self.of_columns()).chain(self.of_partitions())
+    }
+
+    /// The clause about a table that does not follow `--partition-by`.
+    pub fn overruled_partitions(&self) -> Option<String> {
+        let own = &self.own_partitions;
+        (!own.is_empty())
+            .then(|| format!("the table's own partitions ({:.500}) have overruled --partition-by", own.join("; ")))
+    }
+
+    fn of_partitions(&self) -> Option<Warning> {
+        let path = self.missing_partition_columns.first()?;
+        Some(Warning {
+            what: format!("the table has no column {:.200} for --partition-by", path.escape_debug().to_string()),
+            effect: "Rows are delivered without partitions.",
+            next: "wait for a record with that field, or create the delivery again with another --partition-by"
+                .to_owned(),
+        })
     }
 
     fn of_columns(&self) -> Option<Warning> {

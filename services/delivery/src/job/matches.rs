@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_table::entry::Part;
+use weir_table::iceberg::Term;
 use weir_table::mask::{MAX_PATHS, Mask, Matches};
 use weir_table::rows::Fit;
 
@@ -17,6 +18,9 @@ use crate::settings::Options;
 const MATCHED: &str = "matched";
 const CHECKED: &str = "checked";
 const COLUMN: &str = "column";
+const PARTITION_BY: &str = "partition-by";
+/// The group whose names are the table's own partitions, in words.
+const OWN_PARTITIONS: &str = "own-partitions";
 const NAME_DIGITS: usize = 16;
 
 /// A fact about a record, besides the match of a mask's path.
@@ -88,6 +92,23 @@ pub(super) fn of_columns(options: &Options, fits: &BTreeMap<String, Fit>) -> Nam
     news
 }
 
+/// The news of a table: whether it has each column of `--partition-by`, and the partitions that it has instead.
+pub(crate) fn of_partitions(columns: &[(&str, bool)], own: Option<&str>) -> NamedCounts {
+    let mut news = NamedCounts::default();
+    for (path, is_found) in columns {
+        news.add(if *is_found { MATCHED } else { CHECKED }, &name(PARTITION_BY, path), 1);
+    }
+    if let Some(own) = own {
+        news.add(OWN_PARTITIONS, own, 1);
+    }
+    news
+}
+
+fn partition_columns(options: &Options) -> impl Iterator<Item = String> {
+    let terms = options.get(PARTITION_BY).and_then(|text| Term::parse_all(text).ok());
+    terms.into_iter().flatten().map(|term| term.path)
+}
+
 /// The counts for the present options of a delivery.
 pub(crate) fn matching(options: &Options, counts: &NamedCounts) -> Matching {
     let count = |group, name: &str| counts.group(group).get(name).copied().unwrap_or(0);
@@ -97,10 +118,12 @@ pub(crate) fn matching(options: &Options, counts: &NamedCounts) -> Matching {
         matched: count(MATCHED, &name),
         checked: count(CHECKED, &name),
     });
-    let is_idle = |it: &&String| count(MATCHED, &name(COLUMN, it)) == 0 && count(CHECKED, &name(COLUMN, it)) > 0;
+    let is_idle = |option, it: &str| count(MATCHED, &name(option, it)) == 0 && count(CHECKED, &name(option, it)) > 0;
     Matching {
         matches: matches.collect(),
-        unmatched_columns: options.all(COLUMN).iter().filter(is_idle).cloned().collect(),
+        unmatched_columns: options.all(COLUMN).iter().filter(|it| is_idle(COLUMN, it)).cloned().collect(),
+        missing_partition_columns: partition_columns(options).filter(|it| is_idle(PARTITION_BY, it)).collect(),
+        own_partitions: counts.group(OWN_PARTITIONS).keys().cloned().collect(),
         undecoded_keys: count(MATCHED, &undecoded(options, Part::Key)),
         undecoded_values: count(MATCHED, &undecoded(options, Part::Value)),
     }
@@ -110,6 +133,7 @@ pub(super) fn forget_former_options(counts: &mut NamedCounts, options: &Options)
     let mut names: BTreeSet<_> = counted(options).into_iter().map(|it| it.name).collect();
     names.extend([Part::Key, Part::Value].map(|part| undecoded(options, part)));
     names.extend(options.all(COLUMN).iter().map(|declaration| name(COLUMN, declaration)));
+    names.extend(partition_columns(options).map(|path| name(PARTITION_BY, &path)));
     for group in [MATCHED, CHECKED] {
         counts.retain(group, |name| names.contains(name));
     }

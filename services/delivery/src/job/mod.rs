@@ -44,7 +44,7 @@ pub(crate) use erasure::{Erasure, KeySet};
 pub(crate) use fates::{Fate, Fates};
 pub(crate) use key_forms::{KeyForms, KeyTag};
 use matches::PendingMatches;
-pub(crate) use matches::{Event, matching};
+pub(crate) use matches::{Event, matching, of_partitions};
 pub(crate) use misfits::Misfits;
 pub(crate) use named_counts::NamedCounts;
 pub use node::Node;

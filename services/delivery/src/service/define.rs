@@ -69,12 +69,14 @@ impl Session {
         self.complete(&mut new, options, &settings).await?;
         let on_existing = targets::notes_on_existing(&self.node, &new, &settings).await;
         let mask_notes = self.check_masks(None, &new, &settings, slice::from_ref(topic)).await?;
+        let column_note = self.check_columns(topic, &settings).await?;
         host.create_state_topic().await.map_err(failed)?;
         let line = format!("created delivery {} of topic {topic} with {options:?}", new.name);
         let checked = writers(&known);
         self.change(&line, &|transaction| insert(transaction, &new, &checked)).await?;
         let mut changed = self.settle(&new, true).await;
         changed.notes.extend(on_existing);
+        changed.notes.extend(column_note);
         changed.notes.extend(targets::notes(&new, &settings));
         changed.notes.extend(mask_notes);
         Ok(changed)

@@ -14,6 +14,7 @@
 //! | `survey` | asks all nodes: for descriptions, and whether they follow a change |
 //! | `rules`, `restart` | the definitions that are refused; a new start that repeats no record |
 //! | `mask_rules`, `mask_check` | the masks that are refused or warned of; their trial on schemas and records |
+//! | `column_check` | the trial of `--column` on records |
 //! | `commands`, `define`, `delete` | the commands and their rights; `create` and `alter`; `delete` |
 //! | `redrive`, `erase` | the commands of these names |
 //! | `patterns` | a delivery for each topic that matches a pattern |
@@ -23,6 +24,7 @@
 
 mod attempts;
 mod board;
+mod column_check;
 mod commands;
 mod define;
 mod delete;

@@ -118,6 +118,7 @@ impl Settings {
         let options = pattern::for_parsing(options)?;
         let values = &Values(&options);
         let mask = records::mask(values, kind)?;
+        table::check_hashed(&table::declared(values)?, &mask, options.is_mirror())?;
         Ok(Self {
             from: records::start(values, kind)?,
             filters: records::filters(values)?,

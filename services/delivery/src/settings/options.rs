@@ -52,6 +52,22 @@ impl Options {
         }
     }
 
+    /// Returns whether an option without a value is given, other than the target's own.
+    pub fn is_switched_on(&self, name: &str) -> bool {
+        self.0.get(name).is_some_and(Vec::is_empty) && self.kind().map(Kind::name) != Ok(name)
+    }
+
+    /// Returns whether the target is a mirror.
+    pub fn is_mirror(&self) -> bool {
+        self.has("upsert")
+    }
+
+    /// Returns whether an option, or its default, can have an effect on the chosen target.
+    pub fn admits(&self, flag: &Flag) -> bool {
+        let is_excluded = self.is_mirror() && matches!(flag.name, "partition-by" | "keep-rows");
+        !is_excluded && self.kind().is_ok_and(|kind| flag.kinds.contains(&kind))
+    }
+
     /// Returns the options without their secrets: fit to be shown, and to be stored in the clear.
     pub fn shown(&self) -> Self {
         let show = |name: &str, value: &String| match flag(name).map(|flag| flag.takes) {

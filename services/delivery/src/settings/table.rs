@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use weir_table::iceberg::Term;
+use weir_table::mask::{Mask, Rule};
 use weir_table::types::Declared;
 
 use super::records::MAX_NAME_BYTES;
@@ -28,7 +29,7 @@ pub(super) const SECTION: Section = Section {
             "partition-by",
             Takes::One("SPEC"),
             TABLE,
-            "hour, day or month of the record's time, none, or columns such as day(created_at),country",
+            "hour, day, month or year of the record's time, none, or columns such as day(created_at),country",
         )
         .or("day")
         .fixed(),
@@ -137,6 +138,17 @@ pub(super) fn declared(values: &Values<'_>) -> Result<Declared, String> {
         return Err("--columns bytes makes no column for a field: leave it out, or leave out --column".to_owned());
     }
     Ok(declared)
+}
+
+/// Refuses a type that can never hold the hashes of its field.
+pub(super) fn check_hashed(declared: &Declared, mask: &Mask, is_mirror: bool) -> Result<(), String> {
+    let is_hashed = |path: &&str| {
+        let roots = [mask.value()].into_iter().chain(is_mirror.then(|| mask.value().field("after")));
+        roots.map(|root| path.split('.').fold(root, Rule::field)).any(|rule| *rule == Rule::Hash)
+    };
+    declared.paths_without_text().find(is_hashed).map_or(Ok(()), |path| {
+        Err(format!("--hash makes {path} a string, which its --column cannot hold: leave out that --column"))
+    })
 }
 
 impl TableSettings {

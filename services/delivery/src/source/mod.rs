@@ -12,7 +12,7 @@
 //! | `reader` | the decoder of a job, with the subjects and the forms of keys that earlier runs have settled |
 //! | `upgrade` | the checks of a delivery that an earlier release has created |
 //! | `selection`, `sieve` | the filters' decision on a record; the way from a piece to a chunk |
-//! | `sample` | a mask tried on a topic's newest records |
+//! | `sample` | masks and declared columns tried on a topic's newest records |
 //! | `fetch`, `leaders` | one exchange with a leader; the requests in flight |
 //! | `cursor`, `answers` | the state of one partition, and how answers change it |
 //! | `scan`, `written` | a fixed range of a topic; the records that have a dead letter already |

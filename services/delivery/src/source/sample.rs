@@ -1,4 +1,4 @@
-//! Tries a mask on the newest records of a topic, for `create` and `alter`.
+//! Tries masks and declared columns on the newest records of a topic, for `create` and `alter`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,13 +7,15 @@ use std::time::Duration;
 use weir_client::host::Caller;
 use weir_client::{Client, ClientError, Consumer, ConsumerConfig, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
+use weir_table::change::Classifier;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Matches;
+use weir_table::rows::Rows;
 
 use super::decoder::Decoder;
 use crate::halt::Halt;
 use crate::job::Node;
-use crate::settings::Settings;
+use crate::settings::{Settings, Target};
 
 const MAX_PARTITIONS: usize = 20;
 const MAX_RECORDS: usize = 1000;
@@ -41,6 +43,33 @@ pub(crate) struct Sampler<'a> {
 }
 
 impl Sampler<'_> {
+    /// Adds the newest records to `rows`, and returns the paths of the fields that have had a value.
+    pub(crate) async fn fields(
+        &self,
+        ends: &BTreeMap<i32, i64>,
+        settings: &Settings,
+        mut rows: Rows,
+    ) -> Result<Vec<String>, Halt> {
+        let entries = records_before(self.client, self.topic, ends).await?;
+        let decoder = Decoder::new(self.topic, settings, self.takes_any_subject);
+        let mut framers = decoder.framers(&*self.node.schemas, self.caller, &entries).await?;
+        let mask = settings.mask.clone();
+        let is_mirror = matches!(&settings.target, Target::Table(table) if table.is_mirror);
+        let trial = move || {
+            let mut classifier = Classifier::default();
+            for mut entry in entries {
+                if rows.size_bytes() < MAX_BYTES && framers.attach(&mut entry, &mask).is_ok() {
+                    // A bad record has no fields.
+                    if !is_mirror || classifier.classify(&mut entry).0.is_ok() {
+                        let _ = rows.push_in(None, 0, &entry);
+                    }
+                }
+            }
+            rows.fits().into_keys().collect()
+        };
+        Ok(self.node.compute(trial).await)
+    }
+
     /// `ends` are the last stable offsets. The caller bounds the time.
     pub(crate) async fn sample(&self, ends: &BTreeMap<i32, i64>, settings: &Settings) -> Result<Sample, Halt> {
         let entries = records_before(self.client, self.topic, ends).await?;

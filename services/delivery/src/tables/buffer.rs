@@ -136,7 +136,7 @@ impl Buffer {
     }
 }
 
-pub(super) fn new_rows(schema: &Schema, settings: &Settings) -> Rows {
+pub(crate) fn new_rows(schema: &Schema, settings: &Settings) -> Rows {
     let mode = match table_of(settings).columns {
         Columns::Auto => Mode::Auto,
         Columns::Json => Mode::Json,

@@ -11,13 +11,13 @@ use weir_protocol::ordered::Ordered;
 
 use super::buffer::Buffer;
 use super::flush::flush;
-use super::layout::missing_column;
+use super::layout::{found_columns, own_partitions};
 use super::mirror::Mirror;
 use super::pace::Pace;
 use super::screen::screen;
 use super::table::{Outcome, Table};
 use crate::halt::Halt;
-use crate::job::Counts;
+use crate::job::{Counts, NamedCounts, of_partitions};
 use crate::letters::Letters;
 use crate::position::Positions;
 use crate::source::{Chunk, Source};
@@ -103,8 +103,9 @@ async fn write(table: &Table, mut positions: Positions, mut reader: mpsc::Receiv
     let letters = Letters::new(&table.job);
     let mut mirror = table.settings().is_mirror.then(|| Mirror::open(table)).transpose()?;
     let mut has_rows = false;
-    let mut is_warned = false;
+    let mut reported = NamedCounts::default();
     loop {
+        report_partitions(table, has_rows, &mut reported);
         let goes_on = match timeout(MAX_IDLE.min(2 * table.settings().interval), reader.recv()).await {
             Ok(Some((mut buffer, _turn))) => {
                 if mirror.is_some() {
@@ -121,13 +122,20 @@ async fn write(table: &Table, mut positions: Positions, mut reader: mpsc::Receiv
         if !goes_on {
             return Ok(());
         }
-        let warning = missing_column(&table.last_seen(), table.settings()).filter(|_| has_rows);
-        if let Some(&partition) = table.job.partitions.first().filter(|_| is_warned || warning.is_some()) {
-            is_warned = warning.is_some();
-            table.job.trouble(partition, warning);
-        }
         if let Some(mirror) = &mut mirror {
             mirror.compact(&|| !reader.is_empty()).await?;
         }
+    }
+}
+
+/// Tells `describe` how the table's partitions differ from `--partition-by`, if that is not `reported` yet.
+fn report_partitions(table: &Table, has_rows: bool, reported: &mut NamedCounts) {
+    let metadata = table.last_seen();
+    let mut columns = found_columns(&metadata, table.settings());
+    columns.retain(|(_, is_found)| *is_found || has_rows);
+    let news = of_partitions(&columns, own_partitions(&metadata, table.settings()).as_deref());
+    if news != *reported {
+        table.job.count_named(&news);
+        *reported = news;
     }
 }

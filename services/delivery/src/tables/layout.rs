@@ -3,6 +3,8 @@
 //! A table's own spec governs. `--partition-by` gives a spec only to a table that has never had one with fields, as soon
 //! as all of its columns exist.
 
+use std::slice;
+
 use weir_table::iceberg::metadata::{FIRST_PARTITION_FIELD_ID, Metadata, PartitionSpec};
 use weir_table::iceberg::{Term, Transform, Unbound};
 use weir_table::mask::Rule;
@@ -42,13 +44,11 @@ pub(super) fn due_spec(
     }
 }
 
-/// The warning for a table whose rows have not brought a column of `--partition-by`.
-pub(super) fn missing_column(table: &Metadata, settings: &TableSettings) -> Option<Halt> {
-    let missing = table.next_spec(pending(Some(table), settings), table.schema()).err()?;
-    Some(Halt::wait(
-        format_args!("rows are written without partitions, since the table {missing}"),
-        "wait for a record with that field, or create the delivery again with another --partition-by",
-    ))
+/// The path of each term of `--partition-by`, and whether the table has stopped waiting for its column.
+pub(super) fn found_columns<'a>(table: &Metadata, settings: &'a TableSettings) -> Vec<(&'a str, bool)> {
+    let is_pending = !pending(Some(table), settings).is_empty();
+    let is_missing = |term| matches!(table.next_spec(slice::from_ref(term), table.schema()), Err(Unbound::Missing(_)));
+    settings.partition_by.iter().flatten().map(|term| (term.path.as_str(), !(is_pending && is_missing(term)))).collect()
 }
 
 /// Refuses a `--partition-by` that can never apply.
@@ -108,13 +108,21 @@ pub(super) fn check_adoption(found: &Metadata, ours: &Schema, settings: &TableSe
 
 /// The remark for a `--partition-by` that differs from the table's spec.
 pub(super) fn overruled(found: &Metadata, settings: &TableSettings) -> Option<String> {
-    let terms = settings.partition_by.as_deref().filter(|_| pending(Some(found), settings).is_empty())?;
+    let own = own_partitions(found, settings).filter(|_| settings.partition_by.is_some())?;
+    Some(format!("--partition-by has no effect: the table keeps its partitions ({own})"))
+}
+
+/// The table's partitions in words, if they differ from `--partition-by` or its default.
+pub(super) fn own_partitions(found: &Metadata, settings: &TableSettings) -> Option<String> {
+    if settings.is_mirror || !pending(Some(found), settings).is_empty() {
+        return None;
+    }
+    let by_day = [Term::by_time(Period::Day)];
+    let terms = settings.partition_by.as_deref().unwrap_or(&by_day);
     let essence =
         |spec: &PartitionSpec| Vec::from_iter(spec.fields.iter().map(|it| (it.source_id, it.transform.clone())));
     let is_same = found.next_spec(terms, found.schema()).is_ok_and(|spec| essence(&spec) == essence(found.spec()));
-    (!is_same).then(|| {
-        format!("--partition-by has no effect: the table keeps its partitions ({:.200})", described(found.spec()))
-    })
+    (!is_same).then(|| format!("{:.200}", described(found.spec())))
 }
 
 fn described(spec: &PartitionSpec) -> String {

@@ -42,6 +42,7 @@ mod upkeep;
 
 use std::sync::Arc;
 
+pub(crate) use self::buffer::new_rows;
 pub(crate) use self::listing::{listing, names};
 pub(crate) use self::positions::{last_rollback, positions, store_totals};
 pub(crate) use self::purge::purge;

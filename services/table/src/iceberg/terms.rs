@@ -5,7 +5,7 @@ use super::transform::Transform;
 use crate::types::{Field, Period, Schema, Type, names};
 
 const MAX_TERMS: usize = 4;
-const FORMS: &str = "write hour, day, month, none, or columns with commas between them, each as NAME, hour(NAME), \
+const FORMS: &str = "write hour, day, month, year, none, or columns with commas between them, each as NAME, hour(NAME), \
                      day(NAME), month(NAME), year(NAME), bucket(N,NAME) or truncate(N,NAME)";
 
 /// One partition field, with its column by name.

@@ -3,7 +3,7 @@
 use weir_admin::finding::counted;
 use weir_client::Client;
 use weir_delivery::api::{self, Description, Status};
-use weir_delivery::settings::{self, Options, Takes};
+use weir_delivery::settings::{self, Takes};
 
 use super::pattern;
 use super::shown::{self, Shown};
@@ -20,7 +20,7 @@ pub(super) async fn run(client: &Client, name: &str, format: Format) -> Result<(
             let mut sections =
                 vec![head(delivery), delivery.topics.as_deref().map_or_else(|| partitions(delivery), pattern::table)];
             sections.extend(matches(delivery));
-            sections.push(options(&delivery.options));
+            sections.push(options(delivery));
             output::print(&sections.join("\n\n"))
         }
     }
@@ -50,6 +50,7 @@ fn head(delivery: &Description) -> String {
         let letters = counted(delivery.letters_to_redrive as usize, "dead letter");
         lines.push(format!("`weir delivery redrive {name}` retries {letters}, unless retention deletes them first"));
     }
+    lines.extend(delivery.matching.overruled_partitions());
     lines.extend(delivery.misfits.iter().map(|misfit| format!("field {misfit}")));
     lines.extend(delivery.obstacles.iter().map(shown::obstacle));
     lines.extend(delivery.matching.warnings().map(shown::warning));
@@ -78,13 +79,14 @@ fn matches(delivery: &Description) -> Option<String> {
 }
 
 /// Lays out the options that were given, and the defaults of the others.
-fn options(options: &Options) -> String {
-    let kind = options.kind();
+fn options(Description { options, matching, .. }: &Description) -> String {
     let mut rows = Vec::new();
-    for flag in settings::flags().filter(|flag| kind.as_ref().is_ok_and(|kind| flag.kinds.contains(kind))) {
+    for flag in settings::flags().filter(|flag| options.admits(flag)) {
         let values = match options.0.get(flag.name) {
             Some(_) if flag.takes == Takes::File => vec!["(given)".to_owned()],
+            Some(_) if options.is_switched_on(flag.name) => vec!["on".to_owned()],
             Some(values) => values.clone(),
+            None if flag.name == "partition-by" && !matching.own_partitions.is_empty() => Vec::new(),
             None => flag.default.iter().map(|default| format!("{default} (default)")).collect(),
         };
         rows.extend(values.into_iter().map(|value| [format!("--{}", flag.name), value]));

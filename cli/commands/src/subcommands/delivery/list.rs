@@ -39,7 +39,11 @@ fn row(delivery: &Description) -> [String; 7] {
     [
         delivery.name.clone(),
         delivery.topic.clone(),
-        or_dash(delivery.options.kind().ok().map(Kind::name)),
+        if delivery.options.is_mirror() {
+            "mirror".to_owned()
+        } else {
+            or_dash(delivery.options.kind().ok().map(Kind::name))
+        },
         delivery.status.name().to_owned(),
         or_dash(delivery.lag),
         delivery.counts.records.to_string(),

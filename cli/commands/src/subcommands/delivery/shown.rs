@@ -99,9 +99,10 @@ pub(super) fn redrive(redrive: &RedriveStatus) -> String {
 pub(super) fn destination(Description { options, place, .. }: &Description) -> String {
     let Ok(kind) = options.kind() else { return "a target of a later release".to_owned() };
     let place = place.as_deref().or(options.get(kind.name()));
+    let table = if options.is_mirror() { "a mirror" } else { "a table" };
     match (kind, place) {
-        (Kind::Table, Some(place)) => format!("a table in {place}"),
-        (Kind::Table, None) => "a table".to_owned(),
+        (Kind::Table, Some(place)) => format!("{table} in {place}"),
+        (Kind::Table, None) => table.to_owned(),
         (Kind::Files, Some(place)) => format!("files in {place}"),
         (Kind::Topic, Some(topic)) => format!("topic {topic}"),
         (Kind::Lambda, Some(function)) => format!("function {function}"),

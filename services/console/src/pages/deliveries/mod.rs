@@ -93,7 +93,7 @@ fn label(kind: Kind) -> &'static str {
 }
 
 fn target(delivery: &Description) -> &'static str {
-    delivery.options.kind().map_or("Unknown", label)
+    if delivery.options.is_mirror() { "Mirror" } else { delivery.options.kind().map_or("Unknown", label) }
 }
 
 impl From<ApiError> for Problem {

@@ -39,6 +39,7 @@ impl OptionFields<'_> {
     /// The options that get new values.
     pub(super) fn set(&self) -> Options {
         let values = |flag: &Flag| match flag.takes {
+            Takes::Nothing if self.is_present(flag) => None,
             Takes::Nothing => (flag.name == self.kind.name() || self.visit.field(flag.name).is_some()).then(Vec::new),
             _ => self.edited(flag).filter(|values| !values.is_empty()),
         };
@@ -47,16 +48,21 @@ impl OptionFields<'_> {
         )
     }
 
-    /// The options that the user has emptied, or has ticked for removal.
+    /// The options that the user has emptied or unticked, or has ticked for removal.
     pub(super) fn unset(&self) -> Vec<String> {
-        let is_removed =
-            |flag| self.edited(flag).is_some_and(|it| it.is_empty()) || self.visit.field(&removal(flag)).is_some();
+        let is_removed = |flag| {
+            self.edited(flag).is_some_and(|it| it.is_empty())
+                || self.is_unticked(flag)
+                || self.visit.field(&removal(flag)).is_some()
+        };
         flags().filter(|&flag| self.offers(flag) && is_removed(flag)).map(|flag| flag.name.to_owned()).collect()
     }
 
     fn offers(&self, flag: &Flag) -> bool {
         let can_alter = |present: &Options| {
-            !flag.fixed_for.contains(&self.kind) && (present.is_pattern() || !flag.selects_topics())
+            !flag.fixed_for.contains(&self.kind)
+                && present.admits(flag)
+                && (present.is_pattern() || !flag.selects_topics())
         };
         flag.kinds.contains(&self.kind) && self.present.is_none_or(can_alter)
     }
@@ -65,8 +71,16 @@ impl OptionFields<'_> {
         self.present.is_some_and(|options| options.has(flag.name))
     }
 
+    /// A browser sends nothing for a checkbox that is off, so a hidden input tells that the form has had it.
+    fn is_unticked(&self, flag: &Flag) -> bool {
+        self.visit.field(&former_tick(flag)).is_some() && self.visit.field(flag.name).is_none()
+    }
+
     /// The text with which an input begins. A former `--from` is left out, so that the same one can be given again.
     fn first_text(&self, flag: &Flag) -> String {
+        if flag.takes == Takes::Nothing && self.is_present(flag) && !self.is_unticked(flag) {
+            return "on".to_owned();
+        }
         let values =
             self.present.and_then(|it| it.0.get(flag.name)).filter(|_| !is_withheld(flag) && flag.name != "from");
         values.into_iter().flatten().map(|value| value.replace(['\r', '\n'], " ")).collect::<Vec<_>>().join("\n")
@@ -98,6 +112,7 @@ impl OptionFields<'_> {
         };
         html! {
             (input)
+            @if flag.takes == Takes::Nothing && self.is_present(flag) { input type="hidden" name=(former_tick(flag)) value="on"; }
             @if is_kept && flag.name != self.kind.name() {
                 (Field::new(self.visit, &removal(flag), &format!("Remove {label}")).checkbox())
             }
@@ -122,6 +137,11 @@ fn is_withheld(flag: &Flag) -> bool {
 /// The name of the checkbox that removes such a value.
 fn removal(flag: &Flag) -> String {
     format!("unset-{}", flag.name)
+}
+
+/// The name of the hidden input beside the checkbox of an option that is on.
+fn former_tick(flag: &Flag) -> String {
+    format!("had-{}", flag.name)
 }
 
 fn values_in(text: &str, flag: &Flag) -> Vec<String> {

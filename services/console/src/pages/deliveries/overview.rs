@@ -100,6 +100,10 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
                 @let shown = if is_file { "(given)".to_owned() } else { values.join(", ") };
                 (parts::fact(&format!("--{name}"), code(&shown)))
             }
+            @for name in delivery.options.0.keys().filter(|name| delivery.options.is_switched_on(name)) {
+                (parts::fact(&format!("--{name}"), "on"))
+            }
+            @if let Some(remark) = delivery.matching.overruled_partitions() { (parts::fact("Table partitions", text::sentence(&remark))) }
         }
     }
 }
