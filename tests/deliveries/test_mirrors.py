@@ -138,6 +138,20 @@ def test_a_record_that_becomes_no_row_leaves_no_outdated_row(laptop):
     assert [len(json.loads(key)["id"]) for (key,) in feed.query("SELECT _key FROM t")] == [64, 64]
 
 
+def test_no_unchanged_value_is_copied_once_compaction_may_remove_updates(laptop):
+    feed = Feed(laptop, partitions=1)
+    database = Database(feed)
+    feed.create("--upsert")
+    database.event("c", 1, "old")
+    database.event("c", 2, "old")
+    database.verify()
+    laptop.weir("topic", "alter", feed.topic, "--set", "cleanup.policy=compact")
+    database.event("u", 1, PLACEHOLDER)
+    database.send()
+    verify(feed, {2: "old"})
+    assert b"REPLICA IDENTITY FULL" in dict(rig.consume(laptop, f"{feed.topic}.dead-letters", 1)[0].headers())["__dlq.errors.message"]
+
+
 def test_a_redrive_restores_a_row_unless_its_key_has_changed_since(laptop):
     feed = Feed(laptop, partitions=1)
     database = Database(feed)

@@ -2,14 +2,11 @@
 //!
 //! A delivery has one redrive at a time, so repeating the command continues an unfinished one.
 
-use weir_admin::failure::reason;
-use weir_admin::setting;
-use weir_client::{Admin, Client, ConfigResource};
 use weir_private::Refused;
 use weir_protocol::acl::Operation;
 use weir_protocol::clock::now_ms;
 
-use super::commands::{Session, failed, invalid, overtaken, replace};
+use super::commands::{Session, invalid, overtaken, replace};
 use super::targets;
 use crate::api::{FoundLetters, RedriveAction, RedriveAnswer, RedriveState, RedriveStatus};
 use crate::job::{Definition, Erasure, Fates, Progress, Redrive};
@@ -146,19 +143,11 @@ impl Session {
     /// Whether a topic or an endpoint goes without superseded records. Compaction shows that keys stand for state. A target
     /// topic without it keeps every record. `None` for an endpoint, which may do either.
     async fn skips_by_compaction(&self, definition: &Definition, settings: &Settings) -> Result<Option<bool>, Refused> {
-        if self.is_compacted(&definition.topic).await? {
+        if self.node.is_compacted(&definition.topic).await? {
             return Ok(Some(true));
         }
         let Target::Topic(target) = &settings.target else { return Ok(None) };
-        self.is_compacted(target).await.map(Some)
-    }
-
-    async fn is_compacted(&self, topic: &str) -> Result<bool, Refused> {
-        let admin = Admin::new(Client::new(self.node.host.own_client()));
-        let settings = setting::settings(&admin, &ConfigResource::Topic(topic.to_owned())).await;
-        let settings = settings.map_err(|error| failed(format_args!("topic {topic}: {}", reason(&error.source))))?;
-        let policy = settings.into_iter().find(|it| it.name == "cleanup.policy").and_then(|it| it.value);
-        Ok(policy.is_some_and(|policy| policy.contains("compact")))
+        Ok(Some(self.node.is_compacted(target).await?))
     }
 
     /// Stores `new`, and restarts the jobs by a new revision if they have work with it. Returns warnings.

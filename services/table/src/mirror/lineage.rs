@@ -17,6 +17,8 @@ pub(super) type Place = (usize, u64);
 /// The search for the previous rows of one commit's updates.
 pub struct Lineage {
     pub(super) changes: Changes,
+    /// Whether compaction may have removed changes between those that were read. No previous value is known then.
+    pub may_lack_changes: bool,
     /// The keys whose last change leaves a field unchanged, by their hash.
     keys: HashMap<u128, History>,
 }
@@ -64,7 +66,7 @@ impl Lineage {
             Some((hash, History { last, others, stored: None }))
         };
         let keys = versions.into_iter().filter_map(history).collect();
-        Self { changes, keys }
+        Self { changes, may_lack_changes: false, keys }
     }
 
     /// Searches the data file with the number `file`, or a tombstone file. Tombstone files come first, oldest first.
@@ -92,7 +94,9 @@ impl Lineage {
         let Changes { list, unchanged, .. } = &self.changes;
         let is_newer = |index: &usize| history.stored.is_none_or(|(stored, _)| list[*index].origin.follows(&stored));
         let last = list[Some(history.last).filter(is_newer)?].origin;
-        let is_certain = |origin: Origin| origin.partition == last.partition || last.stamp.micros <= horizon_micros;
+        let is_certain = |origin: Origin| {
+            !self.may_lack_changes && (origin.partition == last.partition || last.stamp.micros <= horizon_micros)
+        };
         let source = |field: &String| {
             let has_value = |index: &usize| unchanged.get(index).is_none_or(|fields| !fields.contains(field));
             let found = match self.newest_first(&history.others).take_while(is_newer).find(has_value) {

@@ -74,6 +74,7 @@ impl Mirror<'_> {
         let state = head.ledger.mirror.clone().unwrap_or_default();
         let indexer = self.cache.indexer.clone();
         let mut lineage = node.compute(move || Lineage::new(changes, &indexer, state.truncate)).await;
+        lineage.may_lack_changes = node.is_compacted(&table.job.definition.topic).await?;
         for file in &state.tombstones {
             let index = self.cache.index(&file.url, file.bytes, &tombstone_schema()).await?;
             let search = move || lineage.search(&index, None, &RowSet::default()).map(|()| lineage);
