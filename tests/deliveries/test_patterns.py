@@ -143,6 +143,28 @@ def test_no_table_gets_the_rows_of_two_topics(laptop):
     shop.has_ids("A", [4, 5, 6])
 
 
+def test_no_change_of_the_pattern_or_of_a_topic_delivers_what_a_child_has_held_back(laptop):
+    shop = Shop(laptop)
+    shop.add("people", [1], ssn="1")
+    assert "No present topic is left out" in shop.create("--table", "--exclude-topic", "audit", check=False).stderr
+    shop.has_ids("people", [1])
+    child = ("delivery", "alter", shop.child("people"))
+    laptop.weir(*child, "--omit", "ssn", "--filter", '{"key": ["2"]}', "--dead-letters", shop.topic("bad"))
+    assert_fails(shop.command("alter", "--filter", '{"key": ["3"]}', check=False), "its own --filter")
+
+    laptop.produce(shop.topic("people"), [{"key": "2", "value": '{"ssn": "2"'}])
+    rig.consume(laptop, shop.topic("bad"), 1)
+    laptop.weir("topic", "delete", shop.topic("people"), "--yes")
+    shop.add("people", [3], ssn="3")
+    shop.has_states({"people": "stopped"})
+    assert "begins paused" in laptop.weir("delivery", "delete", shop.child("people"), "--purge", "--yes", check=False).stderr
+    shop.has_states({"bad": "waiting", "people": "paused"})
+    rig.wait_for_obstacle(laptop, shop.name, "it has the dead letters of a delivery")
+    laptop.weir(*child, "--omit", "ssn")
+    laptop.weir("delivery", "resume", shop.child("people"))
+    assert "ssn" not in shop.has_ids("people", [3]).schema().column_names
+
+
 def test_a_change_overtakes_the_creation_of_the_children_and_reaches_them_all(laptop):
     shop, stems = Shop(laptop), [f"t{n}" for n in range(30)]
     for stem in stems:
@@ -263,6 +285,7 @@ def test_a_pattern_takes_only_what_its_owner_may_read(secured, s3):
     secured.weir("user", "delete", owner.name, "--yes")
     rig.wait_for_obstacle(secured, shop.name, "it takes no new topic")
     shop.user = None
-    shop.command("alter", "--interval", "2s")
+    assert_fails(shop.command("alter", "--interval", "2s", check=False), f"would also deliver {shop.topic('hidden')}")
+    assert f"not those of {owner.name}" in shop.command("alter", "--topic-pattern", shop.topic("*"), check=False).stderr
     shop.has_ids("listed", [2], s3)
     shop.has_ids("hidden", [3], s3)

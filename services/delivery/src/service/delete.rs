@@ -23,8 +23,8 @@ impl Session {
                 return Err(invalid(format!("--purge removes a table, and delivery {name} has none: leave it out")));
             }
             Ok(definition) => {
-                self.check_child_deletion(definition).await?;
-                notes = self.remove(definition).await?;
+                notes.extend(self.release_child(definition).await?);
+                notes.extend(self.remove(definition).await?);
             }
             Err(refused) if refused.code == ErrorCode::ResourceNotFound => {}
             Err(refused) => return Err(refused.clone()),

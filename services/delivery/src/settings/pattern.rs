@@ -63,14 +63,30 @@ impl Options {
         child
     }
 
-    /// The part of an `alter` of this pattern that applies to a child. The child keeps the masks that a user has added to it.
+    /// The options of this pattern's `child` that hold data back, and that differ from the pattern's.
+    pub(crate) fn own_restrictions(&self, child: &Self) -> Vec<&'static str> {
+        let is_own = |name: &&str| child.has(name) && child.all(name) != self.all(name);
+        ["omit", "hash", "hash-key-file", "filter", "keep-rows"].into_iter().filter(is_own).collect()
+    }
+
+    /// The exclusions that `old` lacks, and that leave out none of `topics`.
+    pub(crate) fn idle_exclusions(&self, old: Option<&Self>, topics: &[String]) -> Vec<&String> {
+        let is_selected = |topic: &&String| self.globs().iter().any(|glob| is_match(glob, topic));
+        let new = self.all(EXCLUDE).iter().filter(|glob| old.is_none_or(|old| !old.all(EXCLUDE).contains(glob)));
+        new.filter(|glob| !topics.iter().filter(is_selected).any(|topic| is_match(glob, topic))).collect()
+    }
+
+    /// The part of an `alter` of this pattern that applies to a child. The child keeps the masks that a user has added to it,
+    /// and the key of their hashes.
     pub(crate) fn change_of_child(&self, child: &Self, set: &Self, unset: &[String]) -> (Self, Vec<String>) {
         let is_shared = |name: &str| !matches!(name, PATTERN | EXCLUDE | "table-name" | "to");
         let mut set = set.clone();
         let mut unset = unset.to_vec();
         set.0.retain(|name, _| is_shared(name));
         unset.retain(|name| is_shared(name));
+        let mut keeps_own_hash = false;
         for (option, path) in child.masks().filter(|own| !self.masks().any(|shared| shared == *own)) {
+            keeps_own_hash |= option == "hash";
             if set.has(option) || unset.iter().any(|name| name == option) {
                 unset.retain(|name| name != option);
                 let paths = set.0.entry(option.to_owned()).or_default();
@@ -79,6 +95,7 @@ impl Options {
                 }
             }
         }
+        unset.retain(|name| name != "hash-key-file" || !keeps_own_hash);
         (set, unset)
     }
 }
@@ -92,8 +109,10 @@ pub(super) fn for_parsing(options: &Options) -> Result<Cow<'_, Options>, String>
         return Ok(Cow::Borrowed(options));
     }
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "._-*".contains(letter);
+    let is_glob =
+        |text: &String| text.len() <= MAX_TOPIC_BYTES && text.chars().all(is_allowed) && !text.starts_with(".*");
     for name in [PATTERN, EXCLUDE] {
-        if options.all(name).iter().any(|glob| glob.len() > MAX_TOPIC_BYTES || !glob.chars().all(is_allowed)) {
+        if !options.all(name).iter().all(is_glob) {
             return Err(format!(
                 "--{name} is no regular expression or list: write a topic's name with * for any text, such as 'shop.*', \
                  and repeat the option for another"
@@ -171,6 +190,7 @@ mod tests {
         for (line, words) in [
             ("table exclude-topic=a", "needs --topic-pattern"),
             (r"table topic-pattern=a\..*", "no regular expression"),
+            ("table topic-pattern=* exclude-topic=.*a.*", "no regular expression"),
             ("table topic-pattern=* exclude-topic=a,b", "repeat the option"),
             ("table topic-pattern=* from=end", "leave out --from"),
             ("files topic-pattern=* dead-letters=a", "leave out --dead-letters"),
@@ -190,6 +210,15 @@ mod tests {
         assert_eq!(["exclude-topic=ac", "exclude-topic=ab exclude-topic=ac"].map(is_accepted), [false, true]);
         assert!(old.altered(&options(""), &[PATTERN.to_owned(), EXCLUDE.to_owned()]).is_err());
         assert!(options("table").altered(&options("topic-pattern=a"), &[]).is_err());
+    }
+
+    #[test]
+    fn a_hash_of_the_child_alone_keeps_its_key() {
+        let pattern = options("files topic-pattern=* hash=a hash-key-file=k");
+        let unset = ["hash", "hash-key-file"].map(str::to_owned);
+        let change = |child| pattern.change_of_child(&options(child), &options(""), &unset);
+        assert_eq!(change("files hash=a hash=own hash-key-file=k"), (options("hash=own"), Vec::new()));
+        assert_eq!(change("files hash=a hash-key-file=k"), (options(""), unset.to_vec()));
     }
 
     #[test]

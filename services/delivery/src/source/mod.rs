@@ -54,7 +54,7 @@ use self::leaders::{Leaders, SILENCE, next_done};
 use self::piece::Piece;
 use self::replay::Replay;
 pub(crate) use self::replay::{ErasedLetters, count_letters, preview};
-pub(crate) use self::sample::{Sample, Sampler};
+pub(crate) use self::sample::{Sample, Sampler, ends_with_letters};
 use self::sieve::Sieve;
 use self::written::Written;
 use crate::halt::Halt;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use weir_admin::queues::letter::Letter;
 use weir_client::host::Caller;
 use weir_client::{Client, ClientError, Consumer, ConsumerConfig, Isolation, OffsetSpec};
 use weir_protocol::ids::TopicPartition;
@@ -18,7 +19,7 @@ use crate::job::Node;
 use crate::settings::{Settings, Target};
 
 const MAX_PARTITIONS: usize = 20;
-const MAX_RECORDS: usize = 1000;
+pub(super) const MAX_RECORDS: usize = 1000;
 const MAX_BYTES: usize = 8 << 20;
 const POLL_WAIT: Duration = Duration::from_millis(100);
 
@@ -50,7 +51,7 @@ impl Sampler<'_> {
         settings: &Settings,
         mut rows: Rows,
     ) -> Result<Vec<String>, Halt> {
-        let entries = records_before(self.client, self.topic, ends).await?;
+        let entries = records_before(self.client, self.topic, ends, MAX_RECORDS).await?;
         let decoder = Decoder::new(self.topic, settings, self.takes_any_subject);
         let mut framers = decoder.framers(&*self.node.schemas, self.caller, &entries).await?;
         let mask = settings.mask.clone();
@@ -72,7 +73,7 @@ impl Sampler<'_> {
 
     /// `ends` are the last stable offsets. The caller bounds the time.
     pub(crate) async fn sample(&self, ends: &BTreeMap<i32, i64>, settings: &Settings) -> Result<Sample, Halt> {
-        let entries = records_before(self.client, self.topic, ends).await?;
+        let entries = records_before(self.client, self.topic, ends, MAX_RECORDS).await?;
         let decoder = Decoder::new(self.topic, settings, self.takes_any_subject);
         let mut framers = decoder.framers(&*self.node.schemas, self.caller, &entries).await?;
         let mask = settings.mask.clone();
@@ -97,15 +98,26 @@ impl Sampler<'_> {
     }
 }
 
+/// Whether one of the last records before these `ends` is the dead letter of a delivery. The caller bounds the time.
+pub(crate) async fn ends_with_letters(
+    client: &Client,
+    topic: &str,
+    ends: &BTreeMap<i32, i64>,
+) -> Result<bool, ClientError> {
+    let entries = records_before(client, topic, ends, MAX_PARTITIONS).await?;
+    Ok(entries.iter().any(|entry| Letter::of(&entry.record).is_some_and(|letter| letter.delivery().is_some())))
+}
+
 /// Reads the records just before these `ends` of partitions. The caller bounds the time.
 pub(super) async fn records_before(
     client: &Client,
     topic: &str,
     ends: &BTreeMap<i32, i64>,
+    max_records: usize,
 ) -> Result<Vec<Entry>, ClientError> {
     let filled = ends.iter().filter(|(_, end)| **end > 0).take(MAX_PARTITIONS);
     let ends: BTreeMap<_, _> = filled.map(|(&index, &end)| (TopicPartition::new(topic, index), end)).collect();
-    let each = (MAX_RECORDS / ends.len().max(1)) as i64;
+    let each = (max_records / ends.len().max(1)) as i64;
     let config = ConsumerConfig {
         isolation: Isolation::ReadCommitted,
         max_bytes: MAX_BYTES as i32,
@@ -121,7 +133,7 @@ pub(super) async fn records_before(
     while consumer.positions().iter().any(|(partition, offset)| *offset < ends[partition]) {
         for polled in consumer.poll(POLL_WAIT).await? {
             for record in &polled.records {
-                if entries.len() == MAX_RECORDS || size_bytes > MAX_BYTES {
+                if entries.len() == max_records || size_bytes > MAX_BYTES {
                     return Ok(entries);
                 }
                 size_bytes += entries.push_mut(Entry::new(record.clone(), polled.timestamp_type(record))).size_bytes();

@@ -11,7 +11,7 @@ use weir_table::mask::Root;
 
 use super::chunk::Chunk;
 use super::decoder::Decoder;
-use super::sample::records_before;
+use super::sample::{MAX_RECORDS, records_before};
 use crate::halt::Halt;
 use crate::job::Job;
 use crate::position::partition_of;
@@ -30,7 +30,7 @@ pub(super) async fn needs_other_subjects(job: &Arc<Job>, first: &Chunk) -> Resul
     }
     let ends = first.entries.last().map(|last| (partition_of(first.partition), last.record.offset + 1));
     let ends = ends.into_iter().collect();
-    let sample = timeout(SAMPLE_TIMEOUT, records_before(&job.client, &definition.topic, &ends)).await;
+    let sample = timeout(SAMPLE_TIMEOUT, records_before(&job.client, &definition.topic, &ends, MAX_RECORDS)).await;
     // The next run decides then.
     let Ok(Ok(mut entries)) = sample else { return Ok(true) };
     entries.extend_from_slice(&first.entries);

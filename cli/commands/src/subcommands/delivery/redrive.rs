@@ -87,7 +87,9 @@ pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -
     };
     let mut failures = Vec::new();
     for name in topics.into_iter().filter(|topic| !topic.is_excluded).filter_map(|topic| topic.delivery) {
-        output::remark(&format!("delivery {name}:"));
+        if format == Format::Table {
+            output::print(&format!("delivery {name}:"))?;
+        }
         failures.extend(run_one(client, Arguments { name, ..arguments }, format).await.err());
     }
     CommandError::all(failures)

@@ -164,7 +164,8 @@ impl Session {
         children: &[Definition],
     ) -> Result<Vec<String>, Refused> {
         self.change(line, &|transaction| {
-            if old.reread(transaction)?.children != old.children {
+            let stored = old.reread(transaction)?;
+            if (&stored.children, &stored.guarded) != (&old.children, &old.guarded) {
                 return Err(overtaken());
             }
             for child in children {
@@ -182,20 +183,38 @@ impl Session {
         Ok(survey::settle(&*self.caller, &follows).await)
     }
 
-    /// Refuses to delete a child that its pattern would create again for the same topic.
-    pub(in crate::service) async fn check_child_deletion(&self, child: &Definition) -> Result<(), Refused> {
+    /// Refuses to delete a child that its pattern would create again for the same topic. Otherwise it makes sure that no
+    /// later child delivers what this one has held back, and returns a note on that.
+    pub(in crate::service) async fn release_child(&self, child: &Definition) -> Result<Option<String>, Refused> {
         let Definition { topic, topic_id, .. } = child;
-        let selects =
-            |it: &Pattern| it.has_child(child) && !it.is_deleted && it.definition.options.matches_topic(topic);
-        let Some(pattern) = Pattern::all(&self.node.state)?.into_iter().find(selects) else { return Ok(()) };
+        let is_parent = |it: &Pattern| it.has_child(child) && !it.is_deleted;
+        let Some(pattern) = Pattern::all(&self.node.state)?.into_iter().find(is_parent) else { return Ok(None) };
+        let Definition { name, options, .. } = &pattern.definition;
         let found = topic::find(&topic::quick_client(self.node.host.own_client()), topic).await.map_err(Halt::from)?;
-        if found.is_none_or(|found| found.id != Some(*topic_id)) {
-            return Ok(());
+        if options.matches_topic(topic) && found.is_some_and(|found| found.id == Some(*topic_id)) {
+            return Err(invalid(format!(
+                "the pattern of delivery {name} would create it again: first add {topic} to --exclude-topic with `weir \
+                 delivery alter {name}`"
+            )));
         }
-        let name = pattern.definition.name;
-        Err(invalid(format!(
-            "the pattern of delivery {name} would create it again: first add {topic} to --exclude-topic with `weir \
-             delivery alter {name}`"
+        let own = options.own_restrictions(&child.options);
+        if own.is_empty() {
+            return Ok(None);
+        }
+        self.change(
+            &format!("made the next delivery of topic {topic} in pattern {name} begin paused"),
+            &|transaction| {
+                let mut stored = pattern.reread(transaction)?;
+                stored.guarded.insert(topic.clone());
+                stored.store(transaction);
+                Ok(())
+            },
+        )
+        .await?;
+        Ok(Some(format!(
+            "Its own --{} will not apply to the next delivery of topic {topic}. So that one begins paused: alter it, and \
+             then resume it.",
+            own.join(", --")
         )))
     }
 }

@@ -3,7 +3,7 @@
 use futures_util::{StreamExt, TryStreamExt, stream};
 use weir_admin::brokers::ask_all;
 use weir_admin::finding::some;
-use weir_client::host::Resource;
+use weir_client::host::{Caller, Resource};
 use weir_private::Refused;
 use weir_protocol::acl::Operation;
 use weir_protocol::clock::now_ms;
@@ -84,10 +84,17 @@ impl Session {
         let mut new = Pattern { definition, obstacle: None, ..old.clone() };
         let mut notes = self.complete_pattern(Some(&old.definition), &mut new, &options).await?;
         let definitions = Definition::all(&self.node.state)?;
+        notes.extend(self.check_new_owner(old, &new, set, &definitions).await?);
         let children = old.children_among(&definitions).into_iter();
         let changes: Vec<_> =
             children.map(|it| self.alter_child(&old.definition, &new.definition, alter, it)).collect();
-        let children: Vec<_> = stream::iter(changes).buffered(MAX_CONCURRENT).try_collect().await?;
+        let altered: Vec<_> = stream::iter(changes).buffered(MAX_CONCURRENT).try_collect().await?;
+        let (children, child_notes): (Vec<_>, Vec<_>) = altered.into_iter().unzip();
+        for note in child_notes.into_iter().flatten() {
+            if !notes.contains(&note) {
+                notes.push(note);
+            }
+        }
         let line = format!("altered delivery {name}: set {set:?}, unset {unset:?}");
         notes.extend(self.store_with_children(&line, old, &new, &children).await?);
         let is_dropped = |topic: &str| old.definition.options.matches_topic(topic) && !options.matches_topic(topic);
@@ -99,24 +106,61 @@ impl Session {
         Ok(Changed { name: name.clone(), is_changed: true, notes })
     }
 
+    /// The owner's rights select topics too. So a new owner adds present topics only by naming the globs again.
+    async fn check_new_owner(
+        &self,
+        old: &Pattern,
+        new: &Pattern,
+        set: &Options,
+        definitions: &[Definition],
+    ) -> Result<Option<String>, Refused> {
+        let [before, after] = [old, new].map(|pattern| &pattern.definition.owner.name);
+        if before == after {
+            return Ok(None);
+        }
+        let former = self.node.host.act_for(&old.definition.owner);
+        let may_read = |caller: &dyn Caller, topic: &str| caller.may(Operation::Read, Resource::Topic(topic));
+        let mut gained = new.new_topics(&self.node, &eligible_topics(&self.node, definitions).await?, definitions);
+        gained.retain(|topic| may_read(&*self.caller, topic) && !may_read(&*former, topic));
+        if !gained.is_empty() && !set.is_pattern() {
+            return Err(invalid(format!(
+                "with your rights, the pattern would also deliver {}, which its owner {before} may not read: add them \
+                 to --exclude-topic, or give --topic-pattern again to include them",
+                some(&gained)
+            )));
+        }
+        Ok(Some(format!("From now on the pattern takes the topics that {after} may describe, not those of {before}.")))
+    }
+
     /// Pauses the child of a topic that is excluded now. It keeps its position, in case the topic is selected again.
+    /// Returns warnings too.
     async fn alter_child(
         &self,
         old_parent: &Definition,
         parent: &Definition,
         alter: &Alter,
         old: &Definition,
-    ) -> Result<Definition, Refused> {
+    ) -> Result<(Definition, Vec<String>), Refused> {
         let host = &*self.node.host;
         let change = async {
             let (set, unset) = old_parent.options.change_of_child(&old.options, &alter.set, &alter.unset);
             let (mut new, options) = self.altered(old, &set, &unset)?;
             let settings = Settings::parse(&old.name, &old.topic, &options).map_err(invalid)?;
+            let is_replaced =
+                |name: &&str| matches!(*name, "filter" | "keep-rows") && options.all(name) != old.options.all(name);
+            if let Some(name) = old_parent.options.own_restrictions(&old.options).into_iter().find(is_replaced) {
+                return Err(invalid(format!("this would replace its own --{name}: alter that delivery first")));
+            }
+            let mut notes = Vec::new();
             if let Ok(old_settings) = old.settings(host) {
                 let before = Version { options: &old.options, settings: &old_settings };
                 let has_decoded_keys = targets::key_forms(&self.node, old, &old_settings)?.has_decoded;
-                mask_rules::check_change(before, Version { options: &options, settings: &settings }, has_decoded_keys)
-                    .map_err(invalid)?;
+                notes = mask_rules::check_change(
+                    before,
+                    Version { options: &options, settings: &settings },
+                    has_decoded_keys,
+                )
+                .map_err(invalid)?;
             }
             let is_selected = parent.options.matches_topic(&old.topic);
             if is_selected != old_parent.options.matches_topic(&old.topic) {
@@ -128,7 +172,7 @@ impl Session {
             } else {
                 new.seal(host, &options).map_err(invalid)?;
             }
-            Ok(new)
+            Ok((new, notes))
         };
         change.await.map_err(|it: Refused| refused(it.code, format_args!("for its delivery {}, {it}", old.name)))
     }
@@ -153,6 +197,14 @@ impl Session {
             )));
         }
         let mut notes = targets::notes(&new.definition, &settings);
+        let visible = eligible.iter().filter(|topic| self.sees(topic)).cloned();
+        let idle = options.idle_exclusions(old.map(|old| &old.options), &Vec::from_iter(visible));
+        if !idle.is_empty() {
+            notes.push(format!(
+                "No present topic is left out by --exclude-topic {}. A glob must match the whole name.",
+                some(&idle)
+            ));
+        }
         if topics.is_empty() {
             notes.push("No topic that you may describe matches the pattern yet.".to_owned());
         }
@@ -165,8 +217,10 @@ impl Session {
         let with_table: Vec<_> = unknown.filter(has_table).collect();
         if !with_table.is_empty() {
             notes.push(format!(
-                "Tables exist already for {}. A topic continues its own table, so filters and masks apply only to new rows.",
-                some(&with_table)
+                "Tables exist already for {}. A topic continues its own table if the options fit it, so filters and masks apply only to \
+                 new rows. `weir delivery delete {}.TOPIC --purge` removes a table that has no delivery.",
+                some(&with_table),
+ new.definition.name
             ));
         }
         notes.extend(self.check_masks(old, &new.definition, &settings, &topics).await?);

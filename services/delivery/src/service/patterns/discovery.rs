@@ -22,6 +22,7 @@ use crate::service::commands::{Session, invalid, overtaken};
 use crate::service::define::{insert, writers};
 use crate::service::{identity, topic};
 use crate::settings::{Settings, Start};
+use crate::source::ends_with_letters;
 
 /// Interval at which the topics are listed, while there is a pattern.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -161,8 +162,9 @@ impl Session {
             None => {}
         }
         let mut child = Definition::new(name, topic.to_owned(), parent.owner.clone(), now_ms());
-        child.is_paused = parent.is_paused;
+        child.is_paused = parent.is_paused || pattern.guarded.contains(topic);
         self.fix_start(&mut child, Start::Beginning).await?;
+        self.check_for_letters(&child).await?;
         self.complete(&mut child, &options, &settings).await?;
         let siblings = known.iter().map(|(_, other)| other).filter(|other| pattern.children.contains_key(&other.topic));
         let size_bytes = |definition: &Definition| serde_json::to_vec(definition).map_or(0, |json| json.len());
@@ -178,6 +180,9 @@ impl Session {
             if stored.is_held(now_ms()) {
                 return Err(overtaken());
             }
+            if stored.guarded.remove(topic) != pattern.guarded.contains(topic) {
+                return Err(overtaken());
+            }
             insert(transaction, &child, &checked)?;
             stored.children.insert(topic.to_owned(), child.id);
             stored.rejected.remove(topic);
@@ -185,6 +190,22 @@ impl Session {
             Ok(())
         })
         .await
+    }
+
+    /// Refuses the former dead-letter topic of a delivery. It has the records that the delivery could not mask.
+    async fn check_for_letters(&self, child: &Definition) -> Result<(), Refused> {
+        let client = topic::quick_client(self.caller.client());
+        let partitions = Vec::from_iter(child.start.keys().copied());
+        let check = async {
+            topic::find(&client, &child.topic).await.ok()?;
+            let ends = Some(topic::ends(&client, &child.topic, &partitions).await);
+            ends_with_letters(&client, &child.topic, &ends.filter(|it| it.len() == partitions.len())?).await.ok()
+        };
+        match timeout(TURN, check).await.ok().flatten() {
+            Some(false) => Ok(()),
+            Some(true) => Err(invalid("it has the dead letters of a delivery, which are not masked".to_owned())),
+            None => Err(invalid("its newest records cannot be read".to_owned())),
+        }
     }
 }
 

@@ -30,6 +30,8 @@ pub(in crate::service) struct Pattern {
     pub(super) definition: Definition,
     /// The id of each topic's child. It may outlast a deleted child.
     pub(super) children: BTreeMap<String, Uuid>,
+    /// The topics whose deleted child had masks or a filter of its own. Their next child begins paused.
+    pub(super) guarded: BTreeSet<String>,
     /// The reason for each topic whose child could not be created.
     pub(super) rejected: BTreeMap<String, Obstacle>,
     /// The reason why no further child is created.
@@ -45,6 +47,7 @@ impl Pattern {
         Self {
             definition,
             children: BTreeMap::new(),
+            guarded: BTreeSet::new(),
             rejected: BTreeMap::new(),
             obstacle: None,
             is_deleted: false,
