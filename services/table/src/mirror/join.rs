@@ -12,7 +12,7 @@ use super::columns::tombstone_schema;
 use super::index::{Index, Indexed, Indexer};
 use crate::parquet::{self, Codec, ParquetError, RowSet, Written};
 
-/// The size of the filter for each key. About one other key in 32 passes it.
+/// The size of the filter for each key. About one other key in 200 passes it.
 const FILTER_BITS_PER_KEY: usize = 32;
 
 /// The search for the rows that one commit removes.
@@ -20,7 +20,7 @@ pub struct Join {
     changes: Arc<Changes>,
     /// The index of the last change of each key, by the key's hash.
     latest: HashMap<u128, u32>,
-    /// A bit for the low end of each hash. Its length is a power of two.
+    /// Two bits of one word for each hash. Its length is a power of two.
     filter: Vec<u64>,
     truncate: Option<Truncate>,
 }
@@ -40,8 +40,8 @@ impl Join {
         }
         let mut filter = vec![0; (latest.len() * FILTER_BITS_PER_KEY / 64).next_power_of_two()];
         for hash in latest.keys() {
-            let (word, bit) = place(*hash, &filter);
-            filter[word] |= bit;
+            let (word, bits) = place(*hash, &filter);
+            filter[word] |= bits;
         }
         let truncate = truncates.into_iter().reduce(|last, next| if next.0.follows(&last.0) { next } else { last });
         Self { changes, latest, filter, truncate }
@@ -105,8 +105,8 @@ impl Join {
 
     #[inline]
     fn may_have(&self, hash: u128) -> bool {
-        let (word, bit) = place(hash, &self.filter);
-        self.filter[word] & bit != 0
+        let (word, bits) = place(hash, &self.filter);
+        self.filter[word] & bits == bits
     }
 
     fn is_truncated(&self, row: &mut Indexed<'_>) -> io::Result<bool> {
@@ -134,8 +134,8 @@ impl Join {
     }
 }
 
-/// The word and the bit of a hash in a filter.
+/// The word and the bits of a hash in a filter.
 #[inline]
 fn place(hash: u128, filter: &[u64]) -> (usize, u64) {
-    ((hash as usize / 64) & (filter.len() - 1), 1 << (hash % 64))
+    ((hash as usize / 64) & (filter.len() - 1), 1 << (hash % 64) | 1 << ((hash >> 64) % 64))
 }

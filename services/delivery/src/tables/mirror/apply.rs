@@ -27,7 +27,7 @@ const MAX_PLANS: usize = 20;
 /// The most delete files of a data file. The next one replaces them all.
 const MAX_DELETE_FILES: usize = 4;
 /// Writing this many positions again costs less than a request for one more file in each query.
-const TRIVIAL_ROWS: u64 = 16_384;
+const TRIVIAL_ROWS: u64 = 4096;
 
 /// The files that a commit adds and removes.
 #[derive(Default)]
