@@ -144,7 +144,8 @@ impl<'a> Writer<'a> {
         job.step("files-letters-sent");
 
         let counts = job.with_letters(&positions, counts);
-        let progress = Progress { round: job.definition.round, positions, counts, ..Progress::default() };
+        let named = job.matches.take_before(&positions);
+        let progress = Progress { round: job.definition.round, positions, counts, named, ..Progress::default() };
         let commit = stage.update(|ledger, transaction| {
             let may_commit = job.definition.is_current(transaction)?
                 && self.letters.is_sole_writer(transaction)?

@@ -70,7 +70,7 @@ impl PendingMatches {
     }
 
     /// Removes the matches of the records before `positions`, and returns their counts.
-    pub(super) fn take_before(&self, positions: &Positions) -> NamedCounts {
+    pub(crate) fn take_before(&self, positions: &Positions) -> NamedCounts {
         let mut news = NamedCounts::default();
         for (partition, position) in positions {
             let taken = self.of(*partition).map(|matches| matches.take_before(position.offset)).unwrap_or_default();

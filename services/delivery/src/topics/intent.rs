@@ -112,6 +112,7 @@ impl Intent {
         let mut news = Progress { round: *round, positions: self.positions.clone(), ..Progress::default() };
         if let Outcome::Committed(counts) = outcome {
             news.counts = counts;
+            news.named = job.matches.take_before(&self.positions);
         }
         // A new start repeats no delivered record, except in a log that was truncated.
         news.positions.retain(|input, _| self.round == *round || !cut.contains(input));
