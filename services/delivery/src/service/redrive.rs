@@ -81,6 +81,10 @@ impl Session {
         choice: Option<bool>,
     ) -> Result<Plan, Refused> {
         let settings = definition.settings(&*self.node.host)?;
+        if matches!(settings.target, Target::Table(_)) {
+            // After a restore, only the table knows of the letters that were lost.
+            tables::store_totals(&self.node, definition, &settings).await?;
+        }
         // A letter is written before it is committed, and committed before it is counted. So they are read in reverse.
         let totals = Progress::load(&self.node.state, definition)?.counts;
         let fates = Fates::load(&self.node.state, definition)?;
