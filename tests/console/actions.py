@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import scenes
+from harness import eventually
 
 
 @dataclass(frozen=True)
@@ -68,6 +69,13 @@ def paused_delivery(cluster, name):
     cluster.weir("delivery", "pause", name)
 
 
+def delivery_with_dead_letter(cluster, name):
+    """The topic's record is no JSON, and so cannot be masked."""
+    topic(cluster, name)
+    scenes.delivery(cluster, name, name, "--from", "beginning", "--omit", "card")
+    eventually(lambda: cluster.json("delivery", "describe", name)["counts"]["dead_letters"] == 1)
+
+
 def transaction(cluster, name):
     topic(cluster, name)
     return scenes.open_transaction(cluster, name, name)
@@ -117,7 +125,9 @@ CASES = {
     "deliveries/{delivery}/alter": Case(delivery, "window=1s", DELIVERY, OF_OWNER),
     "deliveries/{delivery}/pause": Case(delivery, "", DELIVERY, "Topic(Read)"),
     "deliveries/{delivery}/resume": Case(paused_delivery, "", DELIVERY, "Topic(Read)"),
-    "deliveries/{delivery}/redrive": Case(delivery, "", "weir delivery describe NAME | grep ^redrive || true", "Topic(Read)"),
+    "deliveries/{delivery}/redrive": Case(
+        delivery_with_dead_letter, "", "weir delivery describe NAME | grep ^redrive || true", "Topic(Read)"
+    ),
     "deliveries/{delivery}/delete": Case(delivery, "", DELIVERY, "Topic(Read)", destroys=True),
     "new-schema": Case(nothing, 'subject=NAME&schema="int"', SUBJECTS, "Subject(Write)"),
     "compatibility": Case(nothing, "level=none", "weir schema config"),
