@@ -1,6 +1,6 @@
 //! Keeps `weir topic redrive` from sending a record twice, and from taking a key back in time.
 //!
-//! Keys are checked for the letters of deliveries, and for all letters of a compacted topic. One pass over the topic serves
+//! Keys are checked for the letters of deliveries, and for all letters of a compacted topic. One scan of the topic serves
 //! all letters that fit [`MAX_KEY_BYTES`].
 
 use std::collections::HashSet;

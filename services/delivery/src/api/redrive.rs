@@ -36,9 +36,9 @@ pub struct FoundLetters {
     pub letters: u64,
     /// Whether the count has ended early. The redrive takes the uncounted letters too.
     pub is_partial: bool,
-    /// Those of them whose key has a later record. They are counted for a dry run, if time allows.
+    /// The letters whose key has a later record. A dry run counts them, if time allows.
     pub superseded: Option<u64>,
-    /// Those for which retention has made that unknowable, likewise.
+    /// The letters for which retention has deleted the records that would tell. A dry run counts them too.
     pub unverifiable: Option<u64>,
     /// Further letters of a record, and letters of records that the delivery has read again.
     pub repeated: u64,

@@ -27,7 +27,7 @@ const MAX_LETTERS: usize = 10_000;
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct ErasedLetters(BTreeSet<(i32, i64, i64)>);
 
-/// The outcome of one pass over the dead letters so far.
+/// The findings of a scan of the dead letters.
 #[derive(Default)]
 struct Pass {
     /// The letters of this and of earlier erasures that the topic still has.

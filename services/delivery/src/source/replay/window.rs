@@ -1,6 +1,6 @@
 //! The next letters of a redrive that fit the memory, one for each record, by partition and offset.
 //!
-//! Each window costs one pass over the redrive's letters. If superseded letters are skipped, it also costs one pass over
+//! Each window costs one scan of the redrive's letters. If superseded letters are skipped, it also costs one scan of
 //! the topic, from its oldest record on.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -78,8 +78,8 @@ impl Window {
 
     /// Keeps the first letters that fit, and at least one. A pointer's record may take all the memory.
     ///
-    /// Of two letters for one offset the later stays, since a log that was truncated has another record there. But an
-    /// unsigned letter displaces none.
+    /// A later letter for the same offset replaces the earlier one, because a truncated log has another record there.
+    /// An unsigned letter never replaces another letter.
     fn add(&mut self, Restored { partition, record, has_copy }: Restored, is_signed: bool, max_bytes: usize) {
         let place = (partition, record.offset);
         if !self.covers(partition, record.offset) || (!is_signed && self.slots.contains_key(&place)) {
