@@ -9,6 +9,7 @@
 //! | `logical` | the logical types of Kafka Connect and Debezium |
 //! | `avro`, `protobuf`, `json` | one format each: its text, its rules of compatibility, its payloads |
 //! | `schema` | a schema of any format |
+//! | `references` | the versions that a registered schema refers to, and which of them a name means |
 //! | `walker` | its shapes, and the typed values of its payloads |
 //!
 //! Every input may be hostile. Its size and depth are checked before a library sees it, and no reference is followed to a
@@ -21,12 +22,14 @@ pub mod limits;
 mod logical;
 mod ordered_json;
 mod protobuf;
+mod references;
 mod schema;
 pub mod shape;
 mod terms;
 mod walker;
 
 pub use logical::Logical;
+pub use references::{References, Target};
 pub use schema::Schema;
 pub use terms::{BadPayload, Format, Import, Incompatibility, InvalidSchema, JsonStyle, Origin, Policy};
 pub use walker::Walker;

@@ -22,6 +22,7 @@ pub(crate) enum Parsed {
 
 impl Schema {
     /// Reads `text`. `imports` has all schemas that it refers to, also through others, each after those that it needs.
+    /// [`crate::References`] makes that list for a registered schema.
     pub fn parse(format: Format, text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self, InvalidSchema> {
         if text.len() > MAX_SCHEMA_BYTES {
             return Err(InvalidSchema(format!("it has more than {MAX_SCHEMA_BYTES} bytes: split it with references")));

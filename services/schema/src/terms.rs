@@ -39,6 +39,8 @@ pub struct Import<'a> {
     pub name: &'a str,
     /// The text that a registry has stored.
     pub text: &'a str,
+    /// The positions of the imports that refer to it by this name, ascending. The position after the last is the schema.
+    pub referrers: &'a [usize],
 }
 
 /// The source of a schema's text, which decides how strictly it is read.

@@ -8,6 +8,7 @@ use serde_json::Value;
 use uuid::Uuid;
 use weir_json::tree::{self, Tree};
 use weir_protocol::ordered::Ordered;
+use weir_schema::InvalidSchema;
 
 /// The media type of requests and answers.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
@@ -24,6 +25,14 @@ pub struct Reference {
     /// Its version. In a request, -1 means the latest.
     #[serde(default, deserialize_with = "or_default")]
     pub version: i32,
+}
+
+impl Reference {
+    /// The error for a reference without a target.
+    pub(super) fn missing(&self) -> InvalidSchema {
+        let Self { subject, version, .. } = self;
+        InvalidSchema(format!("No schema reference found for subject \"{subject}\" and version {version}"))
+    }
 }
 
 impl fmt::Display for Reference {

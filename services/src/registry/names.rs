@@ -5,10 +5,11 @@
 
 use std::borrow::Cow;
 
+pub(super) use weir_admin::schemas::context::{DEFAULT_CONTEXT, context_of, qualify, split};
+
 use super::errors;
 use crate::web::Refusal;
 
-pub(super) const DEFAULT_CONTEXT: &str = ".";
 /// The scope of the whole registry.
 pub(super) const GLOBAL: &str = "";
 /// A context of Confluent's that has no subjects, and whose settings apply where no other scope has any.
@@ -18,29 +19,9 @@ pub(super) const ANY_CONTEXT: &str = ":*:";
 /// The longest qualified name that is written.
 const MAX_NAME_BYTES: usize = 1024;
 
-/// The context of a name, and the rest.
-pub(super) fn split(name: &str) -> (&str, &str) {
-    match name.strip_prefix(':').filter(|rest| rest.starts_with('.')) {
-        Some(rest) => rest.split_once(':').unwrap_or((rest, "")),
-        None => (DEFAULT_CONTEXT, name),
-    }
-}
-
-pub(super) fn context_of(name: &str) -> &str {
-    split(name).0
-}
-
 /// Whether a scope is a context or the whole registry.
 pub(super) fn is_wide(scope: &str) -> bool {
     split(scope).1.is_empty()
-}
-
-/// The qualified form of `name`, which lies in `context` unless it names its own.
-pub(super) fn qualify<'a>(mut context: &'a str, mut name: &'a str) -> Cow<'a, str> {
-    while name.starts_with(":.") {
-        (context, name) = split(name);
-    }
-    if context == DEFAULT_CONTEXT { name.into() } else { format!(":{context}:{name}").into() }
 }
 
 /// The context that a segment of a path names, with or without its dot and colons.
@@ -87,26 +68,4 @@ pub(super) fn check_subject(subject: &str) -> Result<(), Refusal> {
         return Err(errors::invalid_subject(subject, "it can have settings, but no schemas"));
     }
     check_scope(subject)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_subject_has_one_qualified_name() {
-        for (context, name, qualified) in [
-            (".", "s", "s"),
-            (".", ":s", ":s"),
-            (".", ":.:", GLOBAL),
-            (".", ":.c", ":.c:"),
-            (".", ":.::.c", ":.c:"),
-            (".c", "a:b", ":.c:a:b"),
-            (".c", ":.:s", "s"),
-            (".c", ":.d:s", ":.d:s"),
-        ] {
-            assert_eq!(qualify(context, name), qualified);
-            assert_eq!(qualify(DEFAULT_CONTEXT, qualified), qualified);
-        }
-    }
 }

@@ -8,7 +8,7 @@ use weir_schema::{InvalidSchema, Origin, Schema};
 use super::cache::Cache;
 use super::decide::Parser;
 use super::errors;
-use super::state::{Content, Entry, Imports};
+use super::state::{Content, Entry};
 use super::store::Store;
 use crate::threads::compute;
 use crate::web::Refusal;
@@ -60,7 +60,7 @@ impl Parser for CachingParser {
         }
         let content = &entry.content;
         let state = self.store.state().map_err(|refusal| InvalidSchema(refusal.message));
-        let imports = state.and_then(|state| Imports::of(&state, entry.context(), &content.extras().references))?;
+        let imports = state.and_then(|state| state.imports(entry.context(), &content.extras().references))?;
         let schema = Arc::new(imports.parse(content.format, &content.text, Origin::Stored)?);
         let parsed = Parsed { schema: schema.clone(), _content: Arc::downgrade(content) };
         let weight = MIN_TEXT_BYTES.max(content.text.len() + imports.text_bytes());

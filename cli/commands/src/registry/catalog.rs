@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use weir_schema::{Format, Import, InvalidSchema, Origin, Schema};
+use weir_schema::{Format, InvalidSchema, Origin, References, Schema, Target};
 
+use super::stored::Reference;
 use super::{Definition, Place, Stored};
 
 /// Versions of one registry.
@@ -34,19 +35,24 @@ impl Catalog {
     pub(crate) fn parse(&self, subject: &str, definition: &Definition) -> Result<Schema, InvalidSchema> {
         let unknown = || InvalidSchema(format!("its type {} is unknown", definition.type_name()));
         let format = Format::from_name(definition.type_name()).ok_or_else(unknown)?;
-        let needed = self.references_first(definition.references.iter().map(|it| it.place(subject)));
-        // If two versions go by one name, the referrer nearest to the schema decides.
-        let mut places = BTreeMap::new();
-        let referrers = needed.iter().map(|(place, stored)| (&*place.subject, &stored.definition));
-        for (subject, referrer) in referrers.chain([(subject, definition)]) {
-            places.extend(referrer.references.iter().map(|it| (&*it.name, it.place(subject))));
-        }
-        let mut imports = Vec::new();
-        for (place, stored) in needed {
-            let names = places.iter().filter(|(_, named)| *named == place);
-            imports.extend(names.map(|(name, _)| Import { name, text: &stored.definition.schema }));
-        }
-        Schema::parse(format, &definition.schema, &imports, Origin::Stored)
+        let references = References::follow(self.targets(subject, definition)?, |subject, version| {
+            self.targets(subject, &self.versions[&Place { subject: subject.to_owned(), version }].definition)
+        })?;
+        references.parse(format, &definition.schema, Origin::Stored)
+    }
+
+    fn targets<'a>(
+        &'a self,
+        subject: &str,
+        definition: &'a Definition,
+    ) -> Result<Vec<Target<'a, &'a str>>, InvalidSchema> {
+        let target = |reference: &'a Reference| {
+            let place = reference.place(subject);
+            let missing = || InvalidSchema(format!("it refers to {place}, which does not exist"));
+            let (Place { subject, version }, stored) = self.versions.get_key_value(&place).ok_or_else(missing)?;
+            Ok(Target { name: &reference.name, subject, version: *version, text: &*stored.definition.schema })
+        };
+        definition.references.iter().map(target).collect()
     }
 }
 

@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-use weir_admin::schemas::reference;
+use weir_admin::schemas::{context, reference};
 use weir_json::tree;
 use weir_schema::Format;
 
@@ -66,9 +66,8 @@ impl Reference {
 
     /// The version that is meant. A subject without a context lies in that of `referrer`.
     pub(crate) fn place(&self, referrer: &str) -> Place {
-        let context = if context_of(&self.subject).is_empty() { context_of(referrer) } else { "" };
-        let name = self.subject.strip_prefix(":.:").unwrap_or(&self.subject);
-        Place { subject: format!("{context}{name}"), version: self.version }
+        let subject = context::qualify(context::context_of(referrer), &self.subject);
+        Place { subject: subject.into_owned(), version: self.version }
     }
 }
 

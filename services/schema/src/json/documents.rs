@@ -1,6 +1,6 @@
 //! Finds the target of a `$ref` in a schema and its imports, and nowhere else.
 //!
-//! A reference is tried as an `$id` of its own document, then as the name of an import, then as an `$id` of any document.
+//! A reference is tried as an `$id` of its own document, then as the name of an import (its own first), then as an `$id` of any document.
 //! Names need not be URIs, and generated schemas have ids that are none, so a text that is no URI stands for itself.
 
 use std::collections::HashMap;
@@ -10,7 +10,7 @@ use fluent_uri::{Uri, UriRef};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use crate::terms::InvalidSchema;
+use crate::terms::{Import, InvalidSchema};
 
 /// The longest URI that others are resolved against.
 const MAX_URI_BYTES: usize = 1024;
@@ -53,27 +53,29 @@ pub(super) struct Documents<'a> {
     by_address: HashMap<*const Value, usize>,
     by_document_and_id: HashMap<(usize, String), usize>,
     by_id: HashMap<String, usize>,
-    /// Two imports may use the same name for different schemas.
-    by_name: HashMap<String, Vec<usize>>,
+    /// The documents of the imports, and then the main one.
+    in_order: Vec<usize>,
+    /// Each import, with the positions of its referrers in `in_order`. Two of them may use one name for different schemas.
+    by_name: HashMap<String, Vec<(usize, Vec<usize>)>>,
     anchors: HashMap<(usize, String), &'a Value>,
 }
 
 impl<'a> Documents<'a> {
-    pub(super) fn new(
-        root: &'a Value,
-        imports: impl Iterator<Item = (&'a str, &'a Value)>,
-    ) -> Result<Self, InvalidSchema> {
+    /// `values` has the JSON of each of the `imports`.
+    pub(super) fn new(root: &'a Value, imports: &[Import<'_>], values: &'a [Value]) -> Result<Self, InvalidSchema> {
         let mut this = Self::default();
         let draft = declared_draft(root).unwrap_or(Draft::V7);
         let base = join("", split(id(root, draft)).0);
-        for (name, value) in imports {
-            let name = split(name).0;
+        for (import, value) in imports.iter().zip(values) {
+            let name = split(import.name).0;
             let document = this.add(value, &join(&base, name), draft, None)?;
+            this.in_order.push(document);
             for uri in [join("", name), join(&base, name)] {
-                this.by_name.entry(uri).or_default().push(document);
+                this.by_name.entry(uri).or_default().push((document, import.referrers.to_vec()));
             }
         }
         this.main = this.add(root, "", draft, None)?;
+        this.in_order.push(this.main);
         Ok(this)
     }
 
@@ -104,10 +106,15 @@ impl<'a> Documents<'a> {
         }
         let Resource { uri: base, document, .. } = &self.resources[from.resource];
         let uri = join(base, name);
-        // An import comes after the imports that it needs.
-        let imported = |name: &str| self.by_name.get(name)?.iter().rfind(|import| *import < document);
+        let position = self.in_order.partition_point(|earlier| earlier < document);
+        let named = |name: &str| self.by_name.get(name).into_iter().flatten();
+        let declared = |name: &str| named(name).find(|it| it.1.binary_search(&position).is_ok()).map(|it| &it.0);
+        // A schema may also use the references of its references, which come before it.
+        let inherited = |name: &str| named(name).map(|it| &it.0).rfind(|import| *import < document);
         let own = self.by_document_and_id.get(&(*document, uri.clone()));
-        let candidates = [own, imported(&join("", name)), imported(&uri), self.by_id.get(&uri)];
+        let plain = join("", name);
+        let candidates =
+            [own, declared(&plain), declared(&uri), inherited(&plain), inherited(&uri), self.by_id.get(&uri)];
         let meta_schema = draft_named(name).map(|_| Located { value: &Value::Bool(true), ..from });
         candidates.into_iter().flatten().find_map(|resource| self.find(*resource, fragment)).or(meta_schema)
     }

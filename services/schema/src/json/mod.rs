@@ -64,7 +64,7 @@ impl JsonSchema {
             trees.read(import.text.as_bytes()).map_err(invalid)
         };
         let imported = imports.iter().map(read_import).collect::<Result<Vec<_>, _>>()?;
-        let documents = Documents::new(&root, imports.iter().map(|import| import.name).zip(&imported))?;
+        let documents = Documents::new(&root, imports, &imported)?;
         let graph = parse::graph(&documents, origin)?;
         Ok(Self { text: text::stored(text), title: root["title"].as_str().map(str::to_owned), graph })
     }

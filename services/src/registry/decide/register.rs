@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use super::{Candidate, Change, Proposal, Survey, annotations, check_writable};
+use crate::registry::api::Reference;
 use crate::registry::errors;
 use crate::registry::names::{self, DEFAULT_CONTEXT};
-use crate::registry::state::{Content, Entry, Fact, Imports, Mode, State};
+use crate::registry::state::{Content, Entry, Fact, Mode, State};
 use crate::web::Refusal;
 
 /// The outcome of [`judge`].
@@ -42,7 +43,7 @@ pub(crate) fn judge(candidate: &Candidate<'_>) -> Result<Verdict, Refusal> {
 
 fn judge_successor(candidate: &Candidate<'_>) -> Result<Admission, Refusal> {
     let survey = candidate.survey;
-    if let Some(flaw) = candidate.flaw.clone().or_else(|| survey.dead_reference.as_ref().map(Imports::missing)) {
+    if let Some(flaw) = candidate.flaw.clone().or_else(|| survey.dead_reference.as_ref().map(Reference::missing)) {
         return Err(errors::invalid_schema(flaw));
     }
     candidate.sent.rule_set.iter().try_for_each(annotations::check_rule_set)?;

@@ -71,7 +71,7 @@ impl Survey {
                 return Err(errors::invalid_schema("a reference has no name"));
             }
             let target = Self::target(state, context, reference);
-            let target = target.ok_or_else(|| errors::invalid_schema(Imports::missing(reference)))?;
+            let target = target.ok_or_else(|| errors::invalid_schema(reference.missing()))?;
             if target.is_deleted {
                 dead_reference.get_or_insert_with(|| reference.clone());
             }
@@ -87,7 +87,7 @@ impl Survey {
             config: state.config(subject),
             mode,
             base: base.cloned(),
-            imports: Imports::of(state, context, &references).map_err(errors::invalid_schema)?,
+            imports: state.imports(context, &references).map_err(errors::invalid_schema)?,
             references,
             dead_reference,
             id,

@@ -2,60 +2,45 @@
 
 use std::sync::Arc;
 
-use ahash::AHashSet;
-use weir_schema::limits::MAX_IMPORTS;
-use weir_schema::{Format, Import, InvalidSchema, Origin, Schema};
+use weir_schema::{InvalidSchema, References, Target};
 
-use super::{Entry, State};
+use super::{Content, State};
 use crate::registry::api::Reference;
 use crate::registry::names;
 
-/// Versions under the names of their references, each after those that it needs.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Imports(Vec<(String, Arc<Entry>)>);
+/// The versions that a schema refers to.
+pub(crate) type Imports = References<Text>;
 
-impl Imports {
-    /// Follows the `references` of a schema in `context`. A name is followed once, which also ends a circle.
-    pub(crate) fn of(state: &State, context: &str, references: &[Reference]) -> Result<Self, InvalidSchema> {
-        let mut imports = Self::default();
-        imports.follow(state, context, references, &mut AHashSet::new())?;
-        Ok(imports)
+/// The text of a stored schema.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Text(Arc<Content>);
+
+impl AsRef<str> for Text {
+    fn as_ref(&self) -> &str {
+        &self.0.text
+    }
+}
+
+impl State {
+    /// Follows the `references` of a schema in `context`.
+    pub(crate) fn imports(&self, context: &str, references: &[Reference]) -> Result<Imports, InvalidSchema> {
+        References::follow(self.targets(context, references)?, |subject, version| {
+            let entry = self.entry(subject, version).expect("a target is a version of this state");
+            self.targets(entry.context(), &entry.content.extras().references)
+        })
     }
 
-    fn follow<'a>(
-        &mut self,
-        state: &'a State,
+    fn targets<'a>(
+        &'a self,
         context: &str,
         references: &'a [Reference],
-        seen: &mut AHashSet<&'a str>,
-    ) -> Result<(), InvalidSchema> {
-        for reference in references {
-            if !seen.insert(&reference.name) {
-                continue;
-            }
-            if seen.len() > MAX_IMPORTS {
-                return Err(InvalidSchema(format!("it refers to more than {MAX_IMPORTS} schemas")));
-            }
-            let target = state.entry(&names::qualify(context, &reference.subject), reference.version);
-            let target = target.ok_or_else(|| Self::missing(reference))?;
-            self.follow(state, target.context(), &target.content.extras().references, seen)?;
-            self.0.push((reference.name.clone(), target.clone()));
-        }
-        Ok(())
-    }
-
-    /// The fault of a reference without a target.
-    pub(crate) fn missing(Reference { subject, version, .. }: &Reference) -> InvalidSchema {
-        InvalidSchema(format!("No schema reference found for subject \"{subject}\" and version {version}"))
-    }
-
-    /// Parses a schema that has these imports. It may take long.
-    pub(crate) fn parse(&self, format: Format, text: &str, origin: Origin) -> Result<Schema, InvalidSchema> {
-        let imports: Vec<_> = self.0.iter().map(|(name, entry)| Import { name, text: &entry.content.text }).collect();
-        Schema::parse(format, text, &imports, origin)
-    }
-
-    pub(crate) fn text_bytes(&self) -> usize {
-        self.0.iter().map(|(_, entry)| entry.content.text.len()).sum()
+    ) -> Result<Vec<Target<'a, Text>>, InvalidSchema> {
+        let target = |reference: &'a Reference| {
+            let entry = self.entry(&names::qualify(context, &reference.subject), reference.version);
+            let entry = entry.ok_or_else(|| reference.missing())?;
+            let text = Text(entry.content.clone());
+            Ok(Target { name: &reference.name, subject: &entry.subject, version: entry.version, text })
+        };
+        references.iter().map(target).collect()
     }
 }

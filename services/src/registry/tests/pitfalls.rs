@@ -266,3 +266,19 @@ fn each_error_has_its_own_code_and_two_fields() {
         assert_eq!(node.send(line, body)["error_code"], code, "{line} {body:.80}");
     }
 }
+
+#[test]
+fn a_schema_that_reaches_two_versions_of_a_type_is_rejected_and_can_still_be_imported() {
+    let node = Node::new();
+    node.add("r", numbered(1));
+    node.add("line", referring("Line", "R", "r", 1));
+    node.add("r", numbered(2));
+    let references =
+        json!([{"name": "Line", "subject": "line", "version": 1}, {"name": "R", "subject": "r", "version": 2}]);
+    let order = with(referring("Order", "Line", "line", 1), json!({"references": references}));
+    assert_refused(node.offer("order", order.clone()), 42201, "version 2 of r (in this schema) and version 1 of r");
+    node.put("/mode/order", json!({"mode": "IMPORT"}));
+    assert_eq!(node.add("order", with(order.clone(), json!({"id": 9}))), (9, 1));
+    node.delete("/mode/order");
+    assert_eq!(node.add("order", order), (9, 1));
+}

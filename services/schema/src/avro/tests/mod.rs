@@ -26,7 +26,7 @@ fn schema(text: &str) -> AvroSchema {
 }
 
 fn importing(import: &str, text: &str) -> Result<AvroSchema, InvalidSchema> {
-    AvroSchema::parse(&quoted(text), &[Import { name: "other", text: &quoted(import) }], Origin::New)
+    AvroSchema::parse(&quoted(text), &[Import { name: "other", text: &quoted(import), referrers: &[] }], Origin::New)
 }
 
 /// The text of a record. The type of a field may be followed by more members: `'int','default':1`.

@@ -22,7 +22,8 @@ fn json(text: &str) -> String {
 
 fn parse(text: &str, imports: &[(&str, &str)], origin: Origin) -> Result<JsonSchema, InvalidSchema> {
     let texts = Vec::from_iter(imports.iter().map(|it| json(it.1)));
-    let imports = Vec::from_iter(imports.iter().zip(&texts).map(|(it, text)| Import { name: it.0, text }));
+    let imports =
+        Vec::from_iter(imports.iter().zip(&texts).map(|(it, text)| Import { name: it.0, text, referrers: &[] }));
     JsonSchema::parse(&json(text), &imports, origin)
 }
 

@@ -65,7 +65,7 @@ const PROTO3_JSON: &str = concat!(
 );
 
 fn parse_with(text: &str, imports: &[(&str, &str)]) -> Result<ProtobufSchema, String> {
-    let imports: Vec<_> = imports.iter().map(|(name, text)| Import { name, text }).collect();
+    let imports: Vec<_> = imports.iter().map(|(name, text)| Import { name, text, referrers: &[] }).collect();
     ProtobufSchema::parse(text, &imports, Origin::New).map_err(|error| error.0)
 }
 
