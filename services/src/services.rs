@@ -127,4 +127,12 @@ impl Routes for Paths {
             "application/vnd.schemaregistry.v1+json"
         }
     }
+
+    /// The console has a cookie, and the catalog hands out credentials. No other site's page gets either.
+    fn is_for_other_origins(&self, head: &Head) -> bool {
+        head.segments().is_ok_and(|segments| {
+            let path: Vec<&str> = segments.iter().map(AsRef::as_ref).collect();
+            self.console.claim(&path).is_none() && path.first() != Some(&Catalog::ROOT)
+        })
+    }
 }

@@ -3,12 +3,14 @@
 use weir_client::Address;
 use weir_client::http::Url;
 
-use super::console::{OAuthConfig, public_url};
+use super::console::{OAuthConfig, public_url, wrong};
+use super::definition::list;
 use super::effective::Layers;
 use super::{ConfigError, Key, ListenerConfig, Settings, Text, key};
 
 pub(crate) const LISTENER: Key<Text> = key!("web.listener");
 const SECURITY: Key<Text> = key!("web.security.listener.name");
+const ORIGINS: Key<Text> = key!("web.cors.allowed.origins");
 
 /// The web listener of a broker.
 #[derive(Clone, Debug)]
@@ -20,6 +22,7 @@ pub struct WebConfig {
     /// Whether every client must show a password, a token or a certificate.
     pub needs_login: bool,
     pub(crate) public_url: Option<Url>,
+    pub(crate) allowed_origins: Vec<String>,
     pub(crate) oauth: Option<OAuthConfig>,
 }
 
@@ -65,9 +68,21 @@ impl WebConfig {
             needs_login: needs_login(secured_as),
             secured_as: secured_as.clone(),
             public_url: public_url(settings)?,
+            allowed_origins: allowed_origins(settings)?,
             oauth: OAuthConfig::read(settings)?,
         }))
     }
+}
+
+/// The origins in the form in which browsers send them.
+fn allowed_origins(settings: &Settings) -> Result<Vec<String>, ConfigError> {
+    let origin = |text: &str| {
+        let url = Url::parse(text).ok().filter(|url| matches!(url.scheme(), "http" | "https") && url.path() == "/")?;
+        (!text.contains(['*', '@', '?', '#'])).then(|| url.origin().ascii_serialization())
+    };
+    let reason =
+        "Write each origin as scheme, host and port, without a path or a wildcard, as in https://app.example:3000";
+    list(settings.text(ORIGINS)).map(|text| origin(text).ok_or_else(|| wrong(settings, ORIGINS, reason))).collect()
 }
 
 /// An empty host stands for all addresses, as in `listeners`.
@@ -111,6 +126,19 @@ mod tests {
         assert_eq!(host("listeners=PLAINTEXT://:1"), "0.0.0.0");
         assert_eq!(host("listeners=PLAINTEXT://127.0.0.1:1"), "127.0.0.1");
         assert_eq!(host("listeners=PLAINTEXT://:1,SSL://[::1]:2"), "::1");
+    }
+
+    #[test]
+    fn an_origin_is_stored_as_a_browser_sends_it() {
+        let origins =
+            |text: &str| web(&[&format!("web.cors.allowed.origins={text}")]).map(|it| it.unwrap().allowed_origins);
+        assert_eq!(
+            origins("https://App.example:443/, http://[::1]:3000").unwrap(),
+            ["https://app.example", "http://[::1]:3000"]
+        );
+        for wrong in ["*", "null", "app.example", "localhost:3000", "https://*.example", "https://app.example/page"] {
+            assert_eq!(origins(wrong).unwrap_err().key, "web.cors.allowed.origins", "{wrong}");
+        }
     }
 
     #[test]

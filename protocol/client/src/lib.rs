@@ -19,7 +19,7 @@
 //! A [`ShareConsumer`] is a member of a share group, and takes single records.
 //!
 //! [`http`] is the client for services that speak HTTP. [`host`] is what a client inside a node gets from that node,
-//! and [`validator`] is what the node gets from it.
+//! and [`validator`] is what the node gets from it. [`naming`] tells the subjects of a topic's schemas.
 //!
 //! Calls that are not made for each record return boxed futures. The body of an `async fn` is compiled again in every crate
 //! that awaits it, and that of a boxed future only here.
@@ -37,6 +37,7 @@ mod error;
 mod group_member;
 pub mod host;
 pub mod http;
+pub mod naming;
 mod producer;
 mod runtime;
 mod share_consumer;
@@ -55,7 +56,7 @@ pub use admin::share_groups::{ShareOffsets, ShareProgress};
 pub use admin::streams_groups::{StreamsDetails, StreamsMember, Subtopology};
 pub use admin::transactions::TransactionDescription;
 pub use admin::users::{PrivateApiError, ScramUsers};
-pub use admin::{Admin, ConfigChange, ConfigResource, ItemResults, NewTopic, TopicSelector};
+pub use admin::{Admin, ConfigChange, ConfigResource, ItemResults, NewTopic, TOPIC_CONFIG_SOURCE, TopicSelector};
 pub use cluster::metadata::{BrokerMetadata, Metadata, PartitionMetadata, TopicMetadata};
 pub use cluster::offsets::{Isolation, ListedOffset, OffsetSpec};
 pub use cluster::{Client, CoordinatorKind, GroupResults};

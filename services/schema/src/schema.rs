@@ -24,9 +24,7 @@ impl Schema {
     /// Reads `text`. `imports` has all schemas that it refers to, also through others, each after those that it needs.
     /// [`crate::References`] makes that list for a registered schema.
     pub fn parse(format: Format, text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self, InvalidSchema> {
-        if text.len() > MAX_SCHEMA_BYTES {
-            return Err(InvalidSchema(format!("it has more than {MAX_SCHEMA_BYTES} bytes: split it with references")));
-        }
+        check_length(text)?;
         if imports.len() > MAX_IMPORTS || imports.iter().map(|it| it.text.len()).sum::<usize>() > MAX_IMPORTED_BYTES {
             let reason = format!("it refers to more than {MAX_IMPORTS} schemas, or {MAX_IMPORTED_BYTES} bytes");
             return Err(InvalidSchema(reason));
@@ -36,6 +34,17 @@ impl Schema {
             Format::Protobuf => Parsed::Protobuf(ProtobufSchema::parse(text, imports, origin)?.into()),
             Format::Json => Parsed::Json(JsonSchema::parse(text, imports, origin)?.into()),
         }))
+    }
+
+    /// The paths that the text of a `.proto` file imports.
+    pub fn protobuf_imports(text: &str) -> Result<Vec<String>, InvalidSchema> {
+        check_length(text)?;
+        crate::protobuf::imports(text)
+    }
+
+    /// Whether a `.proto` file may import `path` without a reference.
+    pub fn is_built_in(path: &str) -> bool {
+        crate::protobuf::is_built_in(path)
     }
 
     /// Its language.
@@ -170,4 +179,11 @@ impl Schema {
             Parsed::Json(schema) => schema.encode(json, payload),
         }
     }
+}
+
+fn check_length(text: &str) -> Result<(), InvalidSchema> {
+    if text.len() > MAX_SCHEMA_BYTES {
+        return Err(InvalidSchema(format!("it has more than {MAX_SCHEMA_BYTES} bytes: split it with references")));
+    }
+    Ok(())
 }

@@ -10,6 +10,8 @@ use weir_json::tree::{self, Tree};
 use weir_protocol::ordered::Ordered;
 use weir_schema::InvalidSchema;
 
+use crate::web::number;
+
 /// The media type of requests and answers.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
@@ -23,7 +25,7 @@ pub struct Reference {
     #[serde(default, deserialize_with = "or_default")]
     pub subject: String,
     /// Its version. In a request, -1 means the latest.
-    #[serde(default, deserialize_with = "or_default")]
+    #[serde(default, deserialize_with = "number_or_zero")]
     pub version: i32,
 }
 
@@ -61,8 +63,10 @@ pub struct Metadata {
 #[serde(default, rename_all = "camelCase")]
 pub struct SchemaRequest {
     /// The version that it shall have.
+    #[serde(deserialize_with = "number::optional")]
     pub version: Option<i32>,
     /// The id that it shall have, in the mode IMPORT.
+    #[serde(deserialize_with = "number::optional")]
     pub id: Option<i32>,
     /// The GUID that it shall keep, in the mode IMPORT.
     #[serde(deserialize_with = "guid")]
@@ -80,6 +84,18 @@ pub struct SchemaRequest {
     /// Its text.
     #[serde(deserialize_with = "or_default")]
     pub schema: String,
+}
+
+impl SchemaRequest {
+    /// Whether the text is base64, as a Protobuf descriptor is. Each statement of a `.proto` file has a `;` or a `{`.
+    pub(super) fn is_base64(&self) -> bool {
+        let text = self.schema.trim();
+        !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
+    }
+}
+
+fn number_or_zero<'de, D: Deserializer<'de>>(from: D) -> Result<i32, D::Error> {
+    number::optional(from).map(Option::unwrap_or_default)
 }
 
 /// Reads null as the default.

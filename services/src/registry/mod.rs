@@ -40,6 +40,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use weir_admin::records::payload;
+use weir_client::naming::Naming;
 use weir_protocol::acl::Operation;
 use weir_schema::frame::SchemaId;
 use weir_schema::{Format, Schema};
@@ -109,6 +110,11 @@ impl Registry {
         let store = Store::new(host.clone(), log, patience);
         let (parser, recent) = (CachingParser::new(store.clone()), Mutex::new(Cache::new(MAX_RECENT_BYTES)));
         Arc::new(Self { host, store, parser, retry_lane: tokio::sync::Mutex::default(), recent })
+    }
+
+    /// The subjects of a topic's keys or values.
+    pub fn naming(&self, topic: &str, part: payload::Part) -> Naming {
+        self.host.naming(topic, part.into())
     }
 
     /// A schema, with the rights and errors of `GET /schemas/ids/N?subject=`.

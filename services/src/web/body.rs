@@ -7,11 +7,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_body_util::BodyExt;
 use http_body_util::combinators::UnsyncBoxBody;
-use hyper::StatusCode;
 use hyper::body::{Body as _, Incoming};
+use hyper::{HeaderMap, StatusCode};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
+use super::gzip::Gunzip;
 use super::response::Refusal;
 
 /// The largest body that is read whole.
@@ -21,23 +22,26 @@ pub(crate) const MAX_BODY_BYTES: usize = 16 << 20;
 pub(super) const FREE_BYTES: usize = 16 << 10;
 /// Time for a body that is read whole, and for each chunk of a stream.
 const TIMEOUT: Duration = Duration::from_secs(30);
+/// The start of a UTF-8 file that some editors write.
+pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// A body that has not been read.
+/// A body that has not been read. Its reader gets the decompressed bytes, and all limits apply to those.
 pub struct Body {
     source: UnsyncBoxBody<Bytes, hyper::Error>,
+    gunzip: Option<Box<Gunzip>>,
     memory: Memory,
 }
 
 impl Body {
-    pub(super) fn new(source: Incoming, memory: Memory) -> Self {
-        Self { source: source.boxed_unsync(), memory }
+    pub(super) fn new(headers: &HeaderMap, source: Incoming, memory: Memory) -> Result<Self, Refusal> {
+        Ok(Self { source: source.boxed_unsync(), gunzip: Gunzip::of(headers)?, memory })
     }
 
     /// A body that has arrived.
     #[cfg(test)]
     pub(crate) fn of(bytes: impl Into<Bytes>) -> Self {
         let source = http_body_util::Full::new(bytes.into()).map_err(|never| match never {});
-        Self { source: source.boxed_unsync(), memory: Memory::new(2 * MAX_BODY_BYTES) }
+        Self { source: source.boxed_unsync(), gunzip: None, memory: Memory::new(2 * MAX_BODY_BYTES) }
     }
 
     /// The listener's memory, for a handler that keeps chunks or makes a large answer.
@@ -45,7 +49,7 @@ impl Body {
         &self.memory
     }
 
-    /// Reads all of it. The bytes stay charged until their last slice is dropped.
+    /// Reads all of its text, without a byte order mark. The bytes stay charged until their last slice is dropped.
     pub async fn read(mut self, max_bytes: usize) -> Result<Bytes, Refusal> {
         let too_large = || {
             Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, format!("The body has more than {max_bytes} bytes: send less"))
@@ -63,7 +67,7 @@ impl Body {
                 charged.charge.merge(self.memory.charge(due)?);
                 charged.bytes.extend_from_slice(&chunk);
             }
-            Ok(Bytes::from_owner(charged))
+            without_mark(Bytes::from_owner(charged))
         };
         timeout(TIMEOUT, read).await.map_err(|_| too_slow())?
     }
@@ -74,11 +78,39 @@ impl Body {
     }
 
     async fn next_chunk(&mut self) -> Result<Option<Bytes>, Refusal> {
-        let frame = self.source.frame().await.transpose();
-        let frame = frame.map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, "The body was interrupted"))?;
-        // Trailers end a body.
-        Ok(frame.and_then(|frame| frame.into_data().ok()))
+        let Some(gunzip) = &mut self.gunzip else { return next_frame(&mut self.source).await };
+        loop {
+            // A small body can take long to decompress, and the thread has other connections.
+            tokio::task::yield_now().await;
+            if gunzip.needs_input() {
+                match next_frame(&mut self.source).await? {
+                    Some(input) => gunzip.push(input),
+                    None => return gunzip.finish().map(|()| None),
+                }
+            }
+            let chunk = gunzip.pull()?;
+            if !chunk.is_empty() {
+                return Ok(Some(chunk));
+            }
+        }
     }
+}
+
+async fn next_frame(source: &mut UnsyncBoxBody<Bytes, hyper::Error>) -> Result<Option<Bytes>, Refusal> {
+    let frame = source.frame().await.transpose();
+    let frame = frame.map_err(|_| Refusal::new(StatusCode::BAD_REQUEST, "The body was interrupted"))?;
+    // Trailers end a body.
+    Ok(frame.and_then(|frame| frame.into_data().ok()))
+}
+
+fn without_mark(body: Bytes) -> Result<Bytes, Refusal> {
+    let message = match &body[..] {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => "The body is UTF-16: send UTF-8",
+        [0x1f, 0x8b, ..] => "The body is gzip: compress it once, and send Content-Encoding: gzip",
+        _ if body.starts_with(BYTE_ORDER_MARK) => return Ok(body.slice(BYTE_ORDER_MARK.len()..)),
+        _ => return Ok(body),
+    };
+    Err(Refusal::new(StatusCode::BAD_REQUEST, message))
 }
 
 fn too_slow() -> Refusal {

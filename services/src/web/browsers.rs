@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use hyper::StatusCode;
-use hyper::header::{HOST, ORIGIN};
+use hyper::header::{ACCESS_CONTROL_REQUEST_METHOD, HOST, ORIGIN};
 use hyper::http::request::Parts;
 
 use super::response::Refusal;
@@ -20,12 +20,14 @@ pub(super) fn check_origin(head: &Parts, public_origin: Option<&str>) -> Result<
         }
         (None, None) => true,
     };
-    if head.method.is_safe() || is_own() {
+    let is_preflight = head.headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD);
+    if (head.method.is_safe() && !is_preflight) || is_own() {
         return Ok(());
     }
     Err(Refusal::new(
         StatusCode::FORBIDDEN,
-        "A page of another site may change nothing here: send the request from a server",
+        "A page of another site may change nothing here: send the request from a server. \
+         For records and schemas, web.cors.allowed.origins can allow the page's origin",
     ))
 }
 

@@ -20,12 +20,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::body::{Body, Memory};
-use super::browsers;
 use super::guest::Guest;
 use super::places::Place;
 use super::request::Head;
 use super::response::{Refusal, Response};
 use super::watched::Watched;
+use super::{browsers, cors};
 use crate::host::{Entrance, Peer, Secured};
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,6 +54,9 @@ pub(crate) trait Routes: Send + Sync + 'static {
 
     /// The media type of a refusal of a request for `path`.
     fn refusal_type(&self, path: &str) -> &'static str;
+
+    /// Whether pages of the allowed origins may send this request.
+    fn is_for_other_origins(&self, head: &Head) -> bool;
 }
 
 /// The parts that all connections share.
@@ -66,6 +69,8 @@ pub(super) struct Site<R> {
     pub(super) host_names: Option<Vec<String>>,
     /// The origin of `web.public.url`.
     pub(super) public_origin: Option<String>,
+    /// `web.cors.allowed.origins`.
+    pub(super) allowed_origins: Vec<String>,
     pub(super) memory: Memory,
 }
 
@@ -134,9 +139,17 @@ impl<R: Routes> Connection<'_, R> {
     async fn answer(&self, request: hyper::Request<Incoming>) -> Result<Response, Infallible> {
         self.place.note_activity();
         let refusal_type = self.site.routes.refusal_type(request.uri().path());
-        let outcome = AssertUnwindSafe(self.pass_on(request)).catch_unwind().await.unwrap_or_else(|_| {
-            Err(Refusal::new(StatusCode::INTERNAL_SERVER_ERROR, "The service has failed: the node's log tells where"))
-        });
+        let (head, body) = request.into_parts();
+        let head = Head(head);
+        let origin = cors::allowed_origin(&head.0, &self.site.allowed_origins);
+        let origin = origin.filter(|_| self.site.routes.is_for_other_origins(&head));
+        let outcome =
+            AssertUnwindSafe(self.pass_on(head, body, origin.is_some())).catch_unwind().await.unwrap_or_else(|_| {
+                Err(Refusal::new(
+                    StatusCode::INTERNAL_SERVER_ERROR,
+                    "The service has failed: the node's log tells where",
+                ))
+            });
         let mut response = outcome.unwrap_or_else(|refusal| refusal.response(refusal_type));
         // A page has its own form to sign in, which the browser's dialog for a challenge would cover.
         let is_page = || response.headers().get(CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(b"text/html"));
@@ -147,15 +160,22 @@ impl<R: Routes> Connection<'_, R> {
         }
         response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         response.headers_mut().entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+        if let Some(origin) = origin {
+            cors::share(&mut response, origin);
+        }
         Ok(response)
     }
 
-    async fn pass_on(&self, request: hyper::Request<Incoming>) -> Result<Response, Refusal> {
-        let (head, body) = request.into_parts();
+    async fn pass_on(&self, head: Head, body: Incoming, has_allowed_origin: bool) -> Result<Response, Refusal> {
         if let Some(names) = &self.site.host_names {
-            browsers::check_host(&head, names)?;
+            browsers::check_host(&head.0, names)?;
         }
-        browsers::check_origin(&head, self.site.public_origin.as_deref())?;
-        self.site.routes.answer(&self.guest, Head(head), Body::new(body, self.site.memory.clone())).await
+        if !has_allowed_origin {
+            browsers::check_origin(&head.0, self.site.public_origin.as_deref())?;
+        } else if let Some(response) = cors::preflight(&head.0) {
+            return Ok(response);
+        }
+        let body = Body::new(&head.0.headers, body, self.site.memory.clone())?;
+        self.site.routes.answer(&self.guest, head, body).await
     }
 }

@@ -8,12 +8,17 @@
 //! | `guest` | the login of each request |
 //! | `watched` | the end of a client that does not read |
 //! | `browsers` | the rules that keep pages of other sites out |
+//! | `cors` | the exception for the origins that an operator allows |
 //! | `request`, `body`, `response` | what handlers get and give |
+//! | `gzip`, `number` | compressed bodies; numbers in quotes |
 
 mod body;
 mod browsers;
 mod connection;
+mod cors;
 mod guest;
+mod gzip;
+pub(crate) mod number;
 mod places;
 mod request;
 mod response;
@@ -22,7 +27,7 @@ mod server;
 mod tests;
 mod watched;
 
-pub(crate) use body::MAX_BODY_BYTES;
+pub(crate) use body::{BYTE_ORDER_MARK, MAX_BODY_BYTES};
 pub use body::{Body, Memory};
 pub(crate) use connection::Routes;
 pub use guest::Guest;

@@ -37,6 +37,7 @@ impl Server {
             schemes,
             host_names,
             public_url,
+            allowed_origins,
             max_connections,
             memory_bytes,
         } = listener;
@@ -44,8 +45,16 @@ impl Server {
         socket.set_nonblocking(true)?;
         let host_names = (!needs_login).then_some(host_names);
         let public_origin = public_url.map(|url| url.origin().ascii_serialization());
-        let site =
-            Site { routes, entrance, uses_tls, schemes, host_names, public_origin, memory: Memory::new(memory_bytes) };
+        let site = Site {
+            routes,
+            entrance,
+            uses_tls,
+            schemes,
+            host_names,
+            public_origin,
+            allowed_origins,
+            memory: Memory::new(memory_bytes),
+        };
         let (stop, stopped) = watch::channel(());
         let acceptor = Acceptor { site: Arc::new(site), places: Places::new(max_connections), threads, stop: stopped };
         tokio::spawn(acceptor.run(TcpListener::from_std(socket)?));

@@ -9,6 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use weir_client::ClientConfig;
 use weir_protocol::acl::Operation;
+use weir_protocol::compression::{Codec, compress};
 
 use super::body::FREE_BYTES;
 use super::connection::MAX_BUFFER_BYTES;
@@ -74,6 +75,10 @@ impl Routes for Open {
     fn refusal_type(&self, _: &str) -> &'static str {
         "application/json"
     }
+
+    fn is_for_other_origins(&self, _: &Head) -> bool {
+        true
+    }
 }
 
 struct Running {
@@ -91,6 +96,7 @@ impl Running {
             schemes: Vec::new(),
             host_names: Vec::new(),
             public_url: None,
+            allowed_origins: Vec::new(),
             max_connections: 8,
             memory_bytes,
         };
@@ -104,11 +110,16 @@ impl Running {
 
     /// The status of the answer.
     async fn post(&self, path: &str, header: &str, body: &str) -> u16 {
+        self.exchange(path, header, body.as_bytes()).await.0
+    }
+
+    /// The status and the body of the answer.
+    async fn exchange(&self, path: &str, header: &str, body: &[u8]) -> (u16, String) {
         let (mut stream, mut answer) = (self.connect().await, String::new());
-        let request = format!("POST {path} HTTP/1.1\r\nconnection: close\r\n{header}\r\n\r\n{body}");
-        stream.write_all(request.as_bytes()).await.unwrap();
+        let head = format!("POST {path} HTTP/1.1\r\nconnection: close\r\n{header}\r\n\r\n");
+        stream.write_all(&[head.as_bytes(), body].concat()).await.unwrap();
         stream.read_to_string(&mut answer).await.unwrap();
-        answer.split(' ').nth(1).unwrap().parse().unwrap()
+        (answer.split(' ').nth(1).unwrap().parse().unwrap(), answer.split_once("\r\n\r\n").unwrap().1.to_owned())
     }
 }
 
@@ -157,4 +168,39 @@ async fn silent_connections_make_way() {
     }
     assert_eq!(web.post("/", "host: localhost", "").await, 200);
     assert_eq!(silent[0].read(&mut [0]).await.unwrap(), 0);
+}
+
+#[tokio::test]
+async fn a_gzip_body_is_checked_and_its_plain_bytes_are_limited() {
+    let web = Running::start(MAX_BYTES);
+    let gzip = |bytes: usize| compress(Codec::Gzip, &vec![b'x'; bytes]).unwrap();
+    let mut corrupt = gzip(5);
+    *corrupt.iter_mut().nth_back(5).unwrap() ^= 1;
+    for (encoding, body, status, words) in [
+        ("gzip", gzip(MAX_BYTES), 200, "20000"),
+        ("GZIP", [gzip(3), gzip(4)].concat(), 200, "7"),
+        ("gzip", Vec::new(), 200, "0"),
+        ("UTF-8", "\u{feff}ab".into(), 200, "2"),
+        ("gzip", gzip(MAX_BYTES + 1), 413, "more than"),
+        ("gzip", gzip(8 << 20), 413, "more than"),
+        ("gzip", gzip(5)[..14].to_vec(), 400, "cut off"),
+        ("gzip", corrupt, 400, "corrupt"),
+        ("gzip", "plain text, and long enough for a header".into(), 400, "not gzip"),
+        ("identity", gzip(5), 400, "send Content-Encoding: gzip"),
+        ("br", "x".into(), 415, "Content-Encoding br"),
+    ] {
+        let header = format!("content-encoding: {encoding}\r\ncontent-length: {}", body.len());
+        let answer = web.exchange("/", &header, &body).await;
+        assert!(answer.0 == status && answer.1.contains(words), "{header}: {answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_gzip_body_may_arrive_byte_by_byte() {
+    let web = Running::start(MAX_BYTES);
+    let body = compress(Codec::Gzip, &[b'x'; 1000]).unwrap().repeat(2);
+    let chunks: Vec<u8> =
+        body.iter().flat_map(|byte| [b'1', b'\r', b'\n', *byte, b'\r', b'\n']).chain(*b"0\r\n\r\n").collect();
+    let answer = web.exchange("/", "content-encoding: gzip\r\ntransfer-encoding: chunked", &chunks).await;
+    assert_eq!(answer, (200, "2000".to_owned()));
 }

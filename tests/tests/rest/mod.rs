@@ -1,5 +1,6 @@
 //! Records over HTTP, against real nodes.
 
+mod origins;
 mod produce;
 mod queues;
 mod read;

@@ -59,3 +59,38 @@ fn v3_finds_schemas_by_subject_and_reports_the_brokers_validation() {
     let refused = post(json!({ "value": { "type": "JSON", "data": data } }));
     assert!(refused["error_code"] == 422 && refused.to_string().contains("INVALID_RECORD"), "{refused}");
 }
+
+#[test]
+fn any_message_of_a_protobuf_schema_can_be_written() {
+    let (_site, web) = Site::start(1, &[]);
+    let schema = format!("{PROTOBUF} message Note {{ string text = 1; }}");
+    ok(web.post("/subjects/t-value/versions", &json!({ "schemaType": "PROTOBUF", "schema": schema })));
+    let note = json!({ "text": "a" });
+    let body = json!({ "value_schema_id": "1", "records": [{ "value": note }] });
+    ok(web.post("/topics/t?format=schema&value_message=Note", &body));
+    ok(web.post(&v3_path(&web, "t"), &json!({ "value": { "schema_id": "1", "message": "Note", "data": note } })));
+    assert_eq!(each(&read(&web, "t", "format=schema"), "value"), json!([note, note]));
+    assert_refused(web.post("/topics/t?format=schema&value_message=Nte", &body), 422, "no message Nte");
+    assert_refused(web.post("/topics/t?format=text&value_message=Note", &body), 400, "the format schema");
+}
+
+#[test]
+fn a_write_follows_the_context_and_the_strategy_of_its_topic() {
+    let (site, web) = Site::start(1, &[]);
+    let settings = "--config schema.validation.value=payload --config schema.validation.context=.eu";
+    site.weir(&format!("topic create t {settings}"));
+    site.weir(&format!("topic create named {settings} --config schema.validation.value.strategy=RecordNameStrategy"));
+    // All get the id 1.
+    for (subject, fields) in [("t-value", ["b", "a"]), (":.eu:t-value", ["a", "b"]), (":.eu:Pair", ["a", "b"])] {
+        let fields = fields.map(|name| json!({ "name": name, "type": "int" }));
+        let schema = json!({ "type": "record", "name": "Pair", "fields": fields }).to_string();
+        ok(web.post(&format!("/subjects/{subject}/versions"), &json!({ "schema": schema })));
+    }
+    let body = json!({ "records": [{ "value": { "a": 1, "b": 2 } }] });
+    for (topic, query) in [("t", "format=schema"), ("named", "format=schema&value_message=Pair")] {
+        ok(web.post(&format!("/topics/{topic}?{query}"), &body));
+        assert_eq!(read(&web, topic, "format=binary")[0]["value"], "AAAAAAECBA==");
+    }
+    assert_refused(web.post("/topics/named?format=schema", &body), 404, "needs the record's full name");
+    assert_refused(web.post("/topics/t?format=schema&value_subject=:.:t-value", &body), 422, "context .eu");
+}

@@ -29,6 +29,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Whether the schema registry writes to a topic _schemas that it has not created. Stop the other registry first."),
     key("schema.registry.max.bytes", Long(1, MAX_LONG), Some("536870912"), ClusterWide,
         "Maximum memory of a node for the schemas in the registry, in bytes."),
+    key("web.cors.allowed.origins", List, Some(""), ReadOnly,
+        "Origins whose pages may use records over HTTP and the schema registry, such as https://app.example."),
     key("web.host.names", List, Some(""), ReadOnly,
         "Further host names by which clients without a login may reach web.listener; * allows any."),
     key("web.listener", String, Some("127.0.0.1:9080"), ReadOnly,

@@ -96,6 +96,7 @@ impl BoundWeb {
             schemes: schemes.into_iter().map(Scheme::name).collect(),
             host_names: named.map(str::to_owned).chain(host_name()).chain([config.address.host]).collect(),
             public_url: config.public_url,
+            allowed_origins: config.allowed_origins,
             max_connections: settings.get(key!("web.max.connections")),
             memory_bytes: settings.get(key!("web.memory.bytes")),
         };

@@ -17,6 +17,8 @@ mod visitor;
 use std::sync::Arc;
 
 use weir_client::host::{Host, RegistrySettings};
+use weir_client::naming::Naming;
+use weir_client::validator::Field;
 use weir_client::{Address, ClientConfig};
 use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
@@ -57,6 +59,11 @@ impl Host for ServiceHost {
             adopts_topic: layers.text(key!("schema.registry.adopt.topic")).trim().eq_ignore_ascii_case("true"),
             max_bytes: layers.text(key!("schema.registry.max.bytes")).trim().parse().unwrap_or(usize::MAX),
         }
+    }
+
+    fn naming(&self, topic: &str, field: Field) -> Naming {
+        let image = self.node.image();
+        Naming::read(field, |key| Some(image.topic_configs(topic)?.get(key)?.to_string()))
     }
 
     fn report(&self, key: &'static str, trouble: Option<Trouble>) {

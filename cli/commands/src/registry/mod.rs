@@ -8,21 +8,27 @@
 //! | `stored` | schemas as a registry sends them |
 //! | `catalog` | a set of versions, and the order of their references |
 //! | `choice`, `schema_file` | a schema on the command line, and in a file |
+//! | `proto_tree` | `.proto` files with their imports |
+//! | `topic` | the context and the subjects that a topic's settings name |
 //!
 //! A thread that parses or uses a schema needs the stack of [`crate::process::schema_thread`].
 
 mod catalog;
 mod choice;
 mod error;
+mod proto_tree;
 mod routes;
 mod schema_file;
 mod stored;
+mod topic;
 mod transport;
 
 pub(crate) use catalog::Catalog;
 pub(crate) use choice::{SchemaChoice, Version};
 pub(crate) use error::{RegistryError, code, found};
+pub(crate) use proto_tree::ProtoTree;
 pub(crate) use routes::{Setting, subject_candidates};
 pub(crate) use schema_file::{FileOptions, text_of};
 pub(crate) use stored::{Definition, Place, Stored, context_of};
+pub(crate) use topic::TopicSettings;
 pub(crate) use transport::{Registry, Route};

@@ -119,6 +119,20 @@ impl Registry {
         Ok(catalog)
     }
 
+    /// The version of `subject` that has a schema. `None` also if the registry rejects the question: a registration or a
+    /// check tells the reason.
+    pub(crate) async fn look_up(
+        &self,
+        subject: &str,
+        schema: &Definition,
+        normalizes: bool,
+    ) -> Result<Option<Registration>, RegistryError> {
+        match self.post(Route::to(&["subjects", subject]).flag("normalize", normalizes), schema).await {
+            Err(error) if matches!(error.status(), Some(403 | 404 | 422)) => Ok(None),
+            known => known.map(Some),
+        }
+    }
+
     /// Registers a schema unless the subject has it. That case needs no right to write.
     pub(crate) async fn register(
         &self,
@@ -126,16 +140,13 @@ impl Registry {
         schema: &Definition,
         normalizes: bool,
     ) -> Result<Registration, RegistryError> {
-        let look_up =
-            || self.post::<Registration>(Route::to(&["subjects", subject]).flag("normalize", normalizes), schema);
-        match look_up().await {
-            Err(error) if matches!(error.status(), Some(403 | 404 | 422)) => {}
-            known => return known,
+        if let Some(known) = self.look_up(subject, schema, normalizes).await? {
+            return Ok(known);
         }
         let route = Route::to(&["subjects", subject, "versions"]).flag("normalize", normalizes);
         let Registration { id, mut version, .. } = self.post(route, schema).await?;
         if version.is_none() {
-            version = look_up().await.ok().and_then(|known| known.version);
+            version = self.look_up(subject, schema, normalizes).await.ok().flatten().and_then(|known| known.version);
         }
         Ok(Registration { id, version, is_new: true })
     }

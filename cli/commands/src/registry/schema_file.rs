@@ -54,19 +54,35 @@ impl FileOptions {
         subject: &str,
         path: &Path,
     ) -> Result<Definition, CommandError> {
-        let wrong = |fault| NoSchema { path: path.to_owned(), fault };
-        let bytes = read_bytes(path).map_err(|source| CommandError::File { path: path.to_owned(), source })?;
-        let schema = schema_text(&bytes).map_err(wrong)?;
-        let format = self.format.map_or_else(|| format_of(path, &schema), Ok).map_err(wrong)?;
+        let schema = read_text(path)?;
+        let format = self.format.map_or_else(|| format_of(path, &schema), Ok);
+        let format = format.map_err(|fault| NoSchema { path: path.to_owned(), fault })?;
+        let references = self.references(registry, subject).await?;
+        let schema_type = (format != Format::Avro).then(|| format.name().to_owned());
+        Ok(Definition { schema, schema_type, references, ..Definition::default() })
+    }
+
+    /// The references of a schema for `subject`, each with a fixed version. Not every registry resolves the latest itself.
+    pub(crate) async fn references(&self, registry: &Registry, subject: &str) -> Result<Vec<Reference>, CommandError> {
         let mut references = self.references.clone();
-        // Not every registry resolves the latest version itself.
         for reference in references.iter_mut().filter(|it| it.version == Reference::LATEST) {
             let latest = registry.chosen_version(&reference.place(subject).subject, Version::Latest).await?;
             reference.version = latest.version.unwrap_or(Reference::LATEST);
         }
-        let schema_type = (format != Format::Avro).then(|| format.name().to_owned());
-        Ok(Definition { schema, schema_type, references, ..Definition::default() })
+        Ok(references)
     }
+
+    /// Whether neither `--type` nor the name of the file says otherwise.
+    pub(crate) fn may_be_protobuf(&self, path: Option<&Path>) -> bool {
+        let is_other = path.and_then(Path::extension).is_some_and(|ending| ending == "avsc" || ending == "json");
+        self.format.map_or(!is_other, |format| format == Format::Protobuf)
+    }
+}
+
+/// The text of a schema's file; `-` is standard input.
+pub(super) fn read_text(path: &Path) -> Result<String, CommandError> {
+    let bytes = read_bytes(path).map_err(|source| CommandError::File { path: path.to_owned(), source })?;
+    schema_text(&bytes).map_err(|fault| NoSchema { path: path.to_owned(), fault }.into())
 }
 
 fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
@@ -99,19 +115,33 @@ fn format_of(path: &Path, text: &str) -> Result<Format, String> {
         Some(ending) if ending == "proto" => return Ok(Format::Protobuf),
         _ => {}
     }
-    match text.trim_start().chars().next() {
+    let text = after_comments(text);
+    match text.chars().next() {
         Some('{') => {}
         Some('"' | '[') => return Ok(Format::Avro),
         _ if text.contains("syntax") || text.contains("message ") => return Ok(Format::Protobuf),
-        _ => return Err("is not Protobuf, and does not begin as JSON does".to_owned()),
+        _ => return Err("is not Protobuf, and does not begin as JSON does: name its type with --type".to_owned()),
     }
-    let keys: BTreeMap<String, &RawValue> =
-        serde_json::from_str(text).map_err(|error| format!("is not JSON: {error}"))?;
+    let keys: BTreeMap<String, &RawValue> = serde_json::from_str(text).map_err(|error| {
+        format!("is not JSON ({error}): if it is Avro with comments, name it .avsc, or register it with --type avro")
+    })?;
     match keys.get("type").map(|name| name.get().trim_matches('"')) {
         Some("record" | "enum" | "fixed" | "map" | "int" | "long" | "float" | "double" | "bytes") => Ok(Format::Avro),
         Some("object" | "integer" | "number") => Ok(Format::Json),
         _ if JSON_SCHEMA_KEYS.iter().any(|key| keys.contains_key(*key)) => Ok(Format::Json),
         _ => Err(UNCLEAR.to_owned()),
+    }
+}
+
+/// The text from its first token on. Avro and Protobuf may begin with a comment, such as a licence.
+fn after_comments(mut text: &str) -> &str {
+    loop {
+        text = text.trim_start();
+        let block = || text.strip_prefix("/*")?.split_once("*/");
+        match text.strip_prefix("//").and_then(|line| line.split_once('\n')).or_else(block) {
+            Some((_, rest)) => text = rest,
+            None => return text,
+        }
     }
 }
 
@@ -135,6 +165,7 @@ mod tests {
             ("a.json", r#"{"type":"string"}"#, None),
             ("a.json", r#"{"type": "record"}"#, Some(Format::Avro)),
             ("a.json", r#"{"type":"string","$schema":""}"#, Some(Format::Json)),
+            ("a.json", "/* A message of ours. */ // syntax\n{\"type\": \"record\"}", Some(Format::Avro)),
             ("-", "// Orders.\nmessage A {}", Some(Format::Protobuf)),
         ] {
             assert_eq!(format_of(Path::new(name), text).ok(), format, "{name} {text}");

@@ -58,6 +58,13 @@ impl Definition {
     pub(crate) fn type_name(&self) -> &str {
         self.schema_type.as_deref().unwrap_or(Format::Avro.name())
     }
+
+    /// Whether it has a rule that encrypts fields or the payload. A disabled one may have done so.
+    pub(crate) fn encrypts(&self) -> bool {
+        let lists = self.rule_set.iter().filter_map(Value::as_object).flat_map(|lists| lists.values());
+        let mut rules = lists.filter_map(Value::as_array).flatten();
+        rules.any(|rule| rule["type"].as_str().is_some_and(|name| name.starts_with("ENCRYPT")))
+    }
 }
 
 impl Reference {

@@ -111,3 +111,13 @@ fn an_interrupted_import_restores_the_mode_and_the_source_never_sees_the_login()
     assert_eq!((&*last.line, &*last.body, last.authorization.is_some()), ("PUT /mode", r#"{"mode":"READONLY"}"#, true));
     assert!(source.requests.try_iter().all(|it| it.line.starts_with("GET") && it.authorization.is_none()));
 }
+
+#[test]
+fn an_import_warns_that_the_keys_of_encrypted_fields_are_not_copied() {
+    let (broker, shell) = start();
+    let remarks = || shell.weir(&format!("schema import {} --into copy --dry-run", broker.web_url())).err;
+    shell.prepare(&["schema register plain 1.avsc"]);
+    assert_eq!(remarks(), "");
+    super::register_with_rules(&broker, "secret");
+    assert!(remarks().contains("secret encrypt data, and their keys (/dek-registry) are not copied"));
+}

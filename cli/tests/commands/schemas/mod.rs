@@ -5,6 +5,7 @@ mod import;
 mod other_registry;
 mod records;
 mod subjects;
+mod tree;
 
 use std::fs;
 use std::process::{Command, Stdio};

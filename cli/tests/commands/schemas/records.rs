@@ -104,3 +104,22 @@ fn a_queue_and_a_group_keep_their_records_while_the_registry_fails() {
         shell.weir(&line).printed("\"x\"\n");
     }
 }
+
+#[test]
+fn a_writer_follows_the_context_and_the_strategy_of_its_topic() {
+    let (_broker, shell) = start();
+    let settings = "-p 1 --config schema.validation.value=payload --config schema.validation.context=.eu";
+    shell.prepare(&[
+        &format!("topic create t {settings}"),
+        &format!("topic create named {settings} --config schema.validation.value.strategy=RecordNameStrategy"),
+        // Both get the id 1.
+        "schema register t-value breaking.avsc",
+        "schema register :.eu:t-value 1.avsc",
+        r#"produce t --schema latest -v '{"id":1}'"#,
+        r#"produce t --schema id:1 -v '{"id":2}'"#,
+        r#"produce named --schema 1.avsc -v '{"id":3}'"#,
+        r#"produce named --schema latest --message Order -v '{"id":4}'"#,
+    ]);
+    shell.weir("produce t --schema latest --subject :.:t-value -v {}").failed(2, &["schema.validation.context .eu"]);
+    shell.weir("produce named --schema latest -v {}").failed(1, &["--message"]);
+}

@@ -50,7 +50,7 @@ use std::sync::Arc;
 /// Most resources in one DescribeConfigs request.
 const RESOURCES_PER_REQUEST: usize = 500;
 /// `config_source` of a config that is set on the topic itself (Kafka: `DYNAMIC_TOPIC_CONFIG`).
-const TOPIC_CONFIG_SOURCE: i8 = 1;
+pub const TOPIC_CONFIG_SOURCE: i8 = 1;
 /// `resource_type` of a subscription to the metrics of clients.
 const CLIENT_METRICS_RESOURCE: i8 = 16;
 /// `resource_type` of a group.

@@ -20,6 +20,8 @@ use weir_protocol::ids::BrokerId;
 
 use crate::ClientConfig;
 use crate::address::Address;
+use crate::naming::Naming;
+use crate::validator::Field;
 pub use caller::{Caller, Resource};
 pub use console::{ConsoleMode, ConsoleSetup, Proof, Resumed, Sessions, SignInError};
 pub use delivery::{
@@ -51,6 +53,9 @@ pub trait Host: Send + Sync + 'static {
 
     /// The settings of the schema registry, which an operator may change at any time.
     fn registry_settings(&self) -> RegistrySettings;
+
+    /// The subjects of a topic's keys or values, by its settings. An unknown topic has the defaults.
+    fn naming(&self, topic: &str, field: Field) -> Naming;
 
     /// Shows a lasting problem in the log and in `weir health`. `None` ends the one with this key.
     fn report(&self, key: &'static str, trouble: Option<Trouble>);

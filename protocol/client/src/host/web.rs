@@ -27,6 +27,8 @@ pub struct WebListener {
     pub host_names: Vec<String>,
     /// `web.public.url`.
     pub public_url: Option<Url>,
+    /// `web.cors.allowed.origins`, as browsers send them.
+    pub allowed_origins: Vec<String>,
     /// `web.max.connections`.
     pub max_connections: usize,
     /// `web.memory.bytes`.

@@ -6,8 +6,9 @@ use std::fmt;
 
 use bytes::Bytes;
 use serde_json::Value;
+use weir_client::validator::Field;
 use weir_protocol::records::Record;
-use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER, write_tag};
+use weir_schema::frame::{FIRST_MESSAGE, Frame, KEY_HEADER, SchemaId, VALUE_HEADER, write_tag};
 use weir_schema::{Format, JsonStyle, Schema};
 
 /// A part of a record that may have a schema.
@@ -100,12 +101,35 @@ impl Decoded {
     }
 }
 
+impl From<Part> for Field {
+    fn from(part: Part) -> Self {
+        if part == Part::Key { Self::Key } else { Self::Value }
+    }
+}
+
 /// The bytes of `json` as the `message` of the schema with `id`, or the reason why it does not fit.
-pub fn encode(id: i32, schema: &Schema, message: &[u32], json: &str) -> Result<Bytes, String> {
+pub fn encode(id: i32, schema: &Schema, message: &[u32], json: &str, style: JsonStyle) -> Result<Bytes, String> {
     let mut bytes = Vec::with_capacity(json.len());
     write_tag(id, schema.format(), message, &mut bytes);
-    schema.encode(message, json, JsonStyle::Plain, &mut bytes).map_err(|error| error.0)?;
+    schema.encode(message, json, style, &mut bytes).map_err(|error| error.0)?;
     Ok(bytes.into())
+}
+
+/// A name that is no message or record of a schema.
+#[derive(Debug, thiserror::Error)]
+#[error("the schema has no message {name:.200}: write a full name{example}")]
+pub struct UnknownMessage {
+    name: String,
+    example: String,
+}
+
+/// The path of the message or record with this full name; by default, of the schema's first.
+pub fn message(schema: &Schema, name: Option<&str>) -> Result<Vec<u32>, UnknownMessage> {
+    let Some(name) = name else { return Ok(FIRST_MESSAGE.to_vec()) };
+    schema.message_named(name).ok_or_else(|| {
+        let example = schema.record_name(FIRST_MESSAGE).map_or_else(String::new, |first| format!(", such as {first}"));
+        UnknownMessage { name: name.to_owned(), example }
+    })
 }
 
 /// The schema with this id has rules by which a writer changes the data, as by encrypting a field.

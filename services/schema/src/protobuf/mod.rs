@@ -151,6 +151,14 @@ impl ProtobufSchema {
     }
 }
 
+pub(crate) fn imports(text: &str) -> Result<Vec<String>, InvalidSchema> {
+    Source::of(text).read(None).map(|file| file.dependency).map_err(|reason| InvalidSchema(shorten(reason)))
+}
+
+pub(crate) fn is_built_in(path: &str) -> bool {
+    builtin::well_known(path).is_some() || builtin::text(path).is_some()
+}
+
 fn no_message(path: &[u32]) -> BadPayload {
     BadPayload(shorten(format!("the schema has no message with the indexes {path:?}")))
 }

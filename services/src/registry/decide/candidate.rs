@@ -43,8 +43,8 @@ impl<'a> Candidate<'a> {
         };
         let normalizes = proposal.normalizes || survey.config.normalize == Some(true);
         let is_import = survey.mode == Mode::Import;
-        // Registries print Protobuf differently, and another text would have another GUID. Base64 has no semicolon.
-        let keeps_text = is_import && format == Format::Protobuf && sent_text.contains(';');
+        // Registries print Protobuf differently, and another text would have another GUID.
+        let keeps_text = is_import && format == Format::Protobuf && !proposal.body.is_base64();
         let text = if normalizes {
             schema.normalized()
         } else if keeps_text {

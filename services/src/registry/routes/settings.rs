@@ -35,7 +35,9 @@ impl Call<'_> {
         let update = Config { compatibility_level, ..others.clone() };
         self.store().change(self.rights().0, |state| configure::set_config(state, scope, &update)).await?;
         let mut answer = json!(others);
-        if let Some(level) = compatibility_level {
+        // An empty request changes nothing, and is told the level that applies.
+        let current = || self.store().state().ok()?.config(scope).compatibility_level;
+        if let Some(level) = if update == Config::default() { current() } else { compatibility_level } {
             answer["compatibility"] = json!(level);
         }
         self.json(&answer)

@@ -75,8 +75,10 @@ impl Call<'_> {
 
     pub(super) async fn register(&self, name: &str, body: Body) -> Outcome {
         let (proposal, _charged) = self.proposal(body).await?;
+        // Python's client caches the answer under the id, and its deserializer then expects a descriptor there.
+        let format = proposal.body.is_base64().then_some("serialized");
         let entry = self.registry.add(self.rights(), &self.qualify(name), proposal).await?;
-        self.show(&View { subject: None, ts: None, deleted: None, ..self.view(&entry).await? })
+        self.show(&View { subject: None, ts: None, deleted: None, ..self.view_or(&entry, format).await? })
     }
 
     pub(super) async fn look_up(&self, name: &str, body: Body) -> Outcome {

@@ -56,8 +56,14 @@ impl<'a> View<'a> {
 impl Call<'_> {
     /// All fields of `entry`, with the text that the parameter `format` asks for.
     pub(super) async fn view<'e>(&self, entry: &'e Arc<Entry>) -> Result<View<'e>, Refusal> {
+        self.view_or(entry, None).await
+    }
+
+    /// The same, with a format for a request that names none.
+    pub(super) async fn view_or<'e>(&self, entry: &'e Arc<Entry>, default: Option<&str>) -> Result<View<'e>, Refusal> {
         let mut view = View::of(entry);
-        if let Some(format) = self.request.parameter("format").filter(|format| !format.is_empty()) {
+        let format = self.request.parameter("format").filter(|format| !format.is_empty());
+        if let Some(format) = format.or(default.map(Cow::Borrowed)) {
             let (schema, format) = (self.registry.parser.schema(entry).await?, format.into_owned());
             view.schema = compute(move || schema.formatted(&format)).await.map_or(view.schema, Cow::Owned);
         }

@@ -8,6 +8,8 @@ use http_body_util::BodyExt;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
+use weir_client::naming::Naming;
+use weir_client::validator::Field;
 use weir_client::{Address, ClientConfig};
 use weir_private::troubles::Trouble;
 use weir_protocol::acl::Operation;
@@ -149,6 +151,10 @@ impl Host for TestHost {
 
     fn registry_settings(&self) -> RegistrySettings {
         *self.settings.lock()
+    }
+
+    fn naming(&self, _: &str, field: Field) -> Naming {
+        Naming::read(field, |_| None)
     }
 
     fn report(&self, key: &'static str, trouble: Option<Trouble>) {

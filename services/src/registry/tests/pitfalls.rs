@@ -34,7 +34,11 @@ fn protobuf_in_base64_is_served_as_text() {
     source.add("s", protobuf("message M { optional int32 a = 1; map<string, int32> b = 2; }"));
     let serialized = source.get("/schemas/ids/1?format=serialized");
     assert!(!serialized["schema"].as_str().unwrap().contains(' '));
-    node.add("s", serialized.clone());
+    assert_eq!(
+        node.offer("s", serialized.clone())["schema"],
+        serialized["schema"],
+        "a descriptor is answered with one"
+    );
     let text = node.get("/schemas/ids/1/schema").to_string();
     assert!(text.contains("optional int32 a = 1;") && !text.contains("oneof"), "{text}");
     assert_eq!(source.add("s", serialized), (1, 1));
@@ -281,4 +285,20 @@ fn a_schema_that_reaches_two_versions_of_a_type_is_rejected_and_can_still_be_imp
     assert_eq!(node.add("order", with(order.clone(), json!({"id": 9}))), (9, 1));
     node.delete("/mode/order");
     assert_eq!(node.add("order", order), (9, 1));
+}
+
+#[test]
+fn a_byte_order_mark_and_numbers_in_quotes_are_accepted() {
+    let node = Node::new();
+    assert_eq!(node.send("POST /subjects/r/versions", &format!("\u{feff}{}", numbered(1)))["id"], 1);
+    let quoted = json!({"version": "1", "references": [{"name": "R", "subject": "r", "version": "1"}]});
+    assert_eq!(node.add("line", with(referring("Line", "R", "r", 1), quoted)), (2, 1));
+}
+
+#[test]
+fn an_empty_config_is_answered_with_the_level_that_applies() {
+    let node = Node::new();
+    assert_eq!(node.put("/config", json!({})), json!({"compatibility": "BACKWARD"}));
+    node.put("/config", json!({"compatibility": "FULL"}));
+    assert_eq!(node.put("/config/s", json!({})), json!({"compatibility": "FULL"}));
 }

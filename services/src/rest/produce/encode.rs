@@ -1,15 +1,17 @@
 //! Makes the bytes of a record from its JSON.
 
+use std::sync::Arc;
+
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD, Engine};
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::sync::OwnedSemaphorePermit;
+use weir_admin::records::payload;
 use weir_client::NewRecord;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::records::Header;
 use weir_schema::JsonStyle;
-use weir_schema::frame::{FIRST_MESSAGE, write_tag};
 
 use super::split::Strings;
 use crate::registry::Registered;
@@ -29,12 +31,13 @@ pub(super) enum Encoding {
     Binary,
     Json,
     Text,
-    Schema(Registered, JsonStyle),
+    /// With the path of the message.
+    Schema(Registered, Arc<[u32]>, JsonStyle),
 }
 
 impl Encoding {
     pub(super) fn schema(&self) -> Option<&Registered> {
-        if let Self::Schema(registered, _) = self { Some(registered) } else { None }
+        if let Self::Schema(registered, ..) = self { Some(registered) } else { None }
     }
 
     /// Encodes one valid JSON value.
@@ -44,13 +47,10 @@ impl Encoding {
             Self::Json => Ok(json),
             Self::Text => string(&json).ok_or_else(|| expected("a string")),
             Self::Binary => string(&json).and_then(|text| base64(&text)).ok_or_else(|| expected("a string of base64")),
-            Self::Schema(Registered { id, schema, .. }, style) => {
-                let mut bytes = Vec::with_capacity(json.len());
-                write_tag(*id, schema.format(), FIRST_MESSAGE, &mut bytes);
+            Self::Schema(Registered { id, schema, .. }, message, style) => {
                 let misfit = |error| Refusal::coded(MISFIT, format!("The {part} does not fit schema {id}: {error}"));
                 let json = str::from_utf8(&json).map_err(|_| expected("UTF-8"))?;
-                schema.encode(FIRST_MESSAGE, json, *style, &mut bytes).map_err(misfit)?;
-                Ok(bytes.into())
+                payload::encode(*id, schema, message, json, *style).map_err(misfit)
             }
         }
     }

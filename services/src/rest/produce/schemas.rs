@@ -1,18 +1,24 @@
 //! Finds the schema that a request names for a key or a value, or registers it. The registry checks the caller's rights.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use serde::Deserialize;
+use weir_admin::records::payload::{self, Part};
+use weir_client::validator::NameStrategy;
 use weir_schema::frame::{FIRST_MESSAGE, SchemaId};
-use weir_schema::{Format, Origin, Schema};
+use weir_schema::{Format, JsonStyle, Origin, Schema};
 
+use super::encode::Encoding;
 use crate::host::Caller;
-use crate::registry::{Registered, Registry};
+use crate::registry::Registry;
 use crate::threads::compute;
 use crate::web::Refusal;
 
 /// Confluent's code for a text that is no schema.
 const INVALID_SCHEMA: u32 = 42205;
+const NEEDS_NAME: &str = "the subject name strategy needs the record's full name: \
+    give value_message or key_message (message in v3), a subject, or the text or id of a schema";
 
 /// The source of a subject's name.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Deserialize)]
@@ -25,7 +31,17 @@ pub(super) enum Strategy {
     TopicAndRecord,
 }
 
-/// All that a request says about a schema. By default, it is the latest of the topic's subject.
+impl From<Strategy> for NameStrategy {
+    fn from(strategy: Strategy) -> Self {
+        match strategy {
+            Strategy::Topic => Self::Topic,
+            Strategy::Record => Self::Record,
+            Strategy::TopicAndRecord => Self::TopicRecord,
+        }
+    }
+}
+
+/// All that a request says about a schema. By default, it is the latest of the subject that the topic's settings name.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Choice {
     pub(super) format: Option<Format>,
@@ -34,6 +50,8 @@ pub(super) struct Choice {
     pub(super) id: Option<i32>,
     pub(super) version: Option<i32>,
     pub(super) text: Option<String>,
+    /// The full name of the Protobuf message, or of the record.
+    pub(super) message: Option<String>,
 }
 
 /// The registry, as one writer to a topic sees it.
@@ -44,17 +62,27 @@ pub(super) struct Schemas<'a> {
 }
 
 impl Schemas<'_> {
-    /// Returns the subject and a schema that Weir may write with. `part` is `key` or `value`.
-    pub(super) async fn find(&self, part: &str, choice: &Choice) -> Result<(String, Registered), Refusal> {
-        let usual = format!("{}-{part}", self.topic);
-        let subject = match (&choice.subject, choice.strategy) {
-            (Some(subject), _) => subject.clone(),
-            (None, None | Some(Strategy::Topic)) => usual,
-            (None, Some(Strategy::Record)) => self.record_name(choice, &usual).await?,
-            (None, Some(Strategy::TopicAndRecord)) => {
-                format!("{}-{}", self.topic, self.record_name(choice, &usual).await?)
+    /// Returns the subject, and the encoding by a schema that Weir may write with.
+    pub(super) async fn find(
+        &self,
+        part: Part,
+        choice: &Choice,
+        style: JsonStyle,
+    ) -> Result<(String, Encoding), Refusal> {
+        let mut naming = self.registry.naming(self.topic, part);
+        naming.strategy = choice.strategy.map_or(naming.strategy, NameStrategy::from);
+        let unfit = |reason: &dyn Display| Refusal::coded(422, format!("The schema of the {part}: {reason}"));
+        let (subject, lacks_name) = match &choice.subject {
+            Some(subject) => (naming.named(subject).map_err(|error| unfit(&error))?, false),
+            None if naming.needs_name() => {
+                let name = self.record_name(choice, &naming.subject(self.topic, None)).await?;
+                (naming.subject(self.topic, name.as_deref()), name.is_none())
             }
+            None => (naming.subject(self.topic, None), false),
         };
+        if lacks_name && choice.strategy.is_some() {
+            return Err(unfit(&NEEDS_NAME));
+        }
         let found = match (choice.id, &choice.text) {
             (Some(id), _) => self.registry.by_id(self.caller, SchemaId::Number(id), &subject).await,
             (None, Some(text)) => self.registry.register(self.caller, &subject, language(choice)?, text).await,
@@ -64,31 +92,32 @@ impl Schemas<'_> {
             // The registry's longer codes mean other things on these routes.
             let status = refusal.status().as_u16().into();
             let code = if status == 422 { INVALID_SCHEMA } else { status };
-            Refusal::coded(code, format!("The schema of the {part}: {}", refusal.message))
+            let remedy = if lacks_name && status == 404 { format!(" ({NEEDS_NAME})") } else { String::new() };
+            Refusal::coded(code, format!("The schema of the {part}: {}{remedy}", refusal.message))
         })?;
         found.writable.map_err(|rules| Refusal::coded(422, format!("The {part}'s {rules}")))?;
         let format = found.schema.format();
         if let Some(named) = choice.format.filter(|named| *named != format) {
             return Err(Refusal::coded(422, format!("Schema {} is {}, not {}", found.id, format.name(), named.name())));
         }
-        Ok((subject, found))
+        let message = payload::message(&found.schema, choice.message.as_deref()).map_err(|error| unfit(&error))?;
+        Ok((subject, Encoding::Schema(found, message.into(), style)))
     }
 
-    async fn record_name(&self, choice: &Choice, subject: &str) -> Result<String, Refusal> {
-        let name = match (choice.id, choice.text.clone()) {
-            (Some(id), _) => {
+    /// The name of the record, if the request tells it. `subject` gives the context of an id.
+    async fn record_name(&self, choice: &Choice, subject: &str) -> Result<Option<String>, Refusal> {
+        Ok(match (&choice.message, choice.id, choice.text.clone()) {
+            (Some(name), ..) => Some(name.clone()),
+            (None, Some(id), _) => {
                 self.registry.by_id(self.caller, SchemaId::Number(id), subject).await?.schema.record_name(FIRST_MESSAGE)
             }
-            (None, Some(text)) => {
+            (None, None, Some(text)) => {
                 let format = language(choice)?;
                 let parsed = compute(move || Schema::parse(format, &text, &[], Origin::New)).await;
                 let invalid = |error| Refusal::coded(INVALID_SCHEMA, format!("Invalid schema: {error}"));
                 parsed.map_err(invalid)?.record_name(FIRST_MESSAGE)
             }
-            (None, None) => None,
-        };
-        name.ok_or_else(|| {
-            Refusal::coded(422, "This subject_name_strategy needs the text or id of a schema with a name")
+            (None, None, None) => None,
         })
     }
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes, BytesMut};
 
-use crate::web::{MAX_BODY_BYTES, Refusal};
+use crate::web::{BYTE_ORDER_MARK, MAX_BODY_BYTES, Refusal};
 
 /// The time in which an object must arrive, once it has begun.
 const OBJECT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -64,7 +64,9 @@ impl Splitter {
     pub(super) fn next_object(&mut self) -> Result<Option<Bytes>, Refusal> {
         if self.scanned == 0 {
             self.waiting_since = None;
-            self.buffer.advance(self.buffer.len() - self.buffer.trim_ascii_start().len());
+            // Each of several joined files may begin with a byte order mark.
+            let is_filler = |byte: &&u8| byte.is_ascii_whitespace() || BYTE_ORDER_MARK.contains(byte);
+            self.buffer.advance(self.buffer.iter().take_while(is_filler).count());
             if self.buffer.first().is_some_and(|first| *first != b'{') {
                 return Err(Refusal::coded(400, "The body must be JSON objects, with only white space between them"));
             }

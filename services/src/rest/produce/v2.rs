@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use weir_admin::records::payload::Part;
 use weir_client::NewRecord;
 use weir_protocol::acl::Operation;
 use weir_protocol::ids::PartitionIndex;
@@ -20,7 +21,7 @@ use crate::rest::input::{self, List};
 use crate::rest::topics::Topic;
 use crate::rest::{Call, refusals};
 use crate::threads::compute;
-use crate::web::{self, Body, MAX_BODY_BYTES, Refusal, Response};
+use crate::web::{self, Body, MAX_BODY_BYTES, Refusal, Response, number};
 
 const EXAMPLE: &str = r#"{"records":[{"value":"hello"}]}"#;
 /// Confluent's codes for a request that lacks a schema.
@@ -33,8 +34,10 @@ struct Sent<'a> {
     #[serde(borrow)]
     records: List<SentRecord<'a>, MAX_RECORDS>,
     key_schema: Option<String>,
+    #[serde(default, deserialize_with = "number::optional")]
     key_schema_id: Option<i32>,
     value_schema: Option<String>,
+    #[serde(default, deserialize_with = "number::optional")]
     value_schema_id: Option<i32>,
 }
 
@@ -46,6 +49,7 @@ struct SentRecord<'a> {
     key: Option<&'a RawValue>,
     value: Option<&'a RawValue>,
     headers: Option<&'a RawValue>,
+    #[serde(default, deserialize_with = "number::optional")]
     partition: Option<i32>,
     timestamp: Option<i64>,
 }
@@ -74,8 +78,8 @@ pub(in crate::rest) async fn answer(call: &Call<'_>, body: Body) -> Result<Respo
     let (drafts, [key, value]) = parse(&body.read(MAX_BODY_BYTES).await?, call.names.partition)?;
     let (has_keys, has_values) = (drafts.iter().any(|it| it.key.is_some()), drafts.iter().any(|it| it.value.is_some()));
     let encodings = [
-        encoding(call, ("key", NO_KEY_SCHEMA), has_keys.then_some(formats.key), key).await?,
-        encoding(call, ("value", NO_VALUE_SCHEMA), has_values.then_some(formats.value), value).await?,
+        encoding(call, (Part::Key, NO_KEY_SCHEMA), has_keys.then_some(formats.key), key).await?,
+        encoding(call, (Part::Value, NO_VALUE_SCHEMA), has_values.then_some(formats.value), value).await?,
     ];
     let [key_schema_id, value_schema_id] = encodings.each_ref().map(|it| Some(it.schema()?.id));
     let mut encoder = Encoder::new(&call.memory)?;
@@ -109,10 +113,20 @@ fn parse(body: &Bytes, partition: Option<PartitionIndex>) -> Result<(Vec<Draft>,
 /// The encoding of keys or values. They have no format if all are null.
 async fn encoding(
     call: &Call<'_>,
-    (part, code_if_missing): (&str, u32),
+    (part, code_if_missing): (Part, u32),
     embedded: Option<Embedded>,
     choice: Choice,
 ) -> Result<Encoding, Refusal> {
+    let parameter = |name| call.request.parameter(&format!("{part}_{name}")).map(String::from);
+    let choice = Choice { subject: parameter("subject"), message: parameter("message"), ..choice };
+    if matches!(embedded, Some(Embedded::Binary | Embedded::Text))
+        && (choice.subject.is_some() || choice.message.is_some())
+    {
+        return Err(Refusal::coded(
+            400,
+            format!("{part}_subject and {part}_message need the format schema for the {part}"),
+        ));
+    }
     let names_schema = choice != Choice::default();
     let format = match embedded {
         Some(Embedded::Schema(Some(_))) if !names_schema => {
@@ -127,7 +141,7 @@ async fn encoding(
     };
     let schemas = Schemas { registry: &call.rest.registry, caller: &*call.request.caller, topic: call.names.topic };
     let style = if format.is_some() { JsonStyle::Tagged } else { JsonStyle::Plain };
-    Ok(Encoding::Schema(schemas.find(part, &Choice { format, ..choice }).await?.1, style))
+    Ok(schemas.find(part, &Choice { format, ..choice }, style).await?.1)
 }
 
 fn encode(encoder: &mut Encoder, drafts: Vec<Draft>, encodings: &[Encoding; 2]) -> Result<Vec<NewRecord>, Refusal> {

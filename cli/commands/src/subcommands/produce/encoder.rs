@@ -5,16 +5,18 @@
 use bytes::Bytes;
 use clap::{Args, ValueHint};
 use weir_admin::records::payload::{self, Part};
-use weir_client::NewRecord;
-use weir_schema::Schema;
-use weir_schema::frame::FIRST_MESSAGE;
+use weir_client::naming::Naming;
+use weir_client::{Admin, Client, NewRecord};
+use weir_schema::{JsonStyle, Schema};
 
 use super::Arguments;
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
-use crate::registry::{FileOptions, Registry, SchemaChoice, subject_candidates};
+use crate::registry::{FileOptions, Registry, SchemaChoice, TopicSettings, subject_candidates};
 
 const HELP_HEADING: &str = "Schemas";
+const NEEDS_NAME: &str =
+    "the topic's subjects are named after its records: give the record's full name with --message or --key-message";
 
 /// The options that choose schemas.
 #[derive(Debug, Args)]
@@ -23,7 +25,7 @@ pub(super) struct SchemaOptions {
     /// new.
     #[arg(long, alias = "value-schema", help_heading = HELP_HEADING, value_hint = ValueHint::FilePath)]
     pub(super) schema: Option<SchemaChoice>,
-    /// The subject of --schema [default: TOPIC-value].
+    /// The subject of --schema [default: TOPIC-value, or as the topic's schema.validation.* keys say].
     #[arg(long, help_heading = HELP_HEADING, requires = "schema", add = subject_candidates())]
     subject: Option<String>,
     /// The full name of the Protobuf message of values; the schema's first by default.
@@ -32,7 +34,7 @@ pub(super) struct SchemaOptions {
     /// Keys are JSON: encode them with this schema.
     #[arg(long, help_heading = HELP_HEADING, value_name = "SCHEMA", requires = "keys", value_hint = ValueHint::FilePath)]
     key_schema: Option<SchemaChoice>,
-    /// The subject of --key-schema [default: TOPIC-key].
+    /// The subject of --key-schema [default: TOPIC-key, or as those keys say].
     #[arg(long, help_heading = HELP_HEADING, value_name = "SUBJECT", requires = "key_schema", add = subject_candidates())]
     key_subject: Option<String>,
     /// The full name of the Protobuf message of keys.
@@ -79,20 +81,21 @@ struct Encoding {
 }
 
 impl Encoder {
-    /// Asks the registry, if the options name a schema.
-    pub(super) async fn new(arguments: &Arguments) -> Result<Self, CommandError> {
+    /// Reads the topic's settings and asks the registry, if the options name a schema.
+    pub(super) async fn new(client: &Client, arguments: &Arguments) -> Result<Self, CommandError> {
         let (options, mut encoder) = (&arguments.schemas, Self::default());
         if options.schema.is_none() && options.key_schema.is_none() {
             return Ok(encoder);
         }
         let registry = Registry::new(arguments.cluster.registry()?).waiting(arguments.patience.timeout());
-        if let Some(choice) = &options.key_schema {
-            let subject = options.key_subject.clone().unwrap_or_else(|| format!("{}-key", arguments.topic));
-            encoder.key = Some(Encoding::new(&registry, &subject, choice, options.key_message.as_deref()).await?);
-        }
-        if let Some(choice) = &options.schema {
-            let subject = options.subject.clone().unwrap_or_else(|| format!("{}-value", arguments.topic));
-            encoder.value = Some(Encoding::new(&registry, &subject, choice, options.message.as_deref()).await?);
+        let settings = TopicSettings::fetch(&Admin::new(client.clone()), &registry, &arguments.topic).await;
+        for (part, choice, subject, message, encoding) in [
+            (Part::Key, &options.key_schema, &options.key_subject, &options.key_message, &mut encoder.key),
+            (Part::Value, &options.schema, &options.subject, &options.message, &mut encoder.value),
+        ] {
+            let Some(choice) = choice else { continue };
+            let wish = Wish { choice, subject: subject.as_deref(), message: message.as_deref() };
+            *encoding = Some(wish.encoding(&registry, &settings.naming(part), &arguments.topic).await?);
         }
         Ok(encoder)
     }
@@ -112,48 +115,58 @@ impl Encoder {
     }
 }
 
-impl Encoding {
-    async fn new(
-        registry: &Registry,
-        subject: &str,
-        choice: &SchemaChoice,
-        name: Option<&str>,
-    ) -> Result<Self, CommandError> {
-        let mut stored = registry.chosen(subject, choice, &FileOptions::default()).await?;
+/// The options for the keys or for the values.
+struct Wish<'a> {
+    choice: &'a SchemaChoice,
+    subject: Option<&'a str>,
+    message: Option<&'a str>,
+}
+
+impl Wish<'_> {
+    async fn encoding(&self, registry: &Registry, naming: &Naming, topic: &str) -> Result<Encoding, CommandError> {
+        let mut subject = match self.subject {
+            Some(subject) => naming.named(subject).map_err(usage)?,
+            None => naming.subject(topic, self.message),
+        };
+        let lacks_name = naming.needs_name() && self.subject.is_none() && self.message.is_none();
+        let mut stored = registry.chosen(&subject, self.choice, &FileOptions::default()).await.map_err(|error| {
+            let is_version = matches!(self.choice, SchemaChoice::Version(_));
+            if lacks_name && is_version { error.with_hint(Some(NEEDS_NAME.to_owned())) } else { error }
+        })?;
         let id = match stored.id {
             Some(id) => id,
             None => {
+                let schema = registry.parsed(&subject, &stored.definition).await?;
                 // A mistyped name must leave no new version behind.
-                message(&registry.parsed(subject, &stored.definition).await?, name)?;
-                let done = registry.register(subject, &stored.definition, false).await;
+                let message = payload::message(&schema, self.message).map_err(usage)?;
+                if lacks_name {
+                    subject = naming.subject(topic, schema.record_name(&message).as_deref());
+                }
+                let done = registry.register(&subject, &stored.definition, false).await;
                 let done = done.map_err(|error| error.at(format!("register the schema in {subject}")))?;
                 if done.is_new {
                     remark(&format!("registered the schema in {subject} with id {}", done.id));
                 }
                 // Readers go by the registry's text, in which messages may stand in another order.
-                stored = registry.chosen(subject, &SchemaChoice::Id(done.id), &FileOptions::default()).await?;
+                stored = registry.chosen(&subject, &SchemaChoice::Id(done.id), &FileOptions::default()).await?;
                 done.id
             }
         };
-        payload::check_writable(id, stored.definition.rule_set.as_ref())
-            .map_err(|rules| CommandError::Usage(rules.to_string()))?;
-        let schema = registry.parsed(stored.subject.as_deref().unwrap_or(subject), &stored.definition).await?;
-        Ok(Self { id, message: message(&schema, name)?, schema })
+        payload::check_writable(id, stored.definition.rule_set.as_ref()).map_err(usage)?;
+        let schema = registry.parsed(stored.subject.as_deref().unwrap_or(&subject), &stored.definition).await?;
+        Ok(Encoding { id, message: payload::message(&schema, self.message).map_err(usage)?, schema })
     }
+}
 
+impl Encoding {
     fn encode(&self, json: &[u8]) -> Result<Bytes, String> {
         // JSON has no zero byte, and UTF-16 has many.
         let json = str::from_utf8(json).ok().filter(|json| !json.contains('\0'));
         let json = json.ok_or("it is not text in UTF-8: convert it with iconv")?;
-        payload::encode(self.id, &self.schema, &self.message, json)
+        payload::encode(self.id, &self.schema, &self.message, json, JsonStyle::Plain)
     }
 }
 
-/// The path of the message with this name.
-fn message(schema: &Schema, name: Option<&str>) -> Result<Vec<u32>, CommandError> {
-    let Some(name) = name else { return Ok(FIRST_MESSAGE.to_vec()) };
-    schema.message_named(name).ok_or_else(|| {
-        let example = schema.record_name(FIRST_MESSAGE).map_or_else(String::new, |first| format!(", such as {first}"));
-        CommandError::Usage(format!("the schema has no message {name}: write a full name{example}"))
-    })
+fn usage(error: impl ToString) -> CommandError {
+    CommandError::Usage(error.to_string())
 }

@@ -65,7 +65,7 @@ pub(crate) async fn write(
 ) -> Result<(), CommandError> {
     check_topic(&client, arguments).await?;
     config.acks_timeout = config.acks_timeout.min(client.config().request_timeout);
-    let encoder = Encoder::new(arguments).await?;
+    let encoder = Encoder::new(&client, arguments).await?;
     let mut sender = Sender { producer: Producer::new(client, config), encoder, arguments, written: 0 };
     if let Some(value) = arguments.single_value()? {
         let record = sender.encoder.encode(arguments.line_format().record_of(value))?;

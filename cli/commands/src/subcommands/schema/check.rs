@@ -8,6 +8,7 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::tree::{self, Input, TreeOptions};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, remark};
@@ -17,17 +18,20 @@ use crate::registry::{Definition, FileOptions, Registry, RegistryError, Route, V
 #[command(after_help = examples![
     "weir schema check orders-value order.avsc",
     "weir schema check orders-value order.avsc --against 1",
+    "weir schema check proto",
 ])]
 pub(super) struct Arguments {
-    /// The subject.
+    /// The subject. Without a file, a folder: each .proto file in it is checked against the subject with its path.
     #[arg(add = subject_candidates())]
     subject: String,
     /// The file with the schema; - is standard input.
-    file: PathBuf,
+    file: Option<PathBuf>,
     #[command(flatten)]
     options: FileOptions,
+    #[command(flatten)]
+    imports: TreeOptions,
     /// Compare with this version alone, instead of those that the subject's level names.
-    #[arg(long, value_name = "VERSION")]
+    #[arg(long, value_name = "VERSION", requires = "file", conflicts_with = "includes")]
     against: Option<Version>,
 }
 
@@ -38,22 +42,13 @@ struct Verdict {
 }
 
 pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let Arguments { subject, file, options, against } = arguments;
-    let schema = options.read(registry, subject, file).await?;
-    let absence = registry.versions(subject, false).await.err().filter(RegistryError::is_absence);
-    let is_new = absence.is_some();
-    // A topic's name in the place of its subject would let every schema pass.
-    if let Some(error) = absence
-        && registry.versions(&format!("{subject}-value"), false).await.is_ok()
-    {
-        return Err(registry.explain(error, "check the schema against", subject).await);
-    }
-    let (is_compatible, reasons) = match ask(registry, subject, &schema, *against).await {
-        Ok(verdict) => (verdict.is_compatible, verdict.messages.iter().flatten().map(|it| plain(it)).collect()),
-        Err(RegistryError::Refused { code: code::INVALID_SCHEMA, message, .. }) => (false, vec![message]),
-        Err(error) if error.is_absence() && is_new && against.is_none() => (true, Vec::new()),
-        Err(error) => return Err(registry.explain(error, "check the schema against", subject).await),
+    let Arguments { subject, file, options, imports, against } = arguments;
+    let file = match imports.input(registry, subject, file.as_deref(), options).await? {
+        Input::File(file) => file,
+        Input::Tree(files) => return tree::check(registry, &files, format).await,
     };
+    let schema = options.read(registry, subject, file).await?;
+    let Outcome { is_compatible, reasons, is_new } = verdict(registry, subject, &schema, *against).await?;
     if is_new && is_compatible {
         remark(&format!("{subject} has no version yet, so there is nothing to compare with"));
     }
@@ -68,6 +63,37 @@ pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Form
         }
     }
     if is_compatible { Ok(()) } else { Err(CommandError::AnswerIsNo) }
+}
+
+/// The result of a check.
+pub(super) struct Outcome {
+    pub(super) is_compatible: bool,
+    pub(super) reasons: Vec<String>,
+    /// Whether the subject has no version yet.
+    is_new: bool,
+}
+
+pub(super) async fn verdict(
+    registry: &Registry,
+    subject: &str,
+    schema: &Definition,
+    against: Option<Version>,
+) -> Result<Outcome, CommandError> {
+    let absence = registry.versions(subject, false).await.err().filter(RegistryError::is_absence);
+    let is_new = absence.is_some();
+    // A topic's name in the place of its subject would let every schema pass.
+    if let Some(error) = absence
+        && registry.versions(&format!("{subject}-value"), false).await.is_ok()
+    {
+        return Err(registry.explain(error, "check the schema against", subject).await);
+    }
+    let (is_compatible, reasons) = match ask(registry, subject, schema, against).await {
+        Ok(verdict) => (verdict.is_compatible, verdict.messages.iter().flatten().map(|it| plain(it)).collect()),
+        Err(RegistryError::Refused { code: code::INVALID_SCHEMA, message, .. }) => (false, vec![message]),
+        Err(error) if error.is_absence() && is_new && against.is_none() => (true, Vec::new()),
+        Err(error) => return Err(registry.explain(error, "check the schema against", subject).await),
+    };
+    Ok(Outcome { is_compatible, reasons, is_new })
 }
 
 /// A reason without the wrapping that Confluent's API has for it, if it has that.

@@ -8,6 +8,7 @@ mod get;
 mod import;
 mod list;
 mod register;
+mod tree;
 
 use clap::{Args, Subcommand};
 
@@ -40,7 +41,7 @@ enum Action {
     /// Print a schema.
     #[command(aliases = ["show", "describe"])]
     Get(get::Arguments),
-    /// Add a schema to a subject, as its next version.
+    /// Add a schema to a subject, as its next version, or register a folder of .proto files.
     #[command(aliases = ["create", "add"])]
     Register(register::Arguments),
     /// Check whether a schema is compatible with a subject. Exit status 3 means no.

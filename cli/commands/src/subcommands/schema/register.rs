@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::json;
 
+use super::tree::{self, Input, TreeOptions};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
@@ -14,22 +15,31 @@ use crate::registry::{FileOptions, Registry, subject_candidates};
 #[command(after_help = examples![
     "weir schema register orders-value order.avsc",
     "weir schema register bills-value bill.proto --reference money.proto=money",
+    "weir schema register proto",
+    "weir schema register carts-value proto/shop/cart.proto -I proto",
 ])]
 pub(super) struct Arguments {
-    /// The subject: TOPIC-value for the values of a topic, TOPIC-key for its keys.
+    /// The subject: TOPIC-value for the values of a topic, TOPIC-key for its keys. Without a file, a folder: each .proto file
+    /// in it goes to the subject with its path.
     #[arg(add = subject_candidates())]
     subject: String,
     /// The file with the schema; - is standard input.
-    file: PathBuf,
+    file: Option<PathBuf>,
     #[command(flatten)]
     options: FileOptions,
+    #[command(flatten)]
+    imports: TreeOptions,
     /// Store it in the registry's normal form, so that another spelling is no new version.
     #[arg(long)]
     normalize: bool,
 }
 
 pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let Arguments { subject, file, options, normalize } = arguments;
+    let Arguments { subject, file, options, imports, normalize } = arguments;
+    let file = match imports.input(registry, subject, file.as_deref(), options).await? {
+        Input::File(file) => file,
+        Input::Tree(files) => return tree::register(registry, &files, *normalize, format).await,
+    };
     let schema = options.read(registry, subject, file).await?;
     let done = registry.register(subject, &schema, *normalize).await;
     let done = done.map_err(|error| error.at(format!("register {} in {subject}", file.display())))?;

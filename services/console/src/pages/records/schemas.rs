@@ -62,7 +62,8 @@ impl Schemas {
 
     /// The latest schema of a part of the topic's records, if it has one.
     pub(super) async fn latest(&self, part: Part) -> Result<Option<Registered>, Problem> {
-        Ok(answer(self.registry.by_version(&*self.caller, &part.subject(&self.topic), None)).await?.ok())
+        let subject = self.registry.naming(&self.topic, part).subject(&self.topic, None);
+        Ok(answer(self.registry.by_version(&*self.caller, &subject, None)).await?.ok())
     }
 
     /// The schema and the JSON of a part, or the reason why it is not decoded. `None` if it names no schema.

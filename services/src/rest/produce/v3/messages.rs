@@ -10,7 +10,7 @@ use crate::rest::formats::Embedded;
 use crate::rest::input;
 use crate::rest::produce::encode::{Draft, Encoding, slice};
 use crate::rest::produce::schemas::{Choice, Strategy};
-use crate::web::Refusal;
+use crate::web::{Refusal, number};
 
 /// The last time that RFC 3339 can write.
 const MAX_TIMESTAMP_MS: i64 = 253_402_300_799_999;
@@ -27,6 +27,7 @@ const TYPES: [(&str, Embedded); 6] = [
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SentRecord<'a> {
+    #[serde(default, deserialize_with = "number::optional")]
     partition_id: Option<i32>,
     #[serde(borrow)]
     headers: Option<&'a RawValue>,
@@ -43,8 +44,11 @@ struct SentData<'a> {
     data: Option<&'a RawValue>,
     subject: Option<String>,
     subject_name_strategy: Option<Strategy>,
+    #[serde(default, deserialize_with = "number::optional")]
     schema_id: Option<i32>,
+    #[serde(default, deserialize_with = "number::optional")]
     schema_version: Option<i32>,
+    message: Option<String>,
     schema: Option<String>,
 }
 
@@ -62,7 +66,7 @@ impl SentData<'_> {
             None => Embedded::Schema(None),
         };
         let Self { subject, subject_name_strategy: strategy, schema_id: id, schema_version: version, .. } = self;
-        let choice = Choice { format: None, subject, strategy, id, version, text: self.schema };
+        let choice = Choice { format: None, subject, strategy, id, version, text: self.schema, message: self.message };
         if [id.is_some(), version.is_some(), choice.text.is_some()].into_iter().filter(|is_given| *is_given).count() > 1
         {
             return Err(Refusal::coded(400, "Give only one of schema, schema_id and schema_version"));
@@ -139,7 +143,7 @@ impl Data {
             Encoding::Binary => Embedded::Binary,
             Encoding::Json => Embedded::Json,
             Encoding::Text => Embedded::Text,
-            Encoding::Schema(registered, _) => Embedded::Schema(Some(registered.schema.format())),
+            Encoding::Schema(registered, ..) => Embedded::Schema(Some(registered.schema.format())),
         };
         let (r#type, schema) = (TYPES.iter().find(|it| it.1 == embedded).map(|it| it.0), encoding.schema());
         Self {

@@ -18,6 +18,7 @@ use hyper::header::EXPECT;
 use serde::Serialize;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
+use weir_admin::records::payload::Part;
 use weir_client::{NewRecord, timestamp};
 use weir_protocol::acl::Operation;
 use weir_protocol::clock;
@@ -141,7 +142,7 @@ struct Prepared {
 /// An encoding, with its subject if it has a schema.
 type Found = Result<(Encoding, Option<String>), Refusal>;
 /// The registry's answers for one group of records.
-type Known = HashMap<(&'static str, Choice), Found>;
+type Known = HashMap<(Part, Choice), Found>;
 
 impl Target {
     /// Writes the records, and adds a report on each to `lines`. An error ends the stream, and none is written then.
@@ -184,11 +185,12 @@ impl Target {
 
     async fn prepare(&self, object: &Bytes, known: &mut Known) -> Result<Prepared, Refusal> {
         let (draft, [key, value]) = messages::parse(object, clock::now_ms())?;
-        let (key, value) = (self.encoding("key", key, known).await?, self.encoding("value", value, known).await?);
+        let (key, value) =
+            (self.encoding(Part::Key, key, known).await?, self.encoding(Part::Value, value, known).await?);
         Ok(Prepared { draft, encodings: [key.0, value.0], subjects: [key.1, value.1] })
     }
 
-    async fn encoding(&self, part: &'static str, wish: Wish, known: &mut Known) -> Found {
+    async fn encoding(&self, part: Part, wish: Wish, known: &mut Known) -> Found {
         let key = match wish {
             Wish::Plain(encoding) => return Ok((encoding, None)),
             Wish::Schema(choice) => (part, choice),
@@ -197,12 +199,10 @@ impl Target {
             return found.clone();
         }
         let schemas = Schemas { registry: &self.rest.registry, caller: &*self.caller, topic: &self.topic };
-        let found = match schemas.find(part, &key.1).await {
+        let found = match schemas.find(part, &key.1, JsonStyle::Tagged).await {
             // Data without a type is JSON in a topic without a schema.
             Err(it) if it.status() == StatusCode::NOT_FOUND && key.1 == Choice::default() => Ok((Encoding::Json, None)),
-            found => {
-                found.map(|(subject, registered)| (Encoding::Schema(registered, JsonStyle::Tagged), Some(subject)))
-            }
+            found => found.map(|(subject, encoding)| (encoding, Some(subject))),
         };
         known.entry(key).or_insert(found).clone()
     }

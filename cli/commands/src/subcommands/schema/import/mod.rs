@@ -14,6 +14,7 @@ mod plan;
 mod survey;
 mod write;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -90,6 +91,7 @@ pub(super) async fn run(target: &Registry, arguments: &Arguments, format: Format
             "the source has another global config, which is not copied: it would also apply to the subjects that are only here",
         );
     }
+    warn_about_keys(&wanted);
     let writes = !arguments.dry_run && plan.conflicts.is_empty();
     if writes {
         write::run(target, &plan).await?;
@@ -109,6 +111,19 @@ pub(super) async fn run(target: &Registry, arguments: &Arguments, format: Format
         Format::Table => output::print(&text(&plan, writes))?,
     }
     if plan.conflicts.is_empty() { Ok(()) } else { Err(ImportError::Conflicts.into()) }
+}
+
+/// Clients keep the data keys of encrypted fields in the source's key registry, which is not copied.
+fn warn_about_keys(source: &Survey) {
+    let encrypting = source.catalog.versions.iter().filter(|(_, it)| it.definition.encrypts());
+    let subjects: BTreeSet<_> = encrypting.map(|(place, _)| &place.subject).collect();
+    if let Some(first) = subjects.first() {
+        let others = if subjects.len() > 1 { format!(" and {} more", subjects.len() - 1) } else { String::new() };
+        remark(&format!(
+            "warning: rules of subject {first}{others} encrypt data, and their keys (/dek-registry) are not copied: \
+             keep the source registry and leave those clients on it, or their records can never be decrypted"
+        ));
+    }
 }
 
 /// Checks the plan that remains after an import.
