@@ -140,7 +140,7 @@ fn draw_verdict(random: &mut StdRng, offset: i64) -> AcknowledgeType {
     }
 }
 
-/// Takes a dead member out of the group, where it would keep its partitions until the end of its session.
+/// Takes a dead member out of the group, where it would stay until the end of its session.
 async fn remove(client: Client, member_id: String) {
     let request = ShareGroupHeartbeatRequest::default()
         .with_group_id(GroupId(StrBytes::from_static_str(QUEUE)))

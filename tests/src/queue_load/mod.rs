@@ -45,7 +45,6 @@ pub const SETTINGS: [&str; 4] = [
 pub const EXPECTED_ERROR: &str = "dead letters cannot be written, and wait";
 
 const PARTITIONS: i32 = 3;
-/// Each partition has two.
 const MEMBERS: usize = 6;
 const LOCK: Duration = Duration::from_secs(1);
 /// How long the writer and the members wait for a broker.

@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ahash::AHashSet;
 use tokio::sync::watch::Receiver;
 use tokio::time::{Instant, timeout_at};
 use weir_coordinator::share::{Demand, MemberNumber, Refusal};
@@ -176,18 +177,18 @@ impl Fetch {
 
     async fn take_or_wait(&mut self) {
         let node = self.call.node.clone();
-        let mut watch = node
-            .partitions
-            .local()
-            .committed()
-            .watch(self.queues.iter().map(|queue| queue.partition.key()), Some(self.deadline));
+        let mut watch = node.partitions.local().committed().watch_each();
+        watch.add(self.queues.iter().map(|queue| queue.partition.key()));
+        // A record wakes every member that waits for its partition, and each of them may have thousands of other partitions.
+        let mut changed = AHashSet::new();
         while matches!(self.outdated.has_changed(), Ok(false)) {
             // After this process was suspended, another broker may lead.
             let presence = node.lifecycle.presence();
             if !presence.is_certain() && timeout_at(self.deadline, presence.until_certain()).await.is_err() {
                 return;
             }
-            let next = if self.awaits_min_bytes() { Next::Recheck } else { self.look().await };
+            changed.extend(watch.take_notified());
+            let next = if self.awaits_min_bytes() { Next::Recheck } else { self.look(&mut changed).await };
             let now = Instant::now();
             match next {
                 _ if now >= self.deadline => return,
@@ -211,10 +212,13 @@ impl Fetch {
         self.min_bytes > 1 && Instant::now() + RECHECK < self.deadline && backlog_bytes() < self.min_bytes
     }
 
-    /// Takes what each queue has.
-    async fn look(&mut self) -> Next {
+    /// Takes records from the `changed` partitions. Those that have none until they are notified again leave the set.
+    async fn look(&mut self, changed: &mut AHashSet<PartitionKey>) -> Next {
         let (mut next, mut bytes) = (Next::Wait, 0);
         for queue in &mut self.queues {
+            if !changed.contains(&queue.partition.key()) {
+                continue;
+            }
             let (partition, tenancy) = (&queue.partition, self.call.tenancy_in(&queue.partition));
             let of_limit = tenancy.map(|it| it.max_partition_bytes(partition.metered(), std::time::Instant::now()));
             let Ok(of_limit) = of_limit.unwrap_or(Ok(u32::MAX)) else {
@@ -233,7 +237,10 @@ impl Fetch {
                 }
                 Ok(Taken { has_more: true, .. }) => Next::LookAgain,
                 Ok(Taken { awaits_bucket: true, .. }) => Next::Recheck,
-                Ok(_) => Next::Wait,
+                Ok(_) => {
+                    changed.remove(&partition.key());
+                    Next::Wait
+                }
                 Err(error) => match self.call.node.queues.successor(queue) {
                     Some(successor) => {
                         *queue = successor;

@@ -166,6 +166,8 @@ pub(crate) enum Scenario {
     QueueFailover,
     /// A million records wait for their time in a queue: memory, and the delay of other records.
     QueueWaiting,
+    /// Two workers on four partitions, one with a job of ten minutes: the time for the other jobs.
+    QueueLongJob,
     /// A schema by its id, against a bare HTTP answer.
     SchemaById,
     /// 100,000 schemas: time to load them, their memory, and time to register another.

@@ -16,7 +16,7 @@ fn covered(clients: &[Client]) -> usize {
 }
 
 #[test]
-fn every_member_has_a_partition_and_every_partition_a_member_at_every_size() {
+fn every_member_has_every_partition() {
     for partitions in 1..=9 {
         let (mut bench, mut clients) = (bench(partitions), Vec::new());
         // The group grows to 20 members, and shrinks again in another order.
@@ -27,22 +27,31 @@ fn every_member_has_a_partition_and_every_partition_a_member_at_every_size() {
                 clients.remove(step % clients.len()).leave(&mut bench);
             }
             beat_all(&mut bench, &mut clients);
-            let (least, most) = sizes(&clients);
-            assert!(least >= 1 && most - least <= 1 && covered(&clients) == partitions as usize, "{clients:?}");
+            assert_eq!(sizes(&clients), (partitions as usize, partitions as usize), "{clients:?}");
         }
         bench.check_compacted();
     }
 }
 
 #[test]
-fn a_new_member_takes_its_share_and_nothing_else_moves() {
+fn a_new_member_gets_every_partition_and_nothing_moves() {
     let mut bench = bench(12);
     let mut clients = ["b", "c", "d"].map(|id| Client::joined(&mut bench, id, &[TOPIC]));
     beat_all(&mut bench, &mut clients);
-    let before = clients.clone();
-    assert_eq!(Client::joined(&mut bench, "a", &[TOPIC]).owned.len(), 3);
+    assert_eq!(Client::joined(&mut bench, "a", &[TOPIC]).owned.len(), 12);
+    assert!(clients.iter_mut().all(|client| client.beat(&mut bench).assignment.is_none()));
+}
+
+#[test]
+fn a_group_with_too_many_pairs_is_divided_from_the_first_answers_on() {
+    let mut bench = bench(640);
+    bench.cluster.set_timing(GroupTiming::default());
+    let mut clients: Vec<_> =
+        (0..40).map(|number| Client::joined(&mut bench, &format!("m{number}"), &[TOPIC])).collect();
+    assert_eq!((sizes(&clients[32..]), covered(&clients[32..])), ((320, 320), 640));
+    bench.advance(1_000);
     beat_all(&mut bench, &mut clients);
-    assert!(clients.iter().zip(before).all(|(now, before)| now.owned.len() == 3 && now.owned.is_subset(&before.owned)));
+    assert_eq!((sizes(&clients), covered(&clients)), ((320, 320), 640));
 }
 
 #[test]
@@ -52,7 +61,7 @@ fn members_get_only_their_own_topics() {
     let mut clients =
         [("a", &[TOPIC][..]), ("b", &[TOPIC, "u", "missing"])].map(|(id, it)| Client::joined(&mut bench, id, it));
     beat_all(&mut bench, &mut clients);
-    assert_eq!((sizes(&clients), covered(&clients)), ((1, 4), 5));
+    assert_eq!((sizes(&clients), covered(&clients)), ((2, 5), 5));
     assert!(clients[0].owned.iter().all(|(topic, _)| *topic == bench.cluster.id(TOPIC)));
 }
 
@@ -62,13 +71,12 @@ fn members_that_join_at_once_get_partitions_in_their_first_answers_for_a_few_rec
     bench.cluster.set_timing(GroupTiming::default());
     let mut clients: Vec<_> =
         (0..300).map(|number| Client::joined(&mut bench, &format!("m{number}"), &[TOPIC])).collect();
-    assert!(clients.iter().all(|client| !client.owned.is_empty() && client.request.member_epoch > 0));
-    assert_eq!(covered(&clients[1..5]), 4);
+    assert!(clients.iter().all(|client| client.owned.len() == 4 && client.request.member_epoch > 0));
     assert!(bench.log.len() <= 5 * 300, "{} records", bench.log.len());
 
     bench.advance(1_000);
     beat_all(&mut bench, &mut clients);
-    assert_eq!((sizes(&clients), covered(&clients)), ((1, 1), 4));
+    assert_eq!((sizes(&clients), covered(&clients)), ((4, 4), 4));
     assert!(bench.log.len() <= 6 * 300, "{} records", bench.log.len());
 }
 

@@ -24,8 +24,8 @@ fn a_member_that_missed_an_answer_gets_its_partitions_again_and_other_epochs_are
     let mut client = Client::joined(&mut bench, "a", &[TOPIC]);
     Client::joined(&mut bench, "b", &[TOPIC]);
     client.send(&mut bench).unwrap();
-    client.beat(&mut bench);
-    assert_eq!((client.owned.len(), client.request.member_epoch), (1, 3));
+    assert!(client.beat(&mut bench).assignment.is_some());
+    assert_eq!((client.owned.len(), client.request.member_epoch), (2, 3));
     for epoch in [1, 4] {
         client.request.member_epoch = epoch;
         assert_eq!(client.send(&mut bench).unwrap_err().code, ErrorCode::FencedMemberEpoch);
@@ -39,7 +39,7 @@ fn a_silent_member_is_removed_also_after_a_change_of_coordinator() {
     bench.fail_over();
     bench.advance(44_999);
     a.beat(&mut bench);
-    assert_eq!(a.owned.len(), 1);
+    assert_eq!(bench.shard.describe_share_group(GROUP).unwrap().members.len(), 2);
     bench.advance(1);
     a.beat(&mut bench);
     assert_eq!((a.owned.len(), b.send(&mut bench).unwrap_err().code), (2, ErrorCode::UnknownMemberId));

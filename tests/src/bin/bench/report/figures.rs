@@ -175,6 +175,8 @@ static OTHERS: &[Figure] = &[
     less_is_better("queue.first.new", "  the first group of a new cluster", "s"),
     less_is_better("queue.kill", "kill -9 of a queue's leader: until the next delivery", "s"),
     less_is_better("queue.kill.coordinator", "  where it is the group's coordinator too", "s"),
+    less_is_better("long.alone", "200 jobs of 10 ms in 4 partitions: time for one worker", "s"),
+    less_is_better("long.ratio", "  with a second worker that has a job of ten minutes", "×"),
     less_is_better("waiting.memory", "a million records that wait for their time: memory", "MB"),
     less_is_better("waiting.passed", "  until a new group gets the record behind them", "s"),
     less_is_better("waiting.none.p50", "1,000 records/s through a queue: end to end p50", "ms"),

@@ -50,7 +50,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 67] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 68] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     // These three measure both brokers in turns.
     (Scenario::Loads, "loads", loads::plain, false),
@@ -97,6 +97,7 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 67] = [
         true,
     ),
     (Scenario::QueueWaiting, "a million records that wait for their time", queues::waiting::measure, false),
+    (Scenario::QueueLongJob, "two workers, one with a job of ten minutes", queues::long_job::measure, false),
     (Scenario::SchemaById, "a schema by its id", web::by_id::measure, false),
     (Scenario::ManySchemas, "100,000 schemas", web::many_schemas::measure, false),
     (Scenario::Validation, "produce with validation", web::validation::measure, false),

@@ -35,12 +35,22 @@ impl Draft {
         has_other_topics
     }
 
-    /// Whether each member has a target, and each subscribed partition is in one.
+    /// Whether each member has a target, and each subscribed partition is in one. In a group that is not divided, each is in
+    /// the targets of all its subscribers, which an earlier release did not provide.
     fn has_complete_targets(&self) -> bool {
         let targeted = self.group.members().flat_map(|(_, member)| member.targeted()).into_set();
         let topics = self.group.own().topics().filter_map(|name| self.image.topic_by_name(name));
-        self.group.members().all(|(_, member)| member.target.is_some())
+        let pairs_of = |member: &EpochMember<Share>| self.topics_of(member).map(Topic::partition_count).sum::<usize>();
+        let pairs = self.group.members().map(|(_, member)| pairs_of(member)).sum();
+        let is_divided = assignor::team_count(self.group.members().len(), usize::MAX, pairs) > 1;
+        let is_whole = |member: &EpochMember<Share>| is_divided || member.targeted().count() >= pairs_of(member);
+        self.group.members().all(|(_, member)| member.target.is_some() && is_whole(member))
             && topics.flat_map(|topic| partitions(topic)).all(|partition| targeted.contains(&partition))
+    }
+
+    /// The member's topics that exist.
+    fn topics_of<'a>(&'a self, member: &'a EpochMember<Share>) -> impl Iterator<Item = &'a Topic> {
+        member.subscription.topics.iter().filter_map(|name| self.image.topic_by_name(name)).map(|topic| &**topic)
     }
 
     /// Writes new targets if the present ones are outdated, and old enough.
@@ -61,14 +71,17 @@ impl Draft {
         self.write_targets(assignor::NAME, targets);
     }
 
-    /// Gives one member a target while those of the others stay: of each of its topics, the partitions that no other member
-    /// has, or else the one that the fewest have. So members that join together write a few records each.
+    /// Gives one member a target while those of the others stay: the share of a team, and the partitions that no other member
+    /// has. So members that join together write a few records each.
     pub(super) fn assign_in_advance(&mut self, member_id: &MemberId) {
-        let (member, mut target) = (self.member(member_id), Partitions::new());
-        let others = |partition: &TopicIdPartition| self.group.other_holders(&member, partition);
-        for topic in member.subscription.topics.iter().filter_map(|name| self.image.topic_by_name(name)) {
-            target.extend(partitions(topic).filter(|it| others(it) == 0).chain(partitions(topic).min_by_key(others)));
-        }
+        let member = self.member(member_id);
+        let all = self.topics_of(&member).flat_map(partitions).into_set();
+        let members = self.group.members().len();
+        let teams = assignor::team_count(members, all.len(), members * all.len());
+        let is_taken = |(place, partition): &(usize, TopicIdPartition)| {
+            place % teams == members % teams || self.group.other_holders(&member, partition) == 0
+        };
+        let target: Partitions = all.into_iter().enumerate().filter(is_taken).map(|(_, it)| it).into_set();
         if member.target.as_ref() != Some(&target) {
             self.write(ShareRecord::Target(member_id.clone(), Some(target)));
         }
