@@ -148,6 +148,22 @@ groups:
           summary: "Group {{ $labels.group }} fails to process records of {{ $labels.topic }}"
           description: "Its consumers reject them, or fail at every delivery. Without a dead-letter topic they are dropped; with one, `weir queue redrive` retries them."
 
+      - alert: WeirQueueMissedRecords
+        expr: max by (job, group, topic) (increase(weir_queue_missed_offsets_total[15m])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Records of {{ $labels.topic }} were deleted before group {{ $labels.group }} had finished them"
+          description: "Retention or a trim has deleted them. Add consumers, or raise the retention with `weir queue create --retention`."
+
+      - alert: WeirQueueUnreadableDueTimes
+        expr: max by (job, group, topic) (increase(weir_queue_unreadable_due_times_total[15m])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.group }} cannot read the due times of records in {{ $labels.topic }}"
+          description: "They are delivered at once. Their producer must write ISO 8601, or seconds or milliseconds since 1970."
+
       - alert: WeirProduceSlow
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (rate(weir_request_seconds_bucket{api="Produce"}[5m]))) > 1

@@ -48,4 +48,7 @@ pub mod dead_letter {
     pub const MESSAGE: &str = "__dlq.errors.message";
     /// Weir's own: the reason why the dead letter lacks the record's key, value and headers.
     pub const OMITTED: &str = "__dlq.errors.omitted";
+    /// Weir's own, in a dead letter without key and value: the record's timestamp. It tells the record from another at the same
+    /// offset, as in a topic that was created again.
+    pub const TIMESTAMP: &str = "__dlq.errors.timestamp";
 }

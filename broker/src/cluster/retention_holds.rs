@@ -1,4 +1,4 @@
-//! The records that retention keeps for deliveries, and for share groups with `share.not.before.header`.
+//! The records that retention keeps for deliveries, and for share groups that delay records.
 //!
 //! A delayed record must outlive `retention.ms`, and no broker knows that a record is delayed before its group has looked
 //! at it. So every record from the group's start offset on is held, for `share.not.before.max.ms` at most.
@@ -122,12 +122,12 @@ fn first_held(answer: Option<&Starts>, partition: PartitionKey) -> Option<Offset
     Some(starts.get(&partition).map_or(Offset(0), |start| Offset(0).max(*start)))
 }
 
-/// The groups that have a not-before header.
+/// The groups that delay records.
 pub(crate) fn delaying_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
-    groups_with(image, "share.not.before.header")
+    groups_with(image, &["share.not.before.header", "share.delay.ms"])
 }
 
-/// Asks the coordinators again and again, while any group has a not-before header.
+/// Asks the coordinators again and again, while any group delays records.
 pub(crate) async fn refresh(
     holds: Arc<RetentionHolds>,
     node: Arc<Administration>,

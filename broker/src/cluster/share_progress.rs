@@ -42,10 +42,12 @@ impl Told {
     }
 }
 
-/// The groups in which `key` has a value, if the cluster has share groups.
-pub(crate) fn groups_with<'a>(image: &'a MetadataImage, key: &'static str) -> impl Iterator<Item = &'a Arc<str>> {
+/// The groups in which one of `keys` has a value other than 0, if the cluster has share groups.
+pub(crate) fn groups_with<'a>(image: &'a MetadataImage, keys: &'static [&str]) -> impl Iterator<Item = &'a Arc<str>> {
     let groups = image.configured(ConfigResourceType::Group);
-    let with_key = groups.filter(move |(_, set)| set.get(key).is_some_and(|value| !value.trim().is_empty()));
+    let with_key = groups.filter(move |(_, set)| {
+        keys.iter().filter_map(|key| set.get(*key)).any(|value| !matches!(value.trim(), "" | "0"))
+    });
     with_key.map(|(group, _)| group).filter(|_| image.feature_level(SHARE_VERSION_FEATURE) > 0)
 }
 

@@ -2,7 +2,7 @@
 //!
 //! A record is finished only after its dead letter is acknowledged, so a letter may be written twice, but never not at all.
 //! While the topic takes none, the records wait, and `weir health` tells why. Unlike Kafka's, a letter keeps the record's
-//! headers.
+//! headers, and is compressed if it fits its topic only so.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -10,10 +10,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::sleep;
-use weir_client::{NewRecord, Producer, ProducerConfig};
+use weir_client::{ClientError, NewRecord, Producer, ProducerConfig};
 use weir_controller::decide::{CreateTopicsRequest, NewTopic};
 use weir_coordinator::share::{Cause, DyingRecord};
 use weir_private::troubles::{Facts, Severity, Trouble};
+use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::records::{BatchHeader, Header, Record, RecordIter};
@@ -96,26 +97,49 @@ async fn write(queue: &Queue, dying: &[DyingRecord]) -> Result<usize, String> {
     let Some(topic) = &settings.dead_letter_topic else { return Ok(dying.len()) };
     let (partition, max_batch_bytes) = destination(queue, topic).await?;
     let max_bytes = max_batch_bytes.saturating_sub(BatchHeader::LEN);
-    let (mut originals, mut letters, mut bytes) = (Originals { queue, batch: None }, Vec::new(), 0);
+    let mut originals = Originals { queue, batch: None };
+    let mut letters = Vec::new();
+    let mut bytes = 0;
+    let mut timestamp = None;
     for record in dying {
-        let letter = letter(queue, record, originals.get(record.offset).await?, settings.copies_records, max_bytes);
-        bytes += size_bytes(&letter);
-        if bytes > max_bytes.min(MAX_BYTES) && !letters.is_empty() {
+        let original = originals.get(record.offset).await?;
+        if letters.is_empty() {
+            timestamp = original.as_ref().map(|it| it.timestamp);
+        }
+        let letter = letter(queue, record, original, settings.copies_records);
+        let size = size_bytes(&letter);
+        if bytes + size > max_bytes.min(MAX_BYTES) && !letters.is_empty() {
             break;
         }
+        bytes += size;
         letters.push(NewRecord { partition: Some(partition), ..letter });
     }
+    // Only a single letter can exceed the limit.
+    let is_large = bytes > max_bytes;
+    let mut sent = send(queue, topic, &letters, if is_large { Codec::Zstd } else { Codec::None }).await;
+    let code = sent.as_ref().err().and_then(|error| error.code());
+    if is_large && matches!(code, Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge)) {
+        let mut headers = origin_headers(queue, &dying[0]);
+        headers.push(header(dead_letter::OMITTED, &"The record is larger than this topic's max.message.bytes."));
+        headers.extend(timestamp.map(|timestamp| header(dead_letter::TIMESTAMP, &timestamp)));
+        let letter = NewRecord { partition: Some(partition), headers, ..NewRecord::default() };
+        sent = send(queue, topic, &[letter], Codec::None).await;
+    }
+    sent.map(|()| letters.len()).map_err(|error| error.to_string())
+}
+
+/// Writes letters in one batch.
+async fn send(queue: &Queue, topic: &str, letters: &[NewRecord], codec: Codec) -> Result<(), Arc<ClientError>> {
     let client = queue.parts.client.clone();
     let config = ProducerConfig {
+        codec,
         idempotent: false,
         batch_bytes: usize::MAX,
         acks_timeout: client.config().request_timeout,
         create_topics: false,
         ..ProducerConfig::default()
     };
-    let outcomes = Producer::new(client, config).send(topic, &letters).await;
-    outcomes.into_iter().try_for_each(|outcome| outcome.map(drop)).map_err(|error| error.to_string())?;
-    Ok(letters.len())
+    Producer::new(client, config).send(topic, letters).await.into_iter().try_for_each(|outcome| outcome.map(drop))
 }
 
 /// The partition for this queue's letters, and its largest batch. The node writes with its own rights, so the topic's name
@@ -183,36 +207,42 @@ impl Originals<'_> {
     }
 }
 
-/// The letter for a record. It shares no memory with the record's batch.
-fn letter(queue: &Queue, dying: &DyingRecord, original: Option<Record>, copies: bool, max_bytes: usize) -> NewRecord {
-    let header = |name: &'static str, value: &dyn ToString| -> Header { (name.into(), Some(value.to_string().into())) };
+fn header(name: &'static str, value: &dyn ToString) -> Header {
+    (name.into(), Some(value.to_string().into()))
+}
+
+/// The headers that every letter has.
+fn origin_headers(queue: &Queue, dying: &DyingRecord) -> Vec<Header> {
     let message = match dying.cause {
         Cause::Rejected => "Offset rejected by client.",
         Cause::DeliveryLimit => "Offset delivery count exceeded the threshold.",
     };
-    let mut headers = vec![
+    vec![
         header(dead_letter::TOPIC, &queue.partition.topic().name),
         header(dead_letter::PARTITION, &queue.partition.index()),
         header(dead_letter::OFFSET, &dying.offset),
         header(dead_letter::GROUP, &queue.group),
         header(dead_letter::DELIVERY_COUNT, &dying.deliveries),
         header(dead_letter::MESSAGE, &message),
-    ];
-    let Some(mut original) = original else {
-        headers.push(header(dead_letter::OMITTED, &"The record is no longer in its topic, or cannot be read."));
-        return NewRecord { headers, ..NewRecord::default() };
+    ]
+}
+
+/// The letter for a record. It shares no memory with the record's batch.
+fn letter(queue: &Queue, dying: &DyingRecord, original: Option<Record>, copies: bool) -> NewRecord {
+    let mut added = origin_headers(queue, dying);
+    let Some(original) = original else {
+        added.push(header(dead_letter::OMITTED, &"The record is no longer in its topic, or cannot be read."));
+        return NewRecord { headers: added, ..NewRecord::default() };
     };
-    original.headers.retain(|(name, _)| !name.starts_with(dead_letter::PREFIX.as_bytes()));
-    original.headers.extend_from_slice(&headers);
-    let (key, value) = (original.key.filter(|_| copies), original.value.filter(|_| copies));
-    let whole = NewRecord { key, value, headers: original.headers, ..NewRecord::default() };
-    if size_bytes(&whole) > max_bytes {
-        headers.push(header(dead_letter::OMITTED, &"The record is larger than this topic's max.message.bytes."));
-        return NewRecord { headers, ..NewRecord::default() };
-    }
     let copy = |bytes: Bytes| Bytes::copy_from_slice(&bytes);
-    let headers = whole.headers.into_iter().map(|(name, value)| (copy(name), value.map(copy))).collect();
-    NewRecord { key: whole.key.map(copy), value: whole.value.map(copy), headers, ..NewRecord::default() }
+    let key = original.key.filter(|_| copies).map(copy);
+    let value = original.value.filter(|_| copies).map(copy);
+    if key.is_none() && value.is_none() {
+        added.push(header(dead_letter::TIMESTAMP, &original.timestamp));
+    }
+    let own = original.headers.into_iter().filter(|(name, _)| !name.starts_with(dead_letter::PREFIX.as_bytes()));
+    let headers = own.map(|(name, value)| (copy(name), value.map(copy))).chain(added).collect();
+    NewRecord { key, value, headers, ..NewRecord::default() }
 }
 
 /// An upper bound of a record's size in a batch.

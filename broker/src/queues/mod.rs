@@ -1,7 +1,7 @@
 //! Share groups at the leaders of their partitions (KIP-932): sessions, and a queue for each group and partition.
 //!
 //! A [`Queue`] is the shell around one [`SharePartition`](weir_coordinator::share::SharePartition), which decides
-//! everything. It begins at the first fetch, or for unwritten dead letters (`orphans`). It ends with the leadership, or
+//! everything. It begins at the first fetch, or for work without members (`orphans`). It ends with the leadership, or
 //! when it has been idle for a while.
 //!
 //! # A delivery

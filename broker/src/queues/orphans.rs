@@ -1,38 +1,52 @@
-//! Opens the queues in which an earlier leader has left dead letters unwritten. No member may ever fetch there again.
+//! Opens the queues that have work although no member may ever fetch there again: an earlier leader has left dead letters
+//! unwritten, or the log has lost records that the stored state still counts as waiting.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use weir_controller::image::MetadataImage;
+use weir_protocol::ids::{LeaderEpoch, Offset};
 
-use super::Queues;
+use super::{QueueParts, Queues};
 use crate::cluster::share_progress::{ask_coordinators, groups_with};
-use crate::partition::PartitionTable;
+use crate::durability::tiering::WholeLog;
+use crate::partition::{Partition, PartitionTable};
 use crate::peers::other_metadata_than;
 
 /// Time between two rounds of questions to the coordinators.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The groups that have a dead-letter topic.
-pub(crate) fn groups_with_letters(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
-    groups_with(image, "errors.deadletterqueue.topic.name")
+/// The groups that have a dead-letter topic or a start of their own, as all have that `weir queue create` has made.
+pub(crate) fn watched_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
+    groups_with(image, &["errors.deadletterqueue.topic.name", "share.auto.offset.reset"])
 }
 
-/// Looks for such queues again and again, while any group has a dead-letter topic.
+/// Looks for such queues again and again, while any group is watched.
 pub(crate) async fn adopt(queues: Arc<Queues>, partitions: Arc<PartitionTable>) {
     let Some(parts) = queues.parts.get() else { return };
     loop {
         tokio::time::sleep(INTERVAL).await;
         let image = parts.node.image();
-        let asked: Vec<_> = groups_with_letters(&image).collect();
+        let asked: Vec<_> = watched_groups(&image).collect();
         if asked.is_empty() {
             other_metadata_than(&parts.node.controller, &image).await;
         }
         for (group, told) in ask_coordinators(parts.node.id, &image, &parts.groups, &parts.peers, &asked).await {
-            for partition in told.dying.into_iter().filter_map(|(topic, index)| partitions.get(topic, index)) {
-                // It fails where another broker leads.
-                let _ = queues.open(&group, partition);
+            for (key, start) in told.starts {
+                // The state in a link's copy follows that at the source.
+                let Some(partition) = partitions.get(key.0, key.1).filter(|it| !it.is_copy()) else { continue };
+                if told.dying.contains(&key) || has_lost(parts, &partition, start) {
+                    // It fails where another broker leads.
+                    let _ = queues.open(&group, partition);
+                }
             }
         }
     }
+}
+
+/// Whether this broker leads the partition, and its log no longer has the first unfinished record.
+fn has_lost(parts: &QueueParts, partition: &Arc<Partition>, start: Offset) -> bool {
+    start != Offset::NONE
+        && partition.check_leadership(LeaderEpoch::NONE).is_ok()
+        && WholeLog::new(partition, parts.tiering.as_ref()).offsets().is_ok_and(|log| start < log.start)
 }

@@ -103,7 +103,8 @@ impl Queue {
         let image = self.parts.node.image();
         let (at, mut known) = (image.applied().map(|applied| applied.offset), self.settings.lock());
         known.take_if(|(known_at, _)| *known_at < at);
-        known.get_or_insert_with(|| (at, Arc::new(QueueSettings::new(&self.parts.node, &image, &self.group)))).1.clone()
+        let read = || QueueSettings::new(&self.parts.node, &image, &self.group, self.partition.key());
+        known.get_or_insert_with(|| (at, Arc::new(read()))).1.clone()
     }
 
     /// Ends the loading.

@@ -34,6 +34,7 @@ pub(crate) struct Member {
     pub(crate) number: MemberNumber,
     turn: AtomicUsize,
     is_detached: AtomicBool,
+    hands_back: AtomicBool,
     queues: Arc<Table>,
 }
 
@@ -41,6 +42,11 @@ impl Member {
     /// Lets its locks outlast its session.
     pub(crate) fn detach(&self) {
         self.is_detached.store(true, Ordering::Relaxed);
+    }
+
+    /// Lets the records that it holds at the end of its session lose no delivery.
+    pub(crate) fn hand_back_at_end(&self) {
+        self.hands_back.store(true, Ordering::Relaxed);
     }
 
     /// Rotates the partitions of a fetch, so that each has its turn at the front. The session's epoch would not do: a member
@@ -57,7 +63,12 @@ impl Drop for Member {
                 queue.forget(self.number);
             } else {
                 // A queue without a core has no members.
-                let _ = queue.with_core(|core, now| core.on_gone(now, self.number));
+                let _ = queue.with_core(|core, now| {
+                    if *self.hands_back.get_mut() {
+                        core.take_all_back(self.number);
+                    }
+                    core.on_gone(now, self.number);
+                });
             }
         }
     }
@@ -162,9 +173,15 @@ impl Sessions {
             None if open.sessions.len() >= self.max_sessions => return Err(ErrorCode::ShareSessionLimitReached),
             None => {
                 open.last_number = open.last_number.wrapping_add(1);
-                let (group, number) = (id.group.clone(), MemberNumber(open.last_number));
-                let (turn, is_detached) = (AtomicUsize::new(number.0 as usize), AtomicBool::new(false));
-                (Arc::new(Member { group, number, turn, is_detached, queues: self.queues.clone() }), Vec::new())
+                let member = Member {
+                    group: id.group.clone(),
+                    number: MemberNumber(open.last_number),
+                    turn: AtomicUsize::new(open.last_number as usize),
+                    is_detached: AtomicBool::new(false),
+                    hands_back: AtomicBool::new(false),
+                    queues: self.queues.clone(),
+                };
+                (Arc::new(member), Vec::new())
             }
         };
         let session =

@@ -1,5 +1,7 @@
 //! Reads the batches of a queue's partition into memory, from the disk or from the bucket, and tells the core what they hold.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use weir_client::timestamp;
 use weir_coordinator::share::{Batch, Content, Facts, KeyHash};
@@ -13,6 +15,10 @@ use super::settings::QueueSettings;
 use crate::durability::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 use crate::net::read_slice;
 use crate::partition::{Isolation, PartitionError, Reader};
+
+/// The numbers that are read as seconds since 1970: from 2001 on, and as milliseconds only until 1973. Greater numbers are
+/// milliseconds. A smaller one was probably meant as a duration.
+const SECONDS: Range<f64> = 1e9..1e11;
 
 /// The outcome of a read.
 pub(super) enum Found {
@@ -96,33 +102,46 @@ impl Inspection<'_> {
     /// The records of a batch; `None` if the core needs only its offsets.
     fn list(&self, header: &BatchHeader, batch: &[u8], buffer: &mut RecordBuffer) -> Option<Vec<Facts>> {
         let has_gaps = header.records_count <= header.last_offset_delta;
-        let needs_facts = self.settings.orders_by_key || self.settings.not_before_header.is_some();
+        let QueueSettings { orders_by_key, not_before_header, delay_ms, .. } = self.settings;
+        let needs_facts = *orders_by_key || not_before_header.is_some() || *delay_ms > 0;
         if !(has_gaps || needs_facts && header.next_offset() > self.known_end.get()) {
             return None;
         }
         let facts = |record: RecordView<'_>| Facts {
             offset: Offset(record.offset(header)),
             key: record.key.filter(|_| self.settings.orders_by_key).map(KeyHash::of),
-            not_before_ms: self.not_before_ms(&record).unwrap_or(0),
+            not_before_ms: self.not_before_ms(header, &record),
         };
         let records = buffer.unpack(header, batch, MAX_DECOMPRESSED_BYTES).ok()?;
         RecordViews::new(header, records).map(|record| record.ok().map(facts)).collect()
     }
 
-    fn not_before_ms(&self, record: &RecordView<'_>) -> Option<i64> {
-        let name = self.settings.not_before_header.as_ref()?.as_bytes();
-        let (_, value) = record.headers().filter(|(key, _)| *key == name).last()?;
-        Some(parse_time_ms(value?)?.min(self.wall_ms.saturating_add(self.settings.max_delay_ms)))
+    /// The time in the record's header, or else the end of the group's delay.
+    fn not_before_ms(&self, header: &BatchHeader, record: &RecordView<'_>) -> i64 {
+        let QueueSettings { not_before_header, delay_ms, max_delay_ms, .. } = self.settings;
+        let named = |name: &String| record.headers().filter(|(key, _)| *key == name.as_bytes()).last()?.1;
+        let due_ms = match not_before_header.as_ref().and_then(named).map(parse_time_ms) {
+            Some(Some(due_ms)) => due_ms,
+            Some(None) => return Facts::UNREADABLE_TIME,
+            None if *delay_ms == 0 => 0,
+            // A producer's clock may be ahead.
+            None => record.timestamp(header).min(self.wall_ms).saturating_add(*delay_ms),
+        };
+        due_ms.min(self.wall_ms.saturating_add(*max_delay_ms)).max(0)
     }
 }
 
-/// Milliseconds since 1970 in decimal, or a date or a time of ISO 8601. Without an offset it is in UTC.
+/// Milliseconds or [`SECONDS`] since 1970 in decimal, or a date or a time of ISO 8601. Without an offset it is in UTC.
 fn parse_time_ms(value: &[u8]) -> Option<i64> {
     let text = str::from_utf8(value).ok()?.trim();
     // Java's `ZonedDateTime` names its zone after the offset: `+01:00[Europe/Paris]`.
     let text = text.split_once('[').map_or(text, |(time, _)| time);
-    let number = text.parse::<f64>().ok().filter(|ms| ms.abs() < i64::MAX as f64);
-    number.map(|ms| ms as i64).or_else(|| timestamp::parse(text))
+    match text.parse::<f64>() {
+        Ok(0.0) => Some(0),
+        Ok(seconds) if SECONDS.contains(&seconds) => Some((seconds * 1e3) as i64),
+        Ok(ms) => (SECONDS.end..i64::MAX as f64).contains(&ms).then_some(ms as i64),
+        Err(_) => timestamp::parse(text),
+    }
 }
 
 #[cfg(test)]
@@ -138,11 +157,15 @@ mod tests {
             assert_eq!(parse_time_ms(text.as_bytes()), Some(1_700_000_000_250), "{text}");
         }
         let short = ["2027-01-05T08:00Z", "2027-01-05T08:00", "2027-01-05T09:00:00+0100", "2027-01-05T09:00:00+01"];
-        for text in short.into_iter().chain(["2027-01-05T09:00+01:00[Europe/Paris]", "1799136000000.5", "1.799136E12"])
-        {
+        for text in short.into_iter().chain([
+            "2027-01-05T09:00+01:00[Europe/Paris]",
+            "1799136000000.5",
+            "1.799136E12",
+            "1799136000",
+        ]) {
             assert_eq!(parse_time_ms(text.as_bytes()), Some(1_799_136_000_000), "{text}");
         }
-        for bad in [&b""[..], b"soon", b"\xff\xfe", b"99999999999999999999", b"NaN", b"2023-11-31"] {
+        for bad in [&b""[..], b"soon", b"\xff\xfe", b"99999999999999999999", b"NaN", b"2023-11-31", b"600", b"-1"] {
             assert_eq!(parse_time_ms(bad), None);
         }
     }

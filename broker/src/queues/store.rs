@@ -78,7 +78,7 @@ async fn ask_once(
     };
     let mut reader = Reader::flexible(&answer);
     match reader.i16().map_or(ErrorCode::UnknownServerError, ErrorCode::from_code) {
-        ErrorCode::None => State::read(&mut reader).map_err(|_| ErrorCode::UnknownServerError),
+        ErrorCode::None => State::read_last(&mut reader).map_err(|_| ErrorCode::UnknownServerError),
         code => Err(code),
     }
 }
@@ -101,6 +101,6 @@ pub(crate) fn answer_leader(
 fn encode(outcome: Result<State, ErrorCode>) -> Bytes {
     let mut out = Writer::flexible(Vec::new());
     out.i16(outcome.as_ref().err().map_or(0, |code| code.code()));
-    outcome.iter().for_each(|state| state.put(&mut out));
+    outcome.iter().for_each(|state| state.put_last(&mut out));
     out.freeze()
 }

@@ -249,7 +249,7 @@ fn queues(inputs: &mut TaskInputs<'_>) -> Started {
         client: inputs.own_clients.of_node(Purpose::Queues),
         thread: thread.handle().clone(),
     });
-    start_when(broker, &thread, |image| orphans::groups_with_letters(image).next().is_some());
+    start_when(broker, &thread, |image| orphans::watched_groups(image).next().is_some());
     // Its tasks may wait for a disk that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }

@@ -161,6 +161,11 @@ tags! {
 
     /// For consumers that keep no connection, such as those over HTTP: see [`Claim`](crate::share::Claim).
     DETACHED_TAG = 10_000 in ShareFetch, ShareAcknowledge;
+    /// Empty, in a request that closes a session: no consumer has seen the records that the member still holds, so they
+    /// lose no delivery.
+    UNDELIVERED_TAG = 10_001 in ShareAcknowledge;
+    /// Empty: the offsets are set even if the group has members.
+    PURGE_TAG = 10_000 in AlterShareGroupOffsets;
     /// If the request has it, empty, each partition with a known lag has a [`Backlog`](crate::share::Backlog) in it.
     BACKLOG_TAG = 10_000 in DescribeShareGroupOffsets;
     /// Empty: a broker asks for start offsets without lags. The sender needs ClusterAction instead of Describe, so that no

@@ -16,14 +16,19 @@ pub struct Backlog {
     pub given_up: i64,
     /// The timestamp of the oldest unfinished record; `None` without one, or if its leader has not told it.
     pub oldest_ms: Option<i64>,
+    /// Counted like `given_up`: offsets that were deleted before the group had finished them.
+    pub missed: i64,
+    /// Counted like `given_up`: records that were not delayed, because their not-before header held no time.
+    pub unreadable_times: i64,
 }
 
 impl Backlog {
-    /// Five `i64`, of which the last may be -1. A later release may add more.
+    /// Seven `i64`, of which the fifth may be -1. Earlier releases send five, and a later one may add more.
     pub fn encode(&self) -> Bytes {
         let mut out = Writer::classic(Vec::new());
         [self.held, self.delayed, self.dying, self.given_up, self.oldest_ms.unwrap_or(-1)]
             .into_iter()
+            .chain([self.missed, self.unreadable_times])
             .for_each(|number| out.i64(number));
         out.freeze()
     }
@@ -32,7 +37,10 @@ impl Backlog {
     pub fn decode(bytes: &[u8]) -> Result<Self, ReadError> {
         let mut reader = Reader::classic(bytes);
         let (held, delayed, dying, given_up) = (reader.i64()?, reader.i64()?, reader.i64()?, reader.i64()?);
-        Ok(Self { held, delayed, dying, given_up, oldest_ms: Some(reader.i64()?).filter(|ms| *ms >= 0) })
+        let oldest_ms = Some(reader.i64()?).filter(|ms| *ms >= 0);
+        let missed = reader.i64().unwrap_or(0);
+        let unreadable_times = reader.i64().unwrap_or(0);
+        Ok(Self { held, delayed, dying, given_up, oldest_ms, missed, unreadable_times })
     }
 }
 

@@ -1,12 +1,15 @@
 //! Dead letters whose topic takes none, and those that are too many or too large for one batch.
 
+use rand::rngs::StdRng;
+use rand::{RngCore, SeedableRng};
+use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::Record;
-use weir_protocol::share::AcknowledgeType::Reject;
+use weir_protocol::share::AcknowledgeType::{Reject, Release};
 use weir_protocol::share::dead_letter;
 
 use super::JOBS;
-use super::member::Member;
+use super::member::{Member, counts};
 use super::site::Site;
 
 pub(super) const CONSENT: &str = "errors.deadletterqueue.group.enable=true";
@@ -81,15 +84,19 @@ fn a_new_leader_writes_the_letters_that_were_left_although_no_member_comes() {
 
 /// KAFKA-20771, KAFKA-20723.
 #[test]
-fn letters_are_split_into_batches_that_fit_and_a_record_that_fits_none_is_omitted() {
+fn letters_are_split_into_batches_that_fit_and_a_record_that_fits_none_even_if_compressed_is_omitted() {
     const LIMIT_BYTES: usize = 500_000;
     let site = Site::start(1, &[]);
     site.weir(&format!("topic create dlq.jobs -c {CONSENT} -c max.message.bytes={LIMIT_BYTES}"));
     site.weir(&format!("config set group jobs {TOPIC_KEY}=dlq.jobs errors.deadletterqueue.copy.record.enable=true"));
     site.create_jobs(1, "");
-    // One small batch, which unpacks to 30 times the limit.
-    let sizes: Vec<_> = (0..100).map(|offset| if offset == 50 { LIMIT_BYTES } else { 150_000 }).collect();
-    site.produce(JOBS, 0, Codec::Zstd, sizes.iter().map(|size| ("key", vec![7; *size])));
+    // One batch, which unpacks to 30 times the limit.
+    let mut values = vec![vec![7; 150_000]; 100];
+    values[20] = vec![7; 3 * LIMIT_BYTES];
+    values[50] = vec![0; LIMIT_BYTES];
+    StdRng::seed_from_u64(1).fill_bytes(&mut values[50]);
+    let sizes: Vec<_> = values.iter().map(Vec::len).collect();
+    site.produce(JOBS, 0, Codec::Zstd, values.into_iter().map(|value| ("key", value)));
     let mut member = Member::new(&site, "a");
     member.take(100);
     member.judge(0..100, Reject);
@@ -101,7 +108,25 @@ fn letters_are_split_into_batches_that_fit_and_a_record_that_fits_none_is_omitte
         let is_omitted = header(letter, dead_letter::OMITTED).is_some();
         assert_eq!(
             (found, is_omitted),
-            if size < LIMIT_BYTES { ((Some(size), Some("17")), false) } else { ((None, None), true) }
+            if size == LIMIT_BYTES { ((None, None), true) } else { ((Some(size), Some("17")), false) }
         );
     }
+}
+
+#[test]
+fn leaders_hand_out_the_last_deliveries_of_suspects_in_turns() {
+    let site = Site::start(2, &[]);
+    site.weir("config set group jobs share.delivery.count.limit=3");
+    site.create_jobs(2, "-r 1");
+    site.fill(0, 1);
+    let mut member = Member::new(&site, "a");
+    for _ in 0..2 {
+        member.take(1);
+        member.judge(0..1, Release);
+    }
+    // A round of two leaders takes 4 s, and each has one second of it. This is the second of neither.
+    let asked_ms = site.wait_for("a gap", || Ok(Some(now_ms()).filter(|ms| (1_000..1_500).contains(&(ms % 2_000)))));
+    let turn_ms = asked_ms / 2_000 * 2_000 + 2_000;
+    assert_eq!(counts(&member.call(|it| it.request(9).with_share_acquire_mode(0))), [(0, 3)]);
+    assert!(now_ms() >= turn_ms);
 }

@@ -7,6 +7,8 @@
 //! - Each member that fetches may hold an equal share of the window.
 //! - From half the limit of deliveries on, a record is suspected of crashing its consumers. Suspects travel only with their
 //!   like, half as many each time and alone the last time, so that one of them takes no other along (KAFKA-17541).
+//! - A suspect's last delivery waits for this leader's [`Turn`](super::Turn), so that it takes no record of another leader
+//!   along. A fetch with an exact limit need not wait: that mode is for clients that ask one leader at a time.
 
 use std::ops::Range;
 
@@ -47,8 +49,13 @@ pub struct Facts {
     pub offset: Offset,
     /// Its key, if the group keeps the order by key.
     pub key: Option<KeyHash>,
-    /// The wall-clock time before which it is not delivered, or 0.
+    /// The wall-clock time before which it is not delivered, or 0, or [`Facts::UNREADABLE_TIME`].
     pub not_before_ms: i64,
+}
+
+impl Facts {
+    /// Stands for a due time that cannot be read. The record is due at once, and is counted.
+    pub const UNREADABLE_TIME: i64 = -1;
 }
 
 impl Batch {
@@ -75,6 +82,8 @@ pub struct Demand {
     records: usize,
     /// Whether `records` holds even within a batch.
     is_exact: bool,
+    /// Whether the member may be fetching from other leaders too.
+    takes_turns: bool,
     /// The deliveries of the suspects that the fetch has got, or 0 if it has got other records; `None` while it
     /// has none.
     suspicion: Option<u8>,
@@ -83,7 +92,7 @@ pub struct Demand {
 impl Demand {
     /// A fetch of `max_records`. Unless that `is_exact`, the last batch is completed as far as the window allows.
     pub fn new(member: MemberNumber, max_records: usize, is_exact: bool) -> Self {
-        Self { member, records: max_records, is_exact, suspicion: None }
+        Self { member, records: max_records, is_exact, takes_turns: !is_exact, suspicion: None }
     }
 
     /// The number of records that it still wants.
@@ -112,15 +121,26 @@ struct Taking<'a> {
     acquired: Vec<Acquired>,
 }
 
+impl Rules {
+    /// The number of ended deliveries from which a record is a suspect.
+    fn suspect_from(&self) -> u8 {
+        self.delivery_limit.div_ceil(2).max(2)
+    }
+
+    fn is_last_of_suspect(&self, deliveries: u8) -> bool {
+        deliveries >= self.suspect_from() && deliveries.saturating_add(1) >= self.delivery_limit
+    }
+}
+
 impl Taking<'_> {
     /// Acquires a record of `batch`, if the fetch may have it.
     fn take(&mut self, offset: Offset, deliveries: u8, batch: &Batch) -> bool {
-        let (demand, limit) = (&mut *self.demand, self.rules.delivery_limit);
-        let threshold = limit.div_ceil(2).max(2);
+        let demand = &mut *self.demand;
+        let threshold = self.rules.suspect_from();
         let suspicion = if deliveries >= threshold { deliveries } else { 0 };
         if demand.suspicion.is_none() && suspicion > 0 && self.room > 0 && !self.has_ended {
             let halved = (batch.offsets.end - batch.offsets.start).unbounded_shr((deliveries - threshold + 1).into());
-            let most = if deliveries.saturating_add(1) >= limit { 1 } else { halved.max(1) as usize };
+            let most = if self.rules.is_last_of_suspect(deliveries) { 1 } else { halved.max(1) as usize };
             (demand.records, demand.is_exact) = (demand.records.min(most), true);
         }
         let is_begun = self.acquired.last().is_some_and(|last| last.offsets.end > batch.offsets.start);
@@ -167,7 +187,7 @@ impl SharePartition {
         let (room, held) = (self.ask_room(demand), State::Held { member, until_ms: now.monotonic_ms + rules.lock_ms });
         let mut taking = Taking { demand, rules, room, has_ended: false, acquired: Vec::new() };
         if self.ledger.entries_of(Kind::Available, from).next().is_some_and(|(first, _)| first < last.offsets.end) {
-            self.take_again(&mut taking, held, from..last.offsets.end, batches);
+            self.take_again(&mut taking, held, now, from..last.offsets.end, batches);
         }
         if (from..last.offsets.end).contains(&self.end) && !self.is_full() {
             self.take_new(&mut taking, held, now, batches);
@@ -180,7 +200,15 @@ impl SharePartition {
     }
 
     /// Acquires available records of the ledger, and finishes those that compaction has removed.
-    fn take_again(&mut self, taking: &mut Taking<'_>, held: State, offsets: Range<Offset>, batches: &[Batch]) {
+    fn take_again(
+        &mut self,
+        taking: &mut Taking<'_>,
+        held: State,
+        now: Now,
+        offsets: Range<Offset>,
+        batches: &[Batch],
+    ) {
+        let next_turn_ms = taking.rules.turn.next_ms(now.wall_ms).filter(|_| taking.demand.takes_turns);
         let mut has_finished = false;
         self.ledger.update(offsets, |offset, entry| {
             if entry.state != State::Available {
@@ -191,7 +219,9 @@ impl SharePartition {
                 has_finished = true;
                 return self.books.finish(offset, entry);
             }
-            if taking.take(offset, entry.deliveries, batch) {
+            if let Some(until_ms) = next_turn_ms.filter(|_| taking.rules.is_last_of_suspect(entry.deliveries)) {
+                entry.state = State::Delayed { until_ms };
+            } else if taking.take(offset, entry.deliveries, batch) {
                 entry.state = held;
             }
             Fate::Unfinished
@@ -214,6 +244,7 @@ impl SharePartition {
                     break 'batches;
                 }
                 blocked += usize::from(is_blocked);
+                self.books.unreadable_times += i64::from(not_before_ms == Facts::UNREADABLE_TIME);
                 let entry = Entry::new(offset, if is_due { held } else { state }, key);
                 entries.push((offset, Entry { state: self.behind_key(offset, entry), ..entry }));
             }

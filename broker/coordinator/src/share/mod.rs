@@ -15,6 +15,7 @@
 //! |---|---|
 //! | `partition` | the core: members, deadlines, writes, dead letters |
 //! | `acquire`, `acknowledge` | which records a fetch gets; what a member's verdicts do |
+//! | `turn` | the times at which this leader hands out last deliveries |
 //! | `ledger`, `blocker` | the unfinished records, in pages; the first of them, for reports |
 //! | `page`, `stored` | the stored form of a page; the requests between leader and coordinator |
 //!
@@ -36,6 +37,7 @@ mod partition;
 mod stored;
 #[cfg(test)]
 mod tests;
+mod turn;
 
 pub use acknowledge::{Acknowledgement, Refusal};
 pub use acquire::{Acquired, Batch, Content, Demand, Facts};
@@ -43,3 +45,4 @@ pub use blocker::{Blocker, Wait};
 pub use ledger::{Cause, KeyHash, MemberNumber};
 pub use partition::{DyingRecord, Rules, SharePartition};
 pub use stored::{Progress, Sequence, State, StateRequest};
+pub use turn::Turn;

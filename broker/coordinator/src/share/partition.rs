@@ -6,7 +6,7 @@ use weir_protocol::codec::ReadError;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::ledger::{Cause, Entry, Fate, KeyHash, Kind, Ledger, MemberNumber, State, offsets_of, page_of};
-use super::{Progress, Sequence, page, stored};
+use super::{Acknowledgement, Progress, Sequence, Turn, page, stored};
 use crate::clock::Now;
 
 /// Longest time for which the stored counts lag behind, if nothing else needs a write.
@@ -29,6 +29,8 @@ pub struct Rules {
     pub max_backoff_ms: i64,
     /// Whether the group has a dead-letter topic.
     pub has_dead_letters: bool,
+    /// The times for the last deliveries of suspects.
+    pub turn: Turn,
 }
 
 impl Default for Rules {
@@ -41,6 +43,7 @@ impl Default for Rules {
             backoff_ms: 0,
             max_backoff_ms: 900_000,
             has_dead_letters: false,
+            turn: Turn::ALWAYS,
         }
     }
 }
@@ -90,6 +93,8 @@ pub(super) struct Books {
     /// The effects of the next write.
     withheld: Withheld,
     given_up: i64,
+    missed: i64,
+    pub(super) unreadable_times: i64,
 }
 
 /// Effects that wait until their cause is stored, because the next owner could not take them back.
@@ -153,13 +158,20 @@ impl SharePartition {
         if let Some(pair) = stored.pages.windows(2).find(|pair| pair[0].0 >= pair[1].0) {
             return Err(ReadError::Value { field: "the next page's number", value: pair[1].0 });
         }
-        let given_up = stored.progress.given_up;
+        let Progress { given_up, missed, unreadable_times, .. } = stored.progress;
         let mut core = Self {
             ledger: Ledger::default(),
             end: stored.progress.end.min(valid_end).max(Offset(0)),
             keys: BTreeSet::new(),
             fetchers: BTreeMap::new(),
-            books: Books { rules, held: BTreeMap::new(), withheld: Withheld::default(), given_up },
+            books: Books {
+                rules,
+                held: BTreeMap::new(),
+                withheld: Withheld::default(),
+                given_up,
+                missed,
+                unreadable_times,
+            },
             confirmed: stored.base,
             starved: BTreeSet::new(),
             leader_epoch,
@@ -225,6 +237,17 @@ impl SharePartition {
         }
     }
 
+    /// A member has passed none of the records that it still holds to a consumer. They lose no delivery.
+    pub fn take_all_back(&mut self, member: MemberNumber) {
+        if !self.books.held.contains_key(&member) {
+            return;
+        }
+        for number in self.ledger.pages_due(Kind::Held, i64::MAX) {
+            let page = offsets_of(number);
+            self.take_back(member, &[Acknowledgement { first: page.start, last: page.end + -1, types: &[] }]);
+        }
+    }
+
     /// The log starts at `log_start`. Returns the number of offsets that the group has missed.
     pub fn on_log_start(&mut self, log_start: Offset) -> i64 {
         let mut missed = (log_start - self.end).max(0);
@@ -236,6 +259,7 @@ impl SharePartition {
                 self.books.finish(offset, entry)
             }
         });
+        self.books.missed += missed;
         self.need_write();
         missed
     }
@@ -383,6 +407,8 @@ impl SharePartition {
             delayed: count(Kind::Delayed) + count(Kind::Blocked),
             dying: count(Kind::Dying),
             given_up: self.books.given_up,
+            missed: self.books.missed,
+            unreadable_times: self.books.unreadable_times,
         }
     }
 }

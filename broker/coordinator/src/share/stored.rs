@@ -3,7 +3,8 @@
 //! ```text
 //! progress:  written_in i32  start i64  end i64  unfinished, held, delayed, dying, given_up i64
 //! state:     base i64  progress  [page number i64  bytes]
-//! request:   0 i8  owner i64  leader_epoch i32  |  1 i8  owner i64  sequence i64  state
+//! request:   0 i8  owner i64  leader_epoch i32  |  1 i8  owner i64  sequence i64  state  tags, if any
+//! tags:      0: missed i64  1: unreadable_times i64
 //! ```
 
 use bytes::Bytes;
@@ -33,13 +34,27 @@ pub struct Progress {
     pub dying: i64,
     /// All records that were ever given up.
     pub given_up: i64,
+    /// All offsets that were deleted from the log before the group had finished them.
+    pub missed: i64,
+    /// All records that were not delayed, because their due time could not be read.
+    pub unreadable_times: i64,
 }
 
 impl Progress {
     /// The progress of a group that begins at `offset`.
     pub fn at(offset: Offset) -> Self {
-        let written_in = LeaderEpoch::NONE;
-        Self { written_in, start: offset, end: offset, unfinished: 0, held: 0, delayed: 0, dying: 0, given_up: 0 }
+        Self {
+            written_in: LeaderEpoch::NONE,
+            start: offset,
+            end: offset,
+            unfinished: 0,
+            held: 0,
+            delayed: 0,
+            dying: 0,
+            given_up: 0,
+            missed: 0,
+            unreadable_times: 0,
+        }
     }
 
     /// The unfinished records of a partition that ends at `log_end`; `None` if the group has not begun. Offsets beyond
@@ -65,6 +80,25 @@ impl Progress {
             delayed: reader.i64()?,
             dying: reader.i64()?,
             given_up: reader.i64()?,
+            missed: 0,
+            unreadable_times: 0,
+        })
+    }
+
+    /// Writes the counts that earlier releases do not have, as tagged fields.
+    pub(crate) fn put_tags(&self, out: &mut Writer) {
+        let counted = |count: i64| (count != 0).then_some(count);
+        out.tags().with(0, counted(self.missed), Writer::i64).with(1, counted(self.unreadable_times), Writer::i64);
+    }
+
+    pub(crate) fn read_tags(&mut self, reader: &mut Reader<'_>) -> Result<(), ReadError> {
+        reader.tags(|tag, field| {
+            match tag {
+                0 => self.missed = field.i64()?,
+                1 => self.unreadable_times = field.i64()?,
+                _ => {}
+            }
+            Ok(())
         })
     }
 }
@@ -81,7 +115,7 @@ pub struct State {
 }
 
 impl State {
-    /// Writes the state, for another broker.
+    /// Writes the state, for another broker, without the counts that have tags.
     pub fn put(&self, out: &mut Writer) {
         out.i64(self.base.0);
         self.progress.put(out);
@@ -91,11 +125,29 @@ impl State {
         });
     }
 
+    /// Writes the whole state at the end of a message. An earlier release stops reading before the tags.
+    pub fn put_last(&self, out: &mut Writer) {
+        self.put(out);
+        if self.progress.missed != 0 || self.progress.unreadable_times != 0 {
+            self.progress.put_tags(out);
+        }
+    }
+
     /// Reads what [`State::put`] wrote.
     pub fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
-        let (base, progress) = (Sequence(reader.i64()?), Progress::read(reader)?);
+        let base = Sequence(reader.i64()?);
+        let progress = Progress::read(reader)?;
         let pages = reader.array_or_empty(|it| Ok((it.i64()?, Bytes::copy_from_slice(it.bytes("a page")?))))?;
         Ok(Self { base, progress, pages })
+    }
+
+    /// Reads what [`State::put_last`] wrote.
+    pub fn read_last(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
+        let mut state = Self::read(reader)?;
+        if reader.left() > 0 {
+            state.progress.read_tags(reader)?;
+        }
+        Ok(state)
     }
 }
 
@@ -133,7 +185,7 @@ impl StateRequest {
                 out.bool(true);
                 out.i64(*owner);
                 out.i64(sequence.0);
-                changes.put(out);
+                changes.put_last(out);
             }
         }
     }
@@ -142,7 +194,7 @@ impl StateRequest {
     pub fn read(reader: &mut Reader<'_>) -> Result<Self, ReadError> {
         let (is_write, owner) = (reader.bool()?, reader.i64()?);
         Ok(if is_write {
-            Self::Write { owner, sequence: Sequence(reader.i64()?), changes: State::read(reader)? }
+            Self::Write { owner, sequence: Sequence(reader.i64()?), changes: State::read_last(reader)? }
         } else {
             Self::Open { owner, leader_epoch: LeaderEpoch(reader.i32()?) }
         })

@@ -217,8 +217,9 @@ fn add_lag(answer: &mut PartitionAnswer, progress: &Progress, told: Answer, with
     };
     answer.lag = lag;
     if with_backlog {
-        let Progress { held, delayed, dying, given_up, .. } = *progress;
-        let backlog = Backlog { held, delayed, dying, given_up, oldest_ms: told.next.time_ms().filter(|_| lag > 0) };
+        let Progress { held, delayed, dying, given_up, missed, unreadable_times, .. } = *progress;
+        let oldest_ms = told.next.time_ms().filter(|_| lag > 0);
+        let backlog = Backlog { held, delayed, dying, given_up, oldest_ms, missed, unreadable_times };
         answer.unknown_tagged_fields.insert(BACKLOG_TAG, backlog.encode());
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use weir_coordinator::share::Refusal;
-use weir_private::numbers::DETACHED_TAG;
+use weir_private::numbers::{DETACHED_TAG, UNDELIVERED_TAG};
 use weir_private::share::Claim;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
@@ -59,6 +59,9 @@ fn begin(call: &Call, request: &ShareAcknowledgeRequest) -> Result<(SessionId, H
         return Ok((id, if returns { Holder::Returning(claim) } else { Holder::Detached(claim) }, None));
     }
     let member = sessions.on_acknowledge(&id, request.share_session_epoch).map_err(refusal)?;
+    if request.share_session_epoch == CLOSING_EPOCH && request.unknown_tagged_fields.contains_key(&UNDELIVERED_TAG) {
+        member.hand_back_at_end();
+    }
     Ok((id, Holder::Member(member.number), Some(member)))
 }
 

@@ -41,6 +41,8 @@ impl Committed {
             dying: sum(|it| it.dying),
             given_up: sum(|it| it.given_up),
             oldest_ms: None,
+            missed: sum(|it| it.missed),
+            unreadable_times: sum(|it| it.unreadable_times),
         }
     }
 }

@@ -81,7 +81,9 @@ fn queues(encoder: &mut DescriptorEncoder<'_>, lags: &[GroupLag]) -> std::fmt::R
     table::QUEUE_HELD_RECORDS.write_all(encoder, by_queue(|it| it.held))?;
     table::QUEUE_DELAYED_RECORDS.write_all(encoder, by_queue(|it| it.delayed))?;
     table::QUEUE_DYING_RECORDS.write_all(encoder, by_queue(|it| it.dying))?;
-    table::QUEUE_GIVEN_UP_RECORDS.write_all(encoder, by_queue(|it| it.given_up))
+    table::QUEUE_GIVEN_UP_RECORDS.write_all(encoder, by_queue(|it| it.given_up))?;
+    table::QUEUE_MISSED_OFFSETS.write_all(encoder, by_queue(|it| it.missed))?;
+    table::QUEUE_UNREADABLE_DUE_TIMES.write_all(encoder, by_queue(|it| it.unreadable_times))
 }
 
 fn labels(lag: &GroupLag) -> [&str; 2] {

@@ -83,7 +83,7 @@ interval for every 5,000 pairs of group and partition at a coordinator, and six 
 
 ## Queues
 
-A [share group](../guides/queues.md) has the two lag metrics and the four `weir_queue_*` metrics. Their values are about a second old.
+A [share group](../guides/queues.md) has the two lag metrics and the `weir_queue_*` metrics. Their values are about a second old.
 
 - `weir_group_lag_records` counts the unfinished records, at the group's isolation level. The held, delayed and dying records are parts of that
   number. The rest can be delivered now.

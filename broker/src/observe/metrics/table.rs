@@ -240,6 +240,10 @@ metrics! {
         /// Records that were rejected or reached the delivery limit. The count is stored with the group, and returns to
         /// 0 when its offsets are reset.
         QUEUE_GIVEN_UP_RECORDS = Counter "weir_queue_given_up_records_total" [group, topic];
+        /// Offsets that retention or a trim deleted before the share group had finished them. Stored like the count above.
+        QUEUE_MISSED_OFFSETS = Counter "weir_queue_missed_offsets_total" [group, topic];
+        /// Records that were not delayed, because their not-before header held no time. Stored like the count above.
+        QUEUE_UNREADABLE_DUE_TIMES = Counter "weir_queue_unreadable_due_times_total" [group, topic];
     }
 
     /// An account tracks the usage of the clients that share a [quota](../guides/quotas.md).

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use weir_private::numbers::BACKLOG_TAG;
+use weir_private::numbers::{BACKLOG_TAG, PURGE_TAG};
 use weir_private::share::Backlog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
@@ -102,6 +102,24 @@ impl Admin {
         group: &'a str,
         offsets: &'a CommittedOffsets,
     ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        self.set_share_offsets(group, offsets, BTreeMap::new())
+    }
+
+    /// [`Admin::alter_share_offsets`], which Weir then also allows while the group has members.
+    pub fn force_share_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        offsets: &'a CommittedOffsets,
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        self.set_share_offsets(group, offsets, BTreeMap::from([(PURGE_TAG, Bytes::new())]))
+    }
+
+    fn set_share_offsets<'a>(
+        &'a self,
+        group: &'a str,
+        offsets: &'a CommittedOffsets,
+        tags: BTreeMap<i32, Bytes>,
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
         Box::pin(async move {
             const API: ApiKey = ApiKey::AlterShareGroupOffsets;
             let partitions = offsets.iter().map(|(partition, offset)| {
@@ -110,8 +128,10 @@ impl Admin {
             });
             let topics = by_topic(partitions)
                 .map(|(name, partitions)| AlteredTopic::default().with_topic_name(name).with_partitions(partitions));
-            let request =
-                AlterShareGroupOffsetsRequest::default().with_group_id(group_id(group)).with_topics(topics.collect());
+            let request = AlterShareGroupOffsetsRequest::default()
+                .with_group_id(group_id(group))
+                .with_topics(topics.collect())
+                .with_unknown_tagged_fields(tags);
             // The coordinator may learn of a new topic later than the caller has.
             let code = |response: &AlterShareGroupOffsetsResponse| {
                 let of_partitions = response.responses.iter().flat_map(|it| &it.partitions).map(|it| it.error_code);

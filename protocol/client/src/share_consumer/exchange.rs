@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use bytes::Bytes;
+use weir_private::numbers::UNDELIVERED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicId;
 use weir_protocol::messages::share_acknowledge_request::{self, AcknowledgePartition, AcknowledgeTopic};
 use weir_protocol::messages::share_fetch_request::{self, FetchPartition, FetchTopic, ForgottenTopic};
 use weir_protocol::messages::share_fetch_response::{LeaderIdAndEpoch, PartitionData};
 use weir_protocol::messages::{ApiKey, Request, ShareAcknowledgeRequest, ShareFetchRequest, StrBytes};
-use weir_protocol::share::RECORD_LIMIT_MODE;
+use weir_protocol::share::{CLOSING_EPOCH, RECORD_LIMIT_MODE};
 
 use super::session::Step;
 use super::verdicts::Ranges;
@@ -95,12 +97,15 @@ pub(super) async fn acknowledge(member: &Member, connection: Connection, step: S
     };
     let topics = by_topic(step.named.into_iter().map(partition))
         .map(|(id, partitions)| AcknowledgeTopic::default().with_topic_id(id).with_partitions(partitions));
-    let request = ShareAcknowledgeRequest::default()
+    let mut request = ShareAcknowledgeRequest::default()
         .with_group_id(Some(member.group.clone()))
         .with_member_id(Some(member.id.clone()))
         .with_share_session_epoch(step.epoch)
         .with_is_renew_ack(step.renews)
         .with_topics(topics.collect());
+    if step.epoch == CLOSING_EPOCH && member.config.hands_back_at_close {
+        request.unknown_tagged_fields.insert(UNDELIVERED_TAG, Bytes::new());
+    }
     let response = connection.call(&request, version::<ShareAcknowledgeRequest>(&connection, step.renews)?).await?;
     let mut partitions = BTreeMap::new();
     for topic in response.responses {

@@ -59,6 +59,9 @@ pub struct ShareConfig {
     pub max_wait: Duration,
     /// Most bytes that one batch may decompress to.
     pub max_decompressed_bytes: usize,
+    /// Whether records without a verdict lose no delivery at [`ShareConsumer::close`]. Only Weir's brokers do that. The
+    /// caller must then acknowledge each record that it has begun to work on.
+    pub hands_back_at_close: bool,
 }
 
 impl Default for ShareConfig {
@@ -68,6 +71,7 @@ impl Default for ShareConfig {
             max_bytes: 50 << 20,
             max_wait: Duration::from_millis(500),
             max_decompressed_bytes: 1 << 30,
+            hands_back_at_close: false,
         }
     }
 }

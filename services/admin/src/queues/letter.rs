@@ -11,6 +11,9 @@ use weir_protocol::share::dead_letter;
 /// The header with the name of the delivery that has written a letter.
 pub const DELIVERY: &str = "__dlq.errors.delivery.name";
 
+/// The time by which a producer's clock may be ahead of a broker's.
+const CLOCK_SKEW_MS: i64 = 60_000;
+
 /// The headers of one writer of dead letters.
 struct Dialect {
     /// The start of the headers that end in `topic`, `partition` and `offset`.
@@ -113,6 +116,15 @@ impl<'a> Letter<'a> {
         self.record.key.is_some() || self.record.value.is_some() || always_copies
     }
 
+    /// Whether `record`, which is at the letter's origin, is the one that was given up. A topic that is created again repeats
+    /// offsets. Letters of Kafka and of earlier releases name no timestamp, but none is older than its record.
+    pub(super) fn stands_for(&self, record: &Record) -> bool {
+        match self.last(dead_letter::TIMESTAMP) {
+            Some(timestamp) => timestamp == record.timestamp.to_string().as_bytes(),
+            None => record.timestamp <= self.record.timestamp.saturating_add(CLOCK_SKEW_MS),
+        }
+    }
+
     /// `record` as it is written again, without the headers of this kind of letter. It gets a new timestamp, so that retention
     /// does not delete it at once. It is a copy, which does not keep the memory of a whole fetch alive.
     pub(super) fn revived(&self, record: &Record) -> NewRecord {
@@ -191,6 +203,16 @@ mod tests {
         assert_eq!(Letter::of(&found).unwrap().queue(), Some("g"));
         let record = Letter::of(&found).unwrap().revived(&found);
         assert_eq!((record.headers, record.timestamp), (letter(&[("trace", "t")]).headers, None));
+    }
+
+    #[test]
+    fn a_letter_stands_for_the_record_with_its_timestamp_or_else_for_any_that_is_not_much_younger() {
+        let stands_for = |headers: &[_]| {
+            let found = letter(headers);
+            [5, 6, 70_000].map(|timestamp| Letter::of(&found).unwrap().stands_for(&Record { timestamp, ..letter(&[]) }))
+        };
+        assert_eq!(stands_for(&[(dead_letter::TIMESTAMP, "5")]), [true, false, false]);
+        assert_eq!(stands_for(&[(TOPIC, "a")]), [true, true, false]);
     }
 
     #[test]

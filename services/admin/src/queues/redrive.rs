@@ -264,7 +264,8 @@ impl<'a> Redrive<'a> {
             (Some(kept), _) => {
                 let wanted = offset.max(kept.start)..offset.saturating_add(1).min(kept.end);
                 match self.originals.first_in(&source, wanted).await? {
-                    Some(record) => Ok((source, record)),
+                    Some(record) if letter.stands_for(&record) => Ok((source, record)),
+                    Some(_) => Err(format!("it has no copy, and {source} has another record at offset {offset} now")),
                     None => Err(format!("it has no copy, and {source} no longer has offset {offset}")),
                 }
             }

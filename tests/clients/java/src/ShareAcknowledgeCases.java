@@ -79,7 +79,7 @@ final class ShareAcknowledgeCases {
             Outcome.line("dead-letters." + name + ".deliveries", member.take(4, delivery -> verdicts.getOrDefault(delivery, RELEASE)));
         }
         for (var letter : Brokers.read("dlq." + queue.name, 2)) {
-            var headers = Stream.of(letter.headers().toArray()).map(header -> header.key() + "=" + Brokers.text(header.value())).toList();
+            var headers = Stream.of(letter.headers().toArray()).map(header -> header.key() + "=" + Brokers.text(header.value()).replaceAll("^\\d{13}$", "TIME")).toList();
             String offset = Brokers.text(letter.headers().lastHeader("__dlq.errors.offset").value());
             Outcome.line("dead-letters." + name + "." + offset, Brokers.text(letter.key()) + ", " + Brokers.text(letter.value()) + ", " + headers);
         }

@@ -22,7 +22,7 @@ const PAGE: i16 = 10_001;
 const VERSION: i16 = 0;
 
 /// The most bytes of a record beside its group's id and its page.
-const FIXED_BYTES: usize = 128;
+const FIXED_BYTES: usize = 160;
 
 /// The owner of a state that no leader has opened since it was set.
 const NO_OWNER: i64 = 0;
@@ -86,13 +86,14 @@ impl ShareStateRecord {
                 out.i64(head.owner);
                 out.i64(head.sequence.0);
                 head.progress.put(&mut out);
+                head.progress.put_tags(&mut out);
             }
             Self::Page(_, Some((number, bytes))) => {
                 out.i64(*number);
                 out.bytes(bytes);
+                out.no_tags();
             }
         }
-        out.no_tags();
         Some(out.freeze())
     }
 
@@ -116,9 +117,7 @@ impl ShareStateRecord {
         let partition = TopicIdPartition { topic: key.uuid()?, index: key.i32()? };
         let record = match key_type {
             HEAD => Self::Head(decode(value, read_head)?),
-            _ => {
-                Self::Page(key.i32()?, decode(value, |it| Ok((it.i64()?, Bytes::copy_from_slice(it.bytes("page")?))))?)
-            }
+            _ => Self::Page(key.i32()?, decode(value, read_page)?),
         };
         Ok((group, partition, record))
     }
@@ -131,13 +130,19 @@ fn decode<V>(
     let Some(bytes) = value else { return Ok(None) };
     let mut reader = Reader::classic(&bytes);
     reader.version("ShareStateValue", VERSION, VERSION)?;
-    let value = read(&mut reader)?;
-    reader.skip_tags().map(|()| Some(value))
+    read(&mut reader).map(Some)
 }
 
 fn read_head(reader: &mut Reader<'_>) -> Result<ShareHead, ReadError> {
     let (leader_epoch, owner, sequence) = (LeaderEpoch(reader.i32()?), reader.i64()?, Sequence(reader.i64()?));
-    Ok(ShareHead { leader_epoch, owner, sequence, progress: Progress::read(reader)? })
+    let mut progress = Progress::read(reader)?;
+    progress.read_tags(reader)?;
+    Ok(ShareHead { leader_epoch, owner, sequence, progress })
+}
+
+fn read_page(reader: &mut Reader<'_>) -> Result<(i64, Bytes), ReadError> {
+    let page = (reader.i64()?, Bytes::copy_from_slice(reader.bytes("page")?));
+    reader.skip_tags().map(|()| page)
 }
 
 #[cfg(test)]
@@ -163,11 +168,23 @@ mod tests {
     #[test]
     fn the_bytes_of_a_head_never_change() {
         let (written_in, start, end) = (LeaderEpoch(4), Offset(5), Offset(6));
-        let progress = Progress { written_in, start, end, unfinished: 7, held: 8, delayed: 9, dying: 10, given_up: 11 };
+        let progress = Progress {
+            written_in,
+            start,
+            unfinished: 7,
+            held: 8,
+            delayed: 9,
+            dying: 10,
+            given_up: 11,
+            ..Progress::at(end)
+        };
         let head = ShareHead { leader_epoch: LeaderEpoch(1), owner: 2, sequence: Sequence(3), progress };
         let [owner, counts] = [2..4_i64, 5..12].map(|it| it.flat_map(i64::to_be_bytes).collect::<Vec<_>>());
         let value: [&[u8]; 6] = [&[0, 0], &[0, 0, 0, 1], &owner, &[0, 0, 0, 4], &counts, &[0]];
         check(ShareStateRecord::Head(Some(head)), &[&[0x27, 0x10], NAME], Some(&value));
+        let head = ShareHead { progress: Progress { missed: 12, unreadable_times: 13, ..progress }, ..head };
+        let tags: [&[u8]; 4] = [&[2, 0, 8], &12_i64.to_be_bytes(), &[1, 8], &13_i64.to_be_bytes()];
+        check(ShareStateRecord::Head(Some(head)), &[&[0x27, 0x10], NAME], Some(&[&value[..5], &tags[..]].concat()));
         check(ShareStateRecord::Head(None), &[&[0x27, 0x10], NAME], None);
     }
 

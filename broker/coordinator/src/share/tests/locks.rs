@@ -98,3 +98,15 @@ fn a_lock_that_ends_while_a_write_is_stuck_still_counts() {
     queue.fail_over();
     assert_eq!(queue.take(Demand::new(A, 1, true)), [acquired(0..1, 3)]);
 }
+
+#[test]
+fn records_that_a_member_hands_back_unseen_lose_no_delivery() {
+    let mut queue = Queue::new(with_window(4_000), [plain(0..1_501)]);
+    queue.join(B);
+    queue.fetch(A, 1_500);
+    queue.fetch(B, 1);
+    queue.core.take_all_back(A);
+    queue.core.on_gone(queue.now, A);
+    assert!(queue.core.take_news());
+    assert_eq!(queue.take(Demand::new(B, 2_000, true)), [acquired(0..1_500, 1)]);
+}

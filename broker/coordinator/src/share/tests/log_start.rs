@@ -10,6 +10,9 @@ fn the_group_goes_on_at_the_start_of_the_log_and_counts_what_it_has_missed() {
     assert_eq!([10, 10, 4].map(|offset| queue.core.on_log_start(Offset(offset))), [9, 0, 0]);
     assert_eq!(queue.core.progress().start, Offset(10));
     assert_eq!(queue.fetch(A, 1), [10]);
+    queue.write();
+    queue.fail_over();
+    assert_eq!(queue.core.progress().missed, 9);
 }
 
 /// KAFKA-19859.

@@ -57,3 +57,14 @@ fn a_million_waiting_records_fit_50_mb_with_their_stored_copy() {
     let size_bytes = queue.core.ledger.size_bytes() + stored_bytes;
     assert!(size_bytes <= 50_000_000, "{size_bytes}");
 }
+
+#[test]
+fn a_record_with_an_unreadable_time_is_due_and_is_counted_once() {
+    let unreadable = ("", Facts::UNREADABLE_TIME - WALL_MS);
+    let mut queue = Queue::new(Rules::default(), [listed(0, [unreadable, ("", 0), unreadable])]);
+    assert_eq!(queue.fetch(A, 2), [0, 1]);
+    queue.write();
+    queue.fail_over();
+    assert_eq!(queue.fetch(A, 9), [0, 1, 2]);
+    assert_eq!(queue.core.progress().unreadable_times, 2);
+}

@@ -156,3 +156,16 @@ fn requests_cross_the_wire_unchanged_and_a_part_of_one_is_an_error() {
         assert!((0..bytes.len()).all(|len| StateRequest::read(&mut Reader::flexible(&bytes[..len])).is_err()));
     }
 }
+
+#[test]
+fn the_counts_that_earlier_releases_lack_follow_the_state_that_they_read() {
+    let bytes = |state: &State| {
+        let mut out = Writer::flexible(Vec::new());
+        state.put_last(&mut out);
+        out.freeze()
+    };
+    let earlier = State { base: Sequence(1), progress: Progress::at(Offset(5)), pages: Vec::new() };
+    let state = State { progress: Progress { missed: 2, unreadable_times: 3, ..earlier.progress }, ..earlier.clone() };
+    assert!(bytes(&state).starts_with(&bytes(&earlier)));
+    assert_eq!(State::read_last(&mut Reader::flexible(&bytes(&state))).unwrap(), state);
+}

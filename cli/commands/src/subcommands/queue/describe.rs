@@ -89,7 +89,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
 impl Described<'_> {
     /// The sums in words. An absent dead-letter topic is known to be absent only if every question `was_answered`.
     fn head(&self, was_answered: bool) -> String {
-        let Counts { waiting, held, delayed, dying, oldest_age_ms } = self.counts;
+        let Counts { waiting, held, delayed, dying, oldest_age_ms, missed, unreadable_due_times } = self.counts;
         let numbers = [(waiting, "waiting"), (held, "held"), (delayed, "delayed"), (self.dead, "dead")];
         let numbers = numbers.into_iter().filter_map(|(count, word)| Some(format!("{} {word}", count?)));
         let [.., oldest] = self.counts.cells();
@@ -106,9 +106,18 @@ impl Described<'_> {
             }
             _ => None,
         });
-        if let Some(dying) = dying.and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0) {
-            let dying = counted(dying, "dead letter");
-            lines.push(format!("{dying} still to be written; if that lasts, `weir health` shows why"));
+        let warnings = [
+            (dying, "dead letter", "still to be written; if that lasts, `weir health` shows why"),
+            (missed, "unfinished record", "lost to retention or a trim"),
+            (
+                unreadable_due_times,
+                "record",
+                "not delayed, because a due time must be ISO 8601, or seconds or milliseconds since 1970",
+            ),
+        ];
+        for (count, word, rest) in warnings {
+            let count = count.and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0);
+            lines.extend(count.map(|count| format!("{} {rest}", counted(count, word))));
         }
         lines.retain(|line| !line.is_empty());
         lines.join("\n")

@@ -28,6 +28,12 @@ pub(super) struct Counts {
     pub(super) dying: Option<i64>,
     /// Age of the oldest of all these, by its timestamp; null also if there is none.
     pub(super) oldest_age_ms: Option<i64>,
+    /// Offsets that were deleted before they were finished, since the queue was last purged or reset. Left out if 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) missed: Option<i64>,
+    /// Records whose due time could not be read, counted and left out in the same way.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) unreadable_due_times: Option<i64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -90,6 +96,8 @@ impl State {
             delayed: sum(|it| it.delayed),
             dying: sum(|it| it.dying),
             oldest_age_ms: counts().filter_map(|it| it.oldest_age_ms).max(),
+            missed: sum(|it| it.missed),
+            unreadable_due_times: sum(|it| it.unreadable_due_times),
         }
     }
 }
@@ -119,7 +127,9 @@ impl Counts {
             [backlog.map(|it| it.held), backlog.map(|it| it.delayed), backlog.map(|it| it.dying)];
         let others = [held, delayed, dying].into_iter().flatten().fold(0, i64::saturating_add);
         let waiting = progress.lag.map(|lag| lag.saturating_sub(others).max(0));
-        Self { waiting, held, delayed, dying, oldest_age_ms }
+        let missed = backlog.map(|it| it.missed).filter(|count| *count > 0);
+        let unreadable_due_times = backlog.map(|it| it.unreadable_times).filter(|count| *count > 0);
+        Self { waiting, held, delayed, dying, oldest_age_ms, missed, unreadable_due_times }
     }
 
     /// The cells WAITING, HELD, DELAYED and OLDEST.
@@ -139,7 +149,7 @@ mod tests {
     #[test]
     fn the_lag_is_divided_where_the_broker_tells_its_parts() {
         let cells = |lag, backlog| Counts::new(&ShareProgress { start_offset: None, lag, backlog }, None).cells();
-        let backlog = Backlog { held: 3, delayed: 2, dying: 1, given_up: 50, oldest_ms: None };
+        let backlog = Backlog { held: 3, delayed: 2, dying: 1, given_up: 50, ..Backlog::default() };
         assert_eq!(cells(Some(10), Some(backlog)), ["4", "3", "2", "-"]);
         assert_eq!(cells(Some(5), Some(backlog)), ["0", "3", "2", "-"], "the parts are a little older than the lag");
         assert_eq!(cells(Some(10), None), ["10", "-", "-", "-"]);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
+use weir_private::numbers::PURGE_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 use weir_protocol::messages::alter_share_group_offsets_response::{
@@ -18,7 +19,8 @@ use crate::group::shard::{Effects, GroupCoordinatorShard, GroupError, Now};
 use crate::group::share::Share;
 
 impl GroupCoordinatorShard {
-    /// Makes a group go on at the given offsets. Creates the group if there is none (KAFKA-19662).
+    /// Makes a group go on at the given offsets. Creates the group if there is none (KAFKA-19662). With
+    /// [`PURGE_TAG`] it may have members: the new state fences their leaders, which then load it.
     pub fn alter_share_offsets(
         &mut self,
         now: Now,
@@ -26,7 +28,7 @@ impl GroupCoordinatorShard {
         effects: &mut Effects,
     ) -> Result<Vec<AlteredTopic>, GroupError> {
         let mut draft: Draft = self.draft_or_new(now, &request.group_id)?;
-        if !draft.group.is_empty() {
+        if !draft.group.is_empty() && !request.unknown_tagged_fields.contains_key(&PURGE_TAG) {
             return Err(ErrorCode::NonEmptyGroup.into());
         }
         // Of a partition that is named twice, the last offset counts.
