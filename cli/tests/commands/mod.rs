@@ -17,6 +17,8 @@ mod kafka_tools;
 mod log;
 mod produce;
 mod queue_consumers;
+mod queue_delays;
+mod queue_removal;
 mod queues;
 mod quota;
 mod recover_quorum;

@@ -94,10 +94,67 @@ fn wrong_usage_is_refused_before_it_uses_up_deliveries() {
     broker.weir("consume --queue mails").failed(1, &["there is no topic mails", "`weir queue create mails`"]);
     broker.exec("jobs", "true").failed(2, &["--queue"]);
     broker.exec("jobs --group g", "true").failed(2, &["--queue"]);
+    broker.weir("consume --queue jobs --time-limit 1s").failed(2, &["--exec"]);
+    broker.exec("--queue jobs --time-limit 0s", "true").failed(2, &["above 0"]);
     broker.exec("--queue jobs", " ").failed(2, &["write a command"]);
     broker.exec("--queue jobs", "./no-such-program").failed(1, &["cannot run the command", "127"]);
-    broker.exec("--queue jobs -e", TELL).printed("0/2\n1/1\n");
+    broker.exec("--queue jobs -e", TELL).printed("0/1\n1/1\n");
     let new = broker.weir("consume jobs --queue audit -e");
     new.printed("");
     assert!(new.err.contains("there is no share group audit yet"), "{new:?}");
+}
+
+#[test]
+fn an_idle_worker_gets_the_records_of_all_partitions_beside_a_busy_one_and_then_the_record_of_the_dead_one() {
+    let broker = broker_with_jobs("-p 4 --lock 1h", "long\n");
+    broker.weir("config set group jobs share.assignment.interval.ms=0 -o json").json();
+    // The shell kills its worker once the others are done.
+    let flag = tempfile::NamedTempFile::new().unwrap();
+    let long = format!("cat; echo; while [ -e {} ]; do sleep 0.1; done; kill -9 $PPID", flag.path().display());
+    let mut busy = Consumer::start_exec(&broker, "--queue jobs", &long);
+    assert_eq!(busy.read(1), ["long"]);
+    for partition in 0..4 {
+        broker.produce(&format!("jobs --partition {partition}"), b"short\n").printed("");
+    }
+    let mut idle = Consumer::start(&broker, "--queue jobs");
+    broker.until_queue_has("jobs", [0, 1, 0, 0]);
+    assert_eq!(idle.read(4), ["short"; 4]);
+    drop(flag);
+    assert_eq!(busy.end().code, None);
+    assert_eq!(idle.read(1), ["long"]);
+    assert_eq!(broker.until_queue_has("jobs", [0; 4])["consumers"].as_array().map(Vec::len), Some(2));
+    idle.interrupt().printed("");
+}
+
+#[test]
+fn a_command_that_has_lost_its_lock_is_stopped() {
+    let mut broker = broker_with_jobs("-p 1 --lock 1h", "a\n");
+    let command = "trap 'echo stopped; exit 0' TERM; echo begun; sleep 40 & wait; echo ended";
+    let mut worker = Consumer::start_exec(&broker, "--queue jobs -n 1", command);
+    assert_eq!(worker.read(1), ["begun"]);
+    broker.restart_after(Duration::ZERO);
+    assert_eq!(worker.read(1), ["stopped"]);
+    let ended = worker.end();
+    assert!(ended.err.contains("stopped, because its lock is lost"), "{ended:?}");
+    broker.weir("consume --queue jobs -e").printed("a\n");
+}
+
+#[test]
+fn a_group_that_renews_no_locks_stops_a_command_only_at_the_end_of_its_lock() {
+    let broker = broker_with_jobs("-p 1 --lock 1h", "a\n");
+    broker.weir("config set group jobs share.renew.acknowledge.enable=false -o json").json();
+    broker.exec("--queue jobs -n 1", "sleep 4; cat").printed("a");
+    broker.weir("queue create jobs --lock 1s -o json").json();
+    broker.produce("jobs", b"b\n").printed("");
+    broker.exec("--queue jobs -n 1", "sleep 40; cat").printed("");
+}
+
+#[test]
+fn a_command_is_stopped_at_its_time_limit_and_killed_if_it_does_not_obey() {
+    let broker = broker_with_jobs("-p 1 --deliveries 2", "a\n");
+    let trap = r#"if [ $RECORD_DELIVERY_COUNT = 1 ]; then trap 'exit 0' TERM; else trap '' TERM; fi"#;
+    let worked = broker.exec("--queue jobs -e --time-limit 2s", &format!("{trap}; {TELL}; sleep 50; echo ended"));
+    worked.printed("0/1\n0/2\n");
+    assert_eq!(worked.err.matches("because its time limit is over").count(), 2, "{worked:?}");
+    broker.until_queue_has("jobs", [0, 0, 0, 1]);
 }

@@ -92,7 +92,8 @@ fn a_queue_is_created_in_one_line_and_a_repetition_changes_only_what_it_names() 
 fn a_wrong_option_or_name_leaves_nothing_behind() {
     let broker = Broker::start();
     broker.weir("queue create jobs --deliveries 1").failed(1, &["share.delivery.count.limit"]);
-    broker.weir("queue create jobs --lock 1s").failed(1, &["share.record.lock.duration.ms"]);
+    broker.weir("queue create jobs --deliveries 20").failed(1, &["group.share.max.delivery.count.limit"]);
+    broker.weir("queue create jobs --lock 1s").failed(1, &["group.share.min.record.lock.duration.ms"]);
     broker.weir("queue create jobs --lock 30").failed(2, &["with its unit"]);
     broker.weir("queue create jobs -r 3").failed(1, &["INVALID_REPLICATION_FACTOR"]);
     broker.weir("queue create a/b").failed(1, &["INVALID_TOPIC"]);
@@ -109,7 +110,7 @@ fn a_wrong_option_or_name_leaves_nothing_behind() {
     broker.weir("queue create jobs -o json").json();
     broker.weir("queue describe job").failed(1, &["there is no queue job; did you mean jobs?"]);
     broker.weir("group reset billing --topic jobs --to earliest --execute -o json").json();
-    for action in ["create", "describe", "redrive"] {
+    for action in ["create", "describe", "redrive", "purge", "delete"] {
         broker.weir(&format!("queue {action} billing")).failed(1, &["group billing is a classic group"]);
     }
     broker.weir("consume jobs --queue billing").failed(2, &["group billing is a classic group"]);
@@ -244,4 +245,40 @@ fn a_letter_without_a_copy_is_read_from_its_source_and_one_that_names_another_to
     }
     broker.weir("consume --queue jobs -e").printed("kept\n");
     broker.weir("consume other --from earliest -e").printed("");
+}
+
+#[test]
+fn a_letter_without_a_copy_does_not_stand_for_a_record_of_a_topic_that_was_created_again() {
+    let broker = broker_with_jobs("-p 1", "broken\n");
+    broker.weir("config set group jobs errors.deadletterqueue.copy.record.enable=false -o json").json();
+    broker.exec("--queue jobs -n 1", REJECT).printed("broken\n");
+    broker.until_queue_has("jobs", [0, 0, 0, 1]);
+    broker.weir("topic delete jobs -o json").json();
+    broker.weir("queue create jobs -o json").json();
+    broker.produce("jobs", b"paid\n").printed("");
+    let redriven = broker.weir("queue redrive jobs");
+    assert!(redriven.code == Some(1) && redriven.err.contains("has another record at offset 0"), "{redriven:?}");
+    broker.weir("consume --queue jobs -e").printed("paid\n");
+}
+
+#[test]
+fn the_dead_letter_topic_takes_what_the_queues_topic_takes_and_each_has_its_retention() {
+    let broker = Broker::start();
+    broker.weir("topic create jobs -c max.message.bytes=3000000 -o json").json();
+    broker.weir("queue create jobs --retention 1d --dead-letter-retention 30d -o json").json();
+    let configs = |topic| broker.weir(&format!("topic describe {topic} -o json")).json().to_string();
+    assert!(configs("jobs").contains("86400000"));
+    assert!(["2592000000", "3004096"].iter().all(|value| configs("dlq.jobs").contains(value)));
+    broker.weir("config set topic dlq.jobs max.message.bytes=5000000 -o json").json();
+    broker.weir("queue create jobs -o json").json();
+    assert!(configs("dlq.jobs").contains("5000000"));
+}
+
+#[test]
+fn deleted_records_no_longer_wait_and_are_counted_although_no_consumer_comes() {
+    let broker = broker_with_jobs("-p 1 --no-dead-letters", "a\nb\nc\n");
+    broker.weir("topic trim jobs --before 2 -o json").json();
+    let describe = || broker.weir("queue describe jobs -o json").json();
+    until("the loss is counted", || matching(describe(), |queue| queue["waiting"] == 1 && queue["missed"] == 2));
+    assert!(broker.weir("queue describe jobs").out.contains("2 unfinished records lost to retention or a trim"));
 }

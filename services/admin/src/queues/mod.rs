@@ -1,16 +1,18 @@
-//! Dead letters and their way back.
+//! Dead letters and their way back, and the groups that read a topic.
 //!
 //! | file | owns |
 //! |---|---|
 //! | `share_offsets`, `letter` | the offsets of a share group; the headers of brokers, Spring and Connect |
 //! | `dead_letters`, `reader` | a dead-letter topic and its bookmark; records by their offsets |
 //! | `later`, `screen` | whether a letter's key has a later record; the letters that `weir topic redrive` skips |
+//! | `readers` | the topics that each group reads |
 //! | `redrive` | writes the letters' records again |
 
 pub mod dead_letters;
 pub mod later;
 pub mod letter;
 mod reader;
+pub mod readers;
 pub mod redrive;
 mod screen;
 pub mod share_offsets;

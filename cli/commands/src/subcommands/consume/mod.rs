@@ -87,8 +87,8 @@ pub(crate) struct Arguments {
     #[arg(long, short, value_name = "GROUP", conflicts_with = "partitions", add = candidates::groups(),
           value_parser = clap::builder::NonEmptyStringValueParser::new())]
     group: Option<String>,
-    /// Receive records as a consumer of this queue, or share group, and acknowledge each once it is printed. The topic
-    /// has the same name, unless others are given.
+    /// Receive records as a consumer of this queue, or share group, and acknowledge each once it is printed. The topics
+    /// are those of the queue, unless others are given.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["group", "from", "partitions", "read_committed"],
           add = candidates::queues(), value_parser = clap::builder::NonEmptyStringValueParser::new())]
     queue: Option<String>,
@@ -98,6 +98,10 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "COMMAND", requires = "queue", conflicts_with_all = ["show", "format"],
           value_parser = command_line)]
     exec: Option<String>,
+    /// Stop a command of --exec that runs for longer, and release its record. It gets SIGTERM, and SIGKILL 10s later.
+    #[arg(long, value_name = "DURATION", requires = "exec", conflicts_with_all = ["show", "format", "group", "from"],
+          value_parser = queue::time_limit)]
+    time_limit: Option<Duration>,
     /// Stop after this many records.
     #[arg(long, short = 'n', value_name = "N", alias = "max-messages",
           value_parser = clap::value_parser!(u64).range(1..))]
@@ -185,7 +189,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let decoder = arguments.decoder(&layout).await?;
     if let Some(plan) = queue {
         let worker = match &arguments.exec {
-            Some(line) => Worker::running(line, decoder)?,
+            Some(line) => Worker::running(line, arguments.time_limit, decoder)?,
             None => Worker::printing(start_writer(layout, decoder)?),
         };
         return queue::run(Admin::new(client), plan, worker).await;
@@ -227,7 +231,7 @@ fn start_writer(layout: Layout, decoder: Option<Decoder>) -> Result<Writer, Comm
 
 impl Arguments {
     fn queue_plan(&self) -> Result<Option<QueuePlan>, CommandError> {
-        let mut selection = self.selection();
+        let selection = self.selection();
         let Some(group) = self.queue.clone() else {
             // Clap does not ask for an option that would conflict with one that is given.
             return self
@@ -237,9 +241,6 @@ impl Arguments {
         };
         if selection.has_pattern() {
             return Err(CommandError::Usage("--queue takes names of topics, no regular expression".to_owned()));
-        }
-        if selection.topics.is_empty() {
-            selection.topics.push(TopicChoice::Named(group.clone()));
         }
         Ok(Some(QueuePlan { group, selection, max_records: self.max, stops_at_end: self.exit_at_end }))
     }

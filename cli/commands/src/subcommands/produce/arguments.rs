@@ -73,6 +73,9 @@ pub(crate) struct Arguments {
     /// The timestamp of every record, in milliseconds since 1970; now by default.
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(0..))]
     timestamp: Option<i64>,
+    /// Let queues deliver each record only after this time, such as 10m. A queue needs a --not-before-header for that.
+    #[arg(long, value_name = "DURATION", value_parser = weir_admin::text::quantity::duration)]
+    pub(super) delay: Option<std::time::Duration>,
     #[command(flatten)]
     delivery: DeliveryOptions,
     /// Turn idempotence off: a retry may then write a record twice.

@@ -11,6 +11,7 @@
 //! After Ctrl-C the command tells how many lines are written, so that another can go on behind them.
 
 mod arguments;
+mod delay;
 mod encoder;
 mod import;
 mod line;
@@ -36,6 +37,7 @@ use crate::error::CommandError;
 use crate::output::{Format, remark, unless_reader_left};
 use crate::process::interrupted::{end_by, signalled};
 use crate::terminal::progress::LateBar;
+use delay::Delay;
 use encoder::Encoder;
 use line::InputError;
 use text::Text;
@@ -64,9 +66,13 @@ pub(crate) async fn write(
     arguments: &Arguments,
 ) -> Result<(), CommandError> {
     check_topic(&client, arguments).await?;
+    let delay = match arguments.delay {
+        Some(duration) => Some(Delay::new(&client, &arguments.topic, duration).await?),
+        None => None,
+    };
     config.acks_timeout = config.acks_timeout.min(client.config().request_timeout);
     let encoder = Encoder::new(&client, arguments).await?;
-    let mut sender = Sender { producer: Producer::new(client, config), encoder, arguments, written: 0 };
+    let mut sender = Sender { producer: Producer::new(client, config), encoder, delay, arguments, written: 0 };
     if let Some(value) = arguments.single_value()? {
         let record = sender.encoder.encode(arguments.line_format().record_of(value))?;
         return sender.send(&[record]).await;
@@ -109,6 +115,7 @@ async fn check_topic(client: &Client, arguments: &Arguments) -> Result<(), Comma
 struct Sender<'a> {
     producer: Producer,
     encoder: Encoder,
+    delay: Option<Delay>,
     arguments: &'a Arguments,
     written: u64,
 }
@@ -163,7 +170,8 @@ impl Sender<'_> {
         if records.is_empty() {
             return Ok(());
         }
-        let outcomes = self.producer.send(&self.arguments.topic, records).await;
+        let delayed = self.delay.as_ref().map(|delay| delay.of(records));
+        let outcomes = self.producer.send(&self.arguments.topic, delayed.as_deref().unwrap_or(records)).await;
         let mut failure: Option<Arc<ClientError>> = None;
         let mut out = io::BufWriter::new(io::stdout().lock());
         for outcome in outcomes {

@@ -1,7 +1,6 @@
 //! `weir queue create`. Each step leaves alone what is there already, so a second run completes one that has failed, and
 //! never lets a group begin anew.
 
-use std::slice;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,15 +9,18 @@ use serde::Serialize;
 use weir_admin::finding::counted;
 use weir_admin::log_position::{self, LogPosition};
 use weir_admin::queues::dead_letters::{self, TOPIC_KEY};
+use weir_admin::queues::readers;
 use weir_admin::queues::share_offsets::{begin_at, share_offsets};
 use weir_admin::setting::{Setting, Source, settings};
 use weir_admin::text::quantity;
 use weir_admin::text::shell::quoted;
-use weir_client::{Admin, ConfigChange, ConfigResource, Isolation, NewTopic};
+use weir_client::{Admin, ConfigChange, ConfigResource, Isolation};
 use weir_protocol::error_code::ErrorCode;
 
+use super::create_topics::{self, TopicOptions};
 use super::lookup;
-use crate::admin::topic_lookup::{self, until_usable};
+use crate::admin::topic_lookup;
+use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
@@ -27,10 +29,10 @@ use weir_private::groups::BOOKMARK_SUFFIX;
 /// The brokers' key for the start of the names of dead-letter topics, and its default.
 const PREFIX_KEY: &str = "errors.deadletterqueue.topic.name.prefix";
 const DEFAULT_PREFIX: &str = "dlq.";
-/// The key by which a topic allows dead letters.
-const CONSENT_KEY: &str = "errors.deadletterqueue.group.enable";
 const COPY_KEY: &str = "errors.deadletterqueue.copy.record.enable";
 const START_KEY: &str = "share.auto.offset.reset";
+const LOCK_KEY: &str = "share.record.lock.duration.ms";
+const LIMIT_KEY: &str = "share.delivery.count.limit";
 const BACKOFF_KEY: &str = "share.backoff.ms";
 const MAX_BACKOFF_KEY: &str = "share.backoff.max.ms";
 
@@ -40,17 +42,17 @@ const MAX_BACKOFF_KEY: &str = "share.backoff.max.ms";
     "weir queue create jobs",
     "weir queue create mails --partitions 4 --lock 1m --deliveries 3",
     "weir queue create jobs --backoff 5s",
+    "weir queue create archive --topic jobs",
 ])]
 pub(super) struct Arguments {
     /// Its name. If the queue or its topic exists, it keeps its records and gets the settings that are given.
     #[arg(value_parser = name)]
     name: String,
-    /// How many partitions; by default the broker's num.partitions. One is enough for many consumers.
-    #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
-    partitions: Option<i32>,
-    /// How many replicas of each; by default the broker's default.replication.factor.
-    #[arg(long, short, value_name = "N", alias = "replicas", value_parser = clap::value_parser!(i16).range(1..))]
-    replication_factor: Option<i16>,
+    /// The topic to read; by default NAME. Each queue on a topic gets all its records.
+    #[arg(long, value_name = "TOPIC", value_parser = name, add = candidates::topics())]
+    topic: Option<String>,
+    #[command(flatten)]
+    topics: TopicOptions,
     /// How long a consumer may hold a record without renewing its lock; by default 30s. Brokers allow 15s to 1h by default.
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     lock: Option<Duration>,
@@ -63,7 +65,10 @@ pub(super) struct Arguments {
     /// The maximum backoff; by default 15m.
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     max_backoff: Option<Duration>,
-    /// A record with this header is not delivered before the time in it.
+    /// Deliver each record only when it is so old, unless it has the header of --not-before-header.
+    #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
+    delay: Option<Duration>,
+    /// A record with this header is not delivered before the time in it. `weir produce --delay` sets it.
     #[arg(long, value_name = "HEADER", value_parser = NonEmptyStringValueParser::new())]
     not_before_header: Option<String>,
     /// Deliver a record only after the earlier records with its key are finished.
@@ -90,6 +95,9 @@ fn name(text: &str) -> Result<String, String> {
 #[derive(Debug, Serialize)]
 struct Created<'a> {
     name: &'a str,
+    /// Left out if it has the queue's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    topic: Option<&'a str>,
     partitions: usize,
     dead_letter_topic: Option<&'a str>,
     /// False if its group existed already.
@@ -101,31 +109,23 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let existed = lookup::find(admin, name).await?.is_some();
     let group = ConfigResource::Group(name.clone());
     let before = settings(admin, &group).await?;
-    let dead_letter_topic = arguments.dead_letter_topic(existed, &before, prefix(admin).await.as_deref())?;
+    let topic = arguments.topic(admin, existed).await?;
+    let dead_letter_topic = arguments.dead_letter_topic(&topic, existed, &before, prefix(admin).await.as_deref())?;
     let changes = arguments.changes(&before, dead_letter_topic.as_deref());
-    let topics = arguments.topics(dead_letter_topic.as_deref());
+    let topics = arguments.topics.plan(admin, &topic, dead_letter_topic.as_deref()).await?;
     // Everything is validated first, so that a wrong option leaves nothing behind.
     for validate_only in [true, false] {
         for topic in &topics {
-            create_topic(admin, topic, validate_only).await?;
+            create_topics::create(admin, topic, validate_only).await?;
         }
-        let altered = admin.alter_configs(&group, &changes, validate_only).await;
-        let failed = |error| CommandError::client(format!("give queue {name} its settings"), error);
-        altered.map_err(|error| failed(error).with_hint(needs_weir(&changes, &before)))?;
+        admin.alter_configs(&group, &changes, validate_only).await.map_err(|error| {
+            let bounds = arguments.bounds().filter(|_| error.code() == Some(ErrorCode::InvalidConfig));
+            let hint = needs_weir(&changes, &before).or(bounds);
+            CommandError::client(format!("give queue {name} its settings"), error).with_hint(hint)
+        })?;
     }
-    let partitions = begin(admin, name).await?;
-    if let Some(wanted) = arguments.replication_factor {
-        let replicas = topic_lookup::find(admin, name).await?.partitions.values().map(|it| it.replicas.len()).max();
-        if let Some(kept) = replicas.filter(|kept| *kept != wanted as usize) {
-            output::remark(&format!("the topic keeps its {}, not {wanted}", counted(kept, "replica")));
-        }
-    }
-    if let Some(wanted) = arguments.partitions.filter(|wanted| *wanted as usize != partitions) {
-        let (kept, name) = (counted(partitions, "partition"), quoted(name));
-        output::remark(&format!(
-            "the topic keeps its {kept}, not {wanted}; `weir topic alter {name} --partitions N` adds more"
-        ));
-    }
+    begin(admin, name, &topic).await?;
+    let partitions = arguments.topics.compare(admin, &topic).await?;
     if let Some(warning) = backoff_cut(&before, &changes) {
         output::remark(&warning);
     }
@@ -136,7 +136,9 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             quoted(name)
         ));
     }
-    let created = Created { name, partitions, dead_letter_topic: dead_letter_topic.as_deref(), created: !existed };
+    let topic = Some(&*topic).filter(|topic| topic != name);
+    let created =
+        Created { name, topic, partitions, dead_letter_topic: dead_letter_topic.as_deref(), created: !existed };
     match format {
         Format::Json => output::print_json(&created),
         Format::Table => output::print(&created.sentence()),
@@ -147,6 +149,7 @@ impl Arguments {
     /// The topic that is named, or else the one that the group has, or else the usual one for a new queue.
     fn dead_letter_topic(
         &self,
+        source: &str,
         existed: bool,
         before: &[Setting],
         prefix: Option<&str>,
@@ -158,7 +161,7 @@ impl Arguments {
         let usual = || format!("{}{}", prefix.filter(|it| !it.is_empty()).unwrap_or(DEFAULT_PREFIX), self.name);
         let topic = named.map_or_else(usual, str::to_owned);
         let wrong = match prefix {
-            _ if topic == self.name => "another topic than the queue's own".to_owned(),
+            _ if topic == source => "another topic than the queue's own".to_owned(),
             Some(prefix) if !topic.starts_with(prefix) => {
                 format!("a topic whose name begins with {prefix} ({PREFIX_KEY})")
             }
@@ -174,10 +177,11 @@ impl Arguments {
             (START_KEY, is_unset(START_KEY).then(|| "earliest".to_owned())),
             (TOPIC_KEY, dead_letter_topic.map(str::to_owned)),
             (COPY_KEY, (dead_letter_topic.is_some() && is_unset(COPY_KEY)).then(|| "true".to_owned())),
-            ("share.record.lock.duration.ms", ms(self.lock)),
-            ("share.delivery.count.limit", self.deliveries.map(|count| count.to_string())),
+            (LOCK_KEY, ms(self.lock)),
+            (LIMIT_KEY, self.deliveries.map(|count| count.to_string())),
             (BACKOFF_KEY, ms(self.backoff)),
             (MAX_BACKOFF_KEY, ms(self.max_backoff)),
+            ("share.delay.ms", ms(self.delay)),
             ("share.not.before.header", self.not_before_header.clone()),
             ("share.order.by.key", self.order_by_key.then(|| "true".to_owned())),
         ];
@@ -186,17 +190,24 @@ impl Arguments {
         set.chain(is_dropped.then(|| (TOPIC_KEY.to_owned(), ConfigChange::Delete))).collect()
     }
 
-    fn topics(&self, dead_letter_topic: Option<&str>) -> Vec<NewTopic> {
-        let topic = |name: &str, partitions, configs| NewTopic {
-            name: name.to_owned(),
-            partitions,
-            replication_factor: self.replication_factor,
-            configs,
-            assignments: Vec::new(),
-        };
-        let consent = vec![(CONSENT_KEY.to_owned(), "true".to_owned())];
-        let of_letters = dead_letter_topic.map(|name| topic(name, Some(1), consent));
-        [topic(&self.name, self.partitions, Vec::new())].into_iter().chain(of_letters).collect()
+    /// The topic that is named, or else one that the queue reads, or else that of its own name.
+    async fn topic(&self, admin: &Admin, existed: bool) -> Result<String, CommandError> {
+        if self.topic.is_some() || !existed {
+            return Ok(self.topic.as_ref().unwrap_or(&self.name).clone());
+        }
+        let read = readers::topics_of(admin, &self.name).await?;
+        Ok(read.get(&*self.name).or(read.first()).map_or_else(|| self.name.clone(), |topic| topic.to_string()))
+    }
+
+    /// The hint for a value that is beyond the brokers' bounds.
+    fn bounds(&self) -> Option<String> {
+        let bounded =
+            [(self.lock.is_some(), "--lock", LOCK_KEY), (self.deliveries.is_some(), "--deliveries", LIMIT_KEY)];
+        let hints = bounded.into_iter().filter(|(is_given, ..)| *is_given).map(|(_, option, key)| {
+            let rest = key.trim_start_matches("share.");
+            format!("the brokers' group.share.min.{rest} and group.share.max.{rest} bound {option}")
+        });
+        hints.reduce(|one, next| format!("{one}; {next}"))
     }
 }
 
@@ -238,31 +249,9 @@ fn needs_weir(changes: &[(String, ConfigChange)], known: &[Setting]) -> Option<S
     })
 }
 
-/// Creates a topic. One that exists gets its configs.
-async fn create_topic(admin: &Admin, topic: &NewTopic, validate_only: bool) -> Result<(), CommandError> {
-    let name = &topic.name;
-    let answers = admin.create_topics(slice::from_ref(topic), validate_only).await;
-    match answers.and_then(|answers| answers.into_iter().try_for_each(|(_, answer)| answer.map(drop))) {
-        Ok(()) if validate_only => {}
-        Ok(()) => until_usable(admin, name).await,
-        Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => {
-            return Err(CommandError::client(format!("create topic {name}"), error));
-        }
-        Err(_) if topic.configs.is_empty() => {}
-        Err(_) => {
-            let set = |(key, value): &(String, String)| (key.clone(), ConfigChange::Set(value.clone()));
-            let changes: Vec<_> = topic.configs.iter().map(set).collect();
-            let altered = admin.alter_configs(&ConfigResource::Topic(name.clone()), &changes, validate_only).await;
-            altered.map_err(|error| CommandError::client(format!("let topic {name} accept dead letters"), error))?;
-        }
-    }
-    Ok(())
-}
-
-/// Lets the group begin at the first record of each partition that it does not have yet, which also creates it. Returns the
-/// number of the topic's partitions.
-async fn begin(admin: &Admin, name: &str) -> Result<usize, CommandError> {
-    let partitions = topic_lookup::partitions(admin, name, &[]).await?;
+/// Lets the group begin at the first record of each partition that it does not have yet, which also creates it.
+async fn begin(admin: &Admin, name: &str, topic: &str) -> Result<(), CommandError> {
+    let partitions = topic_lookup::partitions(admin, topic, &[]).await?;
     let begun = share_offsets(admin, name).await?;
     let new: Vec<_> = partitions.iter().filter(|partition| !begun.contains_key(partition)).cloned().collect();
     if !new.is_empty() {
@@ -273,7 +262,7 @@ async fn begin(admin: &Admin, name: &str) -> Result<usize, CommandError> {
             begun => begun.map_err(|error| CommandError::client(format!("create group {name}"), error))?,
         }
     }
-    Ok(partitions.len())
+    Ok(())
 }
 
 impl Created<'_> {
@@ -283,6 +272,7 @@ impl Created<'_> {
             Some(topic) => format!("dead letters go to topic {topic}"),
             None => "records that are rejected or reach the delivery limit are dropped".to_owned(),
         };
-        format!("{verb} queue {} with {}; {letters}", self.name, counted(self.partitions, "partition"))
+        let on = self.topic.map(|topic| format!(" on topic {topic}")).unwrap_or_default();
+        format!("{verb} queue {}{on} with {}; {letters}", self.name, counted(self.partitions, "partition"))
     }
 }

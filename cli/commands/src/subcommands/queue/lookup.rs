@@ -1,20 +1,25 @@
-//! Finds queues by name.
+//! Finds queues by name, and their dead-letter topics.
 
+use weir_admin::queues::dead_letters;
+use weir_admin::setting::settings;
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_admin::text::shell::quoted;
-use weir_client::{Admin, GroupDescription};
+use weir_client::{Admin, ConfigResource, GroupDescription};
 use weir_protocol::error_code::ErrorCode;
 
+use crate::admin::topic_lookup;
 use crate::error::{CommandError, Failure};
 use weir_private::groups::BOOKMARK_SUFFIX;
 
-/// Why a name is not that of a queue.
+/// Why a queue, or a part of it, is not found.
 #[derive(Debug, thiserror::Error)]
 enum QueueError {
     #[error("there is no queue {name}{}", did_you_mean(.nearest))]
     Unknown { name: String, nearest: Vec<String> },
     #[error("group {name} is a {group_type} group, and a queue needs a share group of its name")]
     OtherType { name: String, group_type: &'static str },
+    #[error("queue {0} has no dead-letter topic")]
+    NoDeadLetters(String),
 }
 
 impl Failure for QueueError {
@@ -22,6 +27,9 @@ impl Failure for QueueError {
         Some(match self {
             Self::Unknown { name, .. } => {
                 format!("`weir queue list` shows what there is, `weir queue create {}` creates it", quoted(name))
+            }
+            Self::NoDeadLetters(name) => {
+                format!("`weir queue create {} --dead-letter-topic TOPIC` gives it one", quoted(name))
             }
             Self::OtherType { name, .. } => {
                 format!("`weir group describe {}` shows that group; choose another name for a queue", quoted(name))
@@ -57,4 +65,15 @@ pub(super) async fn existing(admin: &Admin, name: &str) -> Result<GroupDescripti
     let known = names(admin).await.unwrap_or_default();
     let nearest = nearest(name, known.iter().map(String::as_str));
     Err(QueueError::Unknown { name: name.to_owned(), nearest }.into())
+}
+
+/// The dead-letter topic of a queue, which must exist.
+pub(super) async fn dead_letter_topic(admin: &Admin, name: &str) -> Result<String, CommandError> {
+    let settings = settings(admin, &ConfigResource::Group(name.to_owned())).await?;
+    let topic = dead_letters::topic_in(&settings).ok_or_else(|| QueueError::NoDeadLetters(name.to_owned()))?;
+    topic_lookup::find(admin, topic).await.map_err(|error| match error {
+        CommandError::Client { .. } => error,
+        missing => missing.with_hint(Some(format!("`weir queue create {}` creates it again", quoted(name)))),
+    })?;
+    Ok(topic.to_owned())
 }

@@ -4,9 +4,12 @@
 //! name its dead-letter topic. So these commands also work on share groups that applications have made.
 
 mod create;
+mod create_topics;
+mod delete;
 mod describe;
 mod list;
 mod lookup;
+mod purge;
 mod redrive;
 mod state;
 
@@ -17,9 +20,7 @@ use crate::connection::ClusterOptions;
 use crate::error::CommandError;
 use crate::input::help::examples;
 
-/// Create queues, show their backlog, and redrive dead letters.
-///
-/// A queue is removed with `weir group delete`, and its records with `weir topic delete`.
+/// Create, purge and delete queues, show their backlog, and redrive dead letters.
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir queue create jobs",
@@ -44,6 +45,11 @@ enum Action {
     Describe(describe::Arguments),
     /// Redrive a queue's dead letters to the topics that they came from.
     Redrive(redrive::Arguments),
+    /// Drop a queue's unfinished records. Other groups that read its topic keep theirs.
+    Purge(purge::Arguments),
+    /// Delete a queue with its settings, its topic and its dead letters.
+    #[command(alias = "rm")]
+    Delete(delete::Arguments),
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
@@ -58,5 +64,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::List(list) => list::run(&admin, &list, format).await,
         Action::Describe(describe) => describe::run(&admin, &describe, format).await,
         Action::Redrive(redrive) => redrive::run(&admin, &redrive, format).await,
+        Action::Purge(purge) => purge::run(&admin, &purge, format).await,
+        Action::Delete(delete) => delete::run(&admin, &delete, format).await,
     }
 }

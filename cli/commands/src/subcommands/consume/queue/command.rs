@@ -3,6 +3,9 @@
 //! The shell gets the user's line and nothing else. The value is on standard input and the other parts are in variables, so
 //! no text of a record is ever read as a command. Each run is a process group of its own, so a signal reaches all its
 //! processes, and reaches them once.
+//!
+//! A run that reaches its time limit or loses its lock gets SIGTERM, and SIGKILL after [`GRACE`]. Its record is released
+//! whatever its exit status is, because a handler of the signal may exit with 0.
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
@@ -10,12 +13,14 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus, Stdio};
 use std::thread;
+use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
 use tokio::signal::unix::SignalKind;
 use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::time::{Instant, sleep, sleep_until};
 use weir_admin::records::line::headers_as_json;
-use weir_admin::text::base64;
+use weir_admin::text::{base64, quantity};
 use weir_client::ShareRecord;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::share::AcknowledgeType;
@@ -27,6 +32,15 @@ use crate::output::remark;
 const REJECT_STATUS: i32 = 65;
 /// The statuses of a shell that cannot execute a command, or cannot find it.
 const CANNOT_RUN_STATUSES: [i32; 2] = [126, 127];
+/// The time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(10);
+/// The time between two looks at the processes that a stopped shell has left.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+/// Reads the value of `--time-limit`.
+pub(in crate::subcommands::consume) fn time_limit(text: &str) -> Result<Duration, String> {
+    Some(quantity::duration(text)?).filter(|it| !it.is_zero()).ok_or_else(|| "write a duration above 0".to_owned())
+}
 
 /// Why the command can work on no record. Going on would use up the deliveries of the whole queue.
 #[derive(Debug, thiserror::Error)]
@@ -39,16 +53,15 @@ enum ExecError {
 
 impl Failure for ExecError {
     fn hint(&self) -> Option<String> {
-        Some(
-            "check its name, and that it is executable; the record is released, and dead-lettered or dropped if this was its last delivery"
-                .to_owned(),
-        )
+        Some("check its name, and that it is executable; the record is back in the queue".to_owned())
     }
 }
 
 #[derive(Debug)]
 pub(super) struct RecordCommand {
     line: String,
+    time_limit: Option<Duration>,
+    cannot_run: bool,
     /// `None` also for a record that the command could not be given.
     run: Option<Run>,
 }
@@ -58,12 +71,62 @@ struct Run {
     /// The record, in words.
     record: String,
     process_group: Pid,
-    status: JoinHandle<io::Result<ExitStatus>>,
+    waiting: JoinHandle<io::Result<ExitStatus>>,
+    /// The shell's, once it has ended.
+    status: Option<ExitStatus>,
+    /// The reason why it is stopped.
+    stop_cause: Option<&'static str>,
+    /// The time of its next signal.
+    deadline: Option<Instant>,
+}
+
+impl Run {
+    /// Waits for the end of the shell, and after a stop for that of all its processes. The future may be dropped at any point.
+    async fn wait(&mut self) -> io::Result<ExitStatus> {
+        loop {
+            if let Some(status) = self.status {
+                let is_in_grace = self.stop_cause.is_some() && self.deadline.is_some();
+                if !is_in_grace || test_kill_process_group(self.process_group).is_err() {
+                    return Ok(status);
+                }
+            }
+            tokio::select! {
+                biased;
+                ended = &mut self.waiting, if self.status.is_none() => self.status = Some(ended??),
+                () = sleep_until(self.deadline.unwrap_or_else(Instant::now)), if self.deadline.is_some() => {
+                    if self.stop_cause.is_some() {
+                        self.deadline = None;
+                        self.signal(Signal::KILL);
+                    }
+                    self.stop("its time limit is over");
+                }
+                () = sleep(LOOK_EVERY), if self.status.is_some() => {}
+            }
+        }
+    }
+
+    fn stop(&mut self, cause: &'static str) {
+        if self.stop_cause.is_none() {
+            self.stop_cause = Some(cause);
+            self.deadline = Some(Instant::now() + GRACE);
+            self.signal(Signal::TERM);
+        }
+    }
+
+    fn signal(&self, signal: Signal) {
+        // It may just have ended.
+        let _ = kill_process_group(self.process_group, signal);
+    }
 }
 
 impl RecordCommand {
-    pub(super) fn new(line: &str) -> Self {
-        Self { line: line.to_owned(), run: None }
+    pub(super) fn new(line: &str, time_limit: Option<Duration>) -> Self {
+        Self { line: line.to_owned(), time_limit, cannot_run: false, run: None }
+    }
+
+    /// Whether the command could not be started.
+    pub(super) fn cannot_run(&self) -> bool {
+        self.cannot_run
     }
 
     pub(super) fn start(&mut self, partition: &TopicPartition, delivered: &ShareRecord) -> Result<(), CommandError> {
@@ -82,33 +145,52 @@ impl RecordCommand {
                 remark(&format!("{record} is released: its key or its headers are too large for a variable"));
                 return Ok(());
             }
-            child => child.map_err(ExecError::System)?,
+            child => child.inspect_err(|_| self.cannot_run = true).map_err(ExecError::System)?,
         };
         if let Some((mut input, value)) = child.stdin.take().zip(delivered.record.value.clone()) {
             // The command need not read its input.
             thread::spawn(move || input.write_all(&value));
         }
-        let process_group = Pid::from_child(&child);
-        self.run = Some(Run { record, process_group, status: spawn_blocking(move || child.wait()) });
+        self.run = Some(Run {
+            record,
+            process_group: Pid::from_child(&child),
+            waiting: spawn_blocking(move || child.wait()),
+            status: None,
+            stop_cause: None,
+            deadline: self.time_limit.and_then(|limit| Instant::now().checked_add(limit)),
+        });
         Ok(())
     }
 
     /// Waits for the end of the run. The future may be dropped at any point.
     pub(super) async fn verdict(&mut self) -> Result<AcknowledgeType, CommandError> {
         let Some(run) = &mut self.run else { return Ok(AcknowledgeType::Release) };
-        let status = (&mut run.status).await.unwrap_or_else(|error| Err(error.into()));
+        let status = run.wait().await;
+        let stop_cause = run.stop_cause;
         let record = std::mem::take(&mut run.record);
         self.run = None;
         let status = status.map_err(ExecError::System)?;
+        if let Some(cause) = stop_cause {
+            remark(&format!("{record} is released: the command was stopped, because {cause}"));
+            return Ok(AcknowledgeType::Release);
+        }
         let (verdict, word) = match status.code() {
             Some(0) => return Ok(AcknowledgeType::Accept),
-            Some(code) if CANNOT_RUN_STATUSES.contains(&code) => return Err(ExecError::Shell(code).into()),
+            Some(code) if CANNOT_RUN_STATUSES.contains(&code) => {
+                self.cannot_run = true;
+                return Err(ExecError::Shell(code).into());
+            }
             Some(REJECT_STATUS) => (AcknowledgeType::Reject, "rejected"),
             _ => (AcknowledgeType::Release, "released"),
         };
         let end = status.code().map_or_else(|| status.to_string(), |code| format!("exit status {code}"));
         remark(&format!("{record} is {word}: the command ended with {end}"));
         Ok(verdict)
+    }
+
+    /// Ends the run, if there is one, whether or not it obeys.
+    pub(super) fn stop(&mut self, cause: &'static str) {
+        self.run.iter_mut().for_each(|run| run.stop(cause));
     }
 
     /// Passes Ctrl-C or SIGTERM on.
@@ -124,10 +206,7 @@ impl RecordCommand {
     }
 
     fn signal(&self, signal: Signal) {
-        if let Some(run) = &self.run {
-            // It may just have ended.
-            let _ = kill_process_group(run.process_group, signal);
-        }
+        self.run.iter().for_each(|run| run.signal(signal));
     }
 }
 

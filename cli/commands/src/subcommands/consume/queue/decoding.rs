@@ -19,6 +19,7 @@ pub(super) struct Decoding {
     records: threads::Sender<Delivered>,
     decoded: mpsc::Receiver<Result<Delivered, CommandError>>,
     is_awaited: bool,
+    is_cancelled: bool,
 }
 
 impl Decoding {
@@ -31,22 +32,30 @@ impl Decoding {
                 let _ = outgoing.blocking_send(outcome.map(|_| (partition, delivered)));
             }
         })?;
-        Ok(Self { records, decoded, is_awaited: false })
+        Ok(Self { records, decoded, is_awaited: false, is_cancelled: false })
     }
 
     pub(super) fn begin(&mut self, record: Delivered) {
         self.is_awaited = true;
+        self.is_cancelled = false;
         // If the thread has ended, `take` says so.
         let _ = self.records.send(record);
     }
 
-    /// Waits for the record that was begun; `None` if it was taken before. The future may be dropped at any point.
+    /// Drops the record that was begun, once it is decoded.
+    pub(super) fn cancel(&mut self) {
+        self.is_cancelled = true;
+    }
+
+    /// Waits for the record that was begun; `None` if it was taken or cancelled. The future may be dropped at any point.
     pub(super) async fn take(&mut self) -> Result<Option<Delivered>, CommandError> {
         if !self.is_awaited {
             return Ok(None);
         }
         let outcome = self.decoded.recv().await;
         self.is_awaited = false;
-        outcome.ok_or_else(|| CommandError::Runtime(io::Error::other("the decoding thread has ended")))?.map(Some)
+        let decoded =
+            outcome.ok_or_else(|| CommandError::Runtime(io::Error::other("the decoding thread has ended")))??;
+        Ok((!self.is_cancelled).then_some(decoded))
     }
 }

@@ -4,13 +4,16 @@
 //! ShareConsumer::poll ──► held ──► worker.rs: printed, or given to command.rs ──► acknowledged with the next poll
 //! ```
 //!
-//! Further records are asked for only while none is held, and never more than will be worked on, because each record that is
-//! held at the end has used up a delivery. Locks are renewed for as long as the work takes.
+//! Further records are asked for only while none is held, and never more than will be worked on. So a long job keeps no other
+//! record from an idle consumer. Locks are renewed for as long as the work takes, and a command that loses its `lock` is
+//! stopped. Records that no work has reached at the end lose no delivery.
 
 mod command;
 mod decoding;
+mod lock;
 mod worker;
 
+pub(super) use command::time_limit;
 pub(super) use worker::Worker;
 
 use std::collections::VecDeque;
@@ -18,6 +21,7 @@ use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
+use weir_admin::queues::readers;
 use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::text::shell::quoted;
 use weir_client::{Acknowledged, AcquiredRecords, Admin, ShareConfig, ShareConsumer, ShareProgress};
@@ -30,19 +34,21 @@ use crate::admin::topic_lookup;
 use crate::error::{CommandError, reason};
 use crate::output::remark;
 use crate::process::interrupted::signalled;
+use lock::Lock;
 use worker::Done;
 
 /// Longest wait of one poll, and so between two looks at the lag for `--exit-at-end`.
 const POLL_WAIT: Duration = Duration::from_millis(250);
-/// Renewals within the duration of a lock, and the least time between two.
+/// Renewals within the duration of a lock, and the limits of the time between two. Only a renewal shows that a lock is lost.
 const RENEWALS_PER_LOCK: u32 = 3;
 const MIN_RENEWAL_PAUSE: Duration = Duration::from_millis(100);
+const MAX_RENEWAL_PAUSE: Duration = Duration::from_secs(3);
 
 /// The records to take, and the place to stop.
 #[derive(Debug)]
 pub(super) struct QueuePlan {
     pub(super) group: String,
-    /// Named topics only.
+    /// Named topics only. None stands for those of the queue.
     pub(super) selection: Selection,
     pub(super) max_records: Option<u64>,
     /// Whether the command ends once the queue has no unfinished record.
@@ -56,6 +62,8 @@ struct Taking {
     worker: Worker,
     /// The records of the work in progress.
     current: Option<AcquiredRecords>,
+    /// Their lock, until it is lost.
+    lock: Option<Lock>,
     /// The records that are held behind those.
     waiting: VecDeque<AcquiredRecords>,
     /// Number of records that may still be asked for.
@@ -66,11 +74,14 @@ struct Taking {
     is_stopping: bool,
 }
 
-pub(super) async fn run(admin: Admin, plan: QueuePlan, worker: Worker) -> Result<(), CommandError> {
+pub(super) async fn run(admin: Admin, mut plan: QueuePlan, worker: Worker) -> Result<(), CommandError> {
+    if plan.selection.topics.is_empty() {
+        plan.selection.topics = default_topics(&admin, &plan.group).await;
+    }
     check(&admin, &plan).await?;
     // Signals are handled from here on, before any record is held.
     let mut signal = Box::pin(signalled());
-    let config = ShareConfig { max_bytes: FETCH_BYTES, ..ShareConfig::default() };
+    let config = ShareConfig { max_bytes: FETCH_BYTES, hands_back_at_close: true, ..ShareConfig::default() };
     let topics = plan.selection.named().map(Into::into).into_set();
     let mut taking = Taking {
         consumer: ShareConsumer::new(admin.client(), &plan.group, topics, config),
@@ -79,6 +90,7 @@ pub(super) async fn run(admin: Admin, plan: QueuePlan, worker: Worker) -> Result
         plan,
         worker,
         current: None,
+        lock: None,
         waiting: VecDeque::new(),
         renew_at: Instant::now(),
         check_at: Instant::now() + CHECK_EVERY,
@@ -91,6 +103,7 @@ pub(super) async fn run(admin: Admin, plan: QueuePlan, worker: Worker) -> Result
             kind = &mut signal => {
                 if was_signalled {
                     taking.worker.kill();
+                    outcome = outcome.and(taking.finish(Ok(Done::NOTHING)));
                     break;
                 }
                 (signal, was_signalled, taking.is_stopping) = (Box::pin(signalled()), true, true);
@@ -106,6 +119,16 @@ pub(super) async fn run(admin: Admin, plan: QueuePlan, worker: Worker) -> Result
     drop(signal);
     tell_failures(taking.consumer.close().await);
     outcome
+}
+
+/// The topic of the queue's name, unless the queue reads only others.
+async fn default_topics(admin: &Admin, queue: &str) -> Vec<TopicChoice> {
+    // An error is met again by the first heartbeat.
+    let read = readers::topics_of(admin, queue).await.unwrap_or_default();
+    if read.is_empty() || read.contains(queue) {
+        return vec![TopicChoice::Named(queue.to_owned())];
+    }
+    read.iter().map(|topic| TopicChoice::Named(topic.to_string())).collect()
 }
 
 /// Refuses topics that do not exist, and tells a user who may expect old records that a new group gets none.
@@ -145,17 +168,24 @@ impl Taking {
             && let Some(records) = self.waiting.pop_front()
         {
             self.worker.begin(&records)?;
+            self.lock = Some(Lock::new(Instant::now(), records.lock));
             self.current = Some(records);
         }
         let is_working = self.current.is_some();
         let wanted = if is_working { 0 } else { self.left.min(self.worker.records_at_once()) };
+        let lock_end = self.lock.as_ref().map(|lock| lock.ends_at);
         tokio::select! {
             biased;
             done = self.worker.done(), if is_working => return self.finish(done),
+            () = sleep_until(lock_end.unwrap_or(self.renew_at)), if lock_end.is_some() => {
+                self.lock = None;
+                self.worker.on_lock_lost();
+            }
             () = sleep_until(self.renew_at), if is_working => self.renew(),
             polled = self.consumer.poll(wanted, POLL_WAIT) => {
                 let failed = |error| CommandError::client(format!("receive records from queue {}", self.plan.group), error);
                 let polled = polled.map_err(failed)?;
+                polled.acknowledged.iter().for_each(|outcome| self.follow_lock(outcome));
                 tell_failures(polled.acknowledged);
                 polled.acquired.into_iter().for_each(|records| self.hold(records));
             }
@@ -171,7 +201,17 @@ impl Taking {
         self.waiting.push_back(records);
     }
 
+    /// Notes an outcome, if it is that of a renewal of the current records.
+    fn follow_lock(&mut self, Acknowledged { partition, offsets, result }: &Acknowledged) {
+        let (Some(current), Some(lock)) = (&self.current, &mut self.lock) else { return };
+        let mut renewed = offsets.iter().filter(|(_, verdict)| *verdict == AcknowledgeType::Renew);
+        if *partition == current.partition && renewed.any(|(it, _)| it.contains(&current.records[0].record.offset)) {
+            lock.on_outcome(Instant::now(), result.as_ref().copied().map_err(|error| error.code()));
+        }
+    }
+
     fn renew(&mut self) {
+        self.lock.iter_mut().for_each(|lock| lock.on_renewal(Instant::now()));
         for records in self.current.iter().chain(&self.waiting) {
             self.consumer.acknowledge_all(records, AcknowledgeType::Renew);
             self.renew_at = next_renewal(records);
@@ -180,7 +220,9 @@ impl Taking {
 
     /// Acknowledges the current records. Those that the work has not reached are released.
     fn finish(&mut self, done: Result<Done, CommandError>) -> Result<(), CommandError> {
-        let Some(records) = self.current.take() else { return Ok(()) };
+        self.lock = None;
+        // Without a verdict, the end of the session hands the record back.
+        let Some(records) = self.current.take().filter(|_| !self.worker.cannot_run()) else { return done.map(drop) };
         let Done { count, verdict } = *done.as_ref().unwrap_or(&Done::NOTHING);
         let offsets = records.records.iter().map(|it| it.record.offset);
         self.consumer.acknowledge(&records, offsets.clone().take(count), verdict);
@@ -209,7 +251,7 @@ impl Taking {
 }
 
 fn next_renewal(records: &AcquiredRecords) -> Instant {
-    Instant::now() + (records.lock / RENEWALS_PER_LOCK).max(MIN_RENEWAL_PAUSE)
+    Instant::now() + (records.lock / RENEWALS_PER_LOCK).clamp(MIN_RENEWAL_PAUSE, MAX_RENEWAL_PAUSE)
 }
 
 /// Whether no record of a partition will be delivered again.

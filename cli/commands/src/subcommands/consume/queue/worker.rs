@@ -1,5 +1,7 @@
 //! The work on the records of a queue: they are printed, or a command runs for each.
 
+use std::time::Duration;
+
 use tokio::signal::unix::SignalKind;
 use weir_client::{AcquiredRecords, PolledRecords};
 use weir_protocol::share::AcknowledgeType;
@@ -42,8 +44,12 @@ impl Worker {
     }
 
     /// Runs this line of the shell for each record.
-    pub(in crate::subcommands::consume) fn running(line: &str, decoder: Option<Decoder>) -> Result<Self, CommandError> {
-        Ok(Self(Kind::Running(RecordCommand::new(line), decoder.map(Decoding::start).transpose()?)))
+    pub(in crate::subcommands::consume) fn running(
+        line: &str,
+        time_limit: Option<Duration>,
+        decoder: Option<Decoder>,
+    ) -> Result<Self, CommandError> {
+        Ok(Self(Kind::Running(RecordCommand::new(line, time_limit), decoder.map(Decoding::start).transpose()?)))
     }
 
     pub(super) fn records_at_once(&self) -> usize {
@@ -106,6 +112,19 @@ impl Worker {
                 command.interrupt(signal);
             }
         }
+    }
+
+    /// Stops a command whose record may be given to another consumer now.
+    pub(super) fn on_lock_lost(&mut self) {
+        if let Kind::Running(command, decoding) = &mut self.0 {
+            command.stop("its lock is lost");
+            decoding.iter_mut().for_each(Decoding::cancel);
+        }
+    }
+
+    /// Whether the work has failed before any command saw the record.
+    pub(super) fn cannot_run(&self) -> bool {
+        matches!(&self.0, Kind::Running(command, _) if command.cannot_run())
     }
 
     /// Ends a command that has not obeyed.

@@ -102,6 +102,8 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     row("share-reset", 1, 1, share_groups::reset),
     row("share-delete-offsets", 1, 1, share_groups::delete_offsets),
     row("share-delete", 1, 1, share_groups::delete),
+    row("queue-purge", 1, 1, share_groups::purge_queue),
+    row("queue-delete", 1, 1, share_groups::delete_queue),
     row("subscription", 1, 2, telemetry::subscribe),
     row("schema-register", 1, 3, schemas::register),
     row("schema-delete", 1, 2, schemas::delete),

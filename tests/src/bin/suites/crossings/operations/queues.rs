@@ -47,7 +47,7 @@ pub(super) fn setting(stage: &Stage, random: &mut StdRng) -> Outcome {
 
 /// Tries to make the group forget its progress, which its members must prevent.
 pub(super) fn refused(stage: &Stage, random: &mut StdRng) -> Outcome {
-    let line = one_of(random, [reset, delete_offsets, delete])(QUEUE);
+    let line = one_of(random, [reset, delete_offsets, delete, delete_queue])(QUEUE);
     if stage.attempt(&line)? {
         return Err(format!("`weir {line}` is carried out although the group has members").into());
     }
@@ -64,6 +64,10 @@ pub(super) fn delete_offsets(queue: &str) -> String {
 
 pub(super) fn delete(queue: &str) -> String {
     format!("group delete {queue} --if-exists --yes")
+}
+
+pub(super) fn delete_queue(queue: &str) -> String {
+    format!("queue delete {queue} --if-exists --yes")
 }
 
 pub(super) fn kill_midway(stage: &Stage, random: &mut StdRng, line: &str) -> io::Result<()> {

@@ -1,0 +1,94 @@
+//! `weir queue purge`: moves a queue's start to the end of its topics. It deletes no record, so it concerns no other reader.
+
+use clap::Args;
+use serde::Serialize;
+use weir_admin::finding::counted;
+use weir_admin::log_position::{self, LogPosition};
+use weir_admin::queues::dead_letters::{self, Owner};
+use weir_admin::queues::share_offsets::share_offsets;
+use weir_admin::topics::lookup::partitions_of;
+use weir_client::{Admin, CommittedOffsets, Isolation};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
+
+use super::lookup;
+use crate::connection::candidates;
+use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
+use crate::input::help::examples;
+use crate::output::{self, Format};
+
+/// Drop a queue's unfinished records. Other groups that read its topic keep theirs.
+///
+/// The records stay in the topic until its retention deletes them. Consumers may go on running.
+#[derive(Debug, Args)]
+#[command(after_help = examples!["weir queue purge jobs", "weir queue purge jobs --dead-letters --yes"])]
+pub(super) struct Arguments {
+    /// The queue.
+    #[arg(add = candidates::queues())]
+    name: String,
+    /// Drop its dead letters instead, so that no redrive sends them.
+    #[arg(long)]
+    dead_letters: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
+}
+
+/// The output of `-o json`.
+#[derive(Debug, Serialize)]
+struct Purged<'a> {
+    name: &'a str,
+    /// The number of records or dead letters, as counted just before.
+    purged: usize,
+}
+
+/// A purge that has not happened yet.
+struct Purge {
+    group: String,
+    ends: CommittedOffsets,
+    count: i64,
+}
+
+pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
+    let name = &arguments.name;
+    lookup::existing(admin, name).await?;
+    let (purge, word) = if arguments.dead_letters {
+        (of_letters(admin, name).await?, "dead letter")
+    } else {
+        (of_records(admin, name).await?, "record")
+    };
+    let purged = usize::try_from(purge.count).unwrap_or(0);
+    let what = format!("{} of queue {name}", counted(purged, word));
+    arguments.confirmation.ask(&format!("purge {what}?"))?;
+    let answers = admin.force_share_offsets(&purge.group, &purge.ends).await;
+    answers.and_then(|answers| answers.into_iter().try_for_each(|(_, answer)| answer)).map_err(|error| {
+        let is_in_use = error.code() == Some(ErrorCode::NonEmptyGroup);
+        let hint = is_in_use.then(|| "this cluster purges only a queue without consumers: stop them first".to_owned());
+        CommandError::client(format!("purge queue {name}"), error).with_hint(hint)
+    })?;
+    match format {
+        Format::Json => output::print_json(&Purged { name, purged }),
+        Format::Table => output::print(&format!("purged {what}")),
+    }
+}
+
+async fn of_records(admin: &Admin, name: &str) -> Result<Purge, CommandError> {
+    let offsets = share_offsets(admin, name).await?;
+    let mut partitions = Vec::new();
+    // A topic may have partitions that no consumer has come to yet.
+    for topic in offsets.keys().map(|partition| &partition.topic).into_set() {
+        partitions.extend(partitions_of(admin, topic).await?);
+    }
+    let ends = log_position::resolve(admin.client(), &partitions, LogPosition::Latest, Isolation::ReadUncommitted);
+    let count = offsets.values().filter_map(|progress| progress.lag).sum();
+    Ok(Purge { group: name.to_owned(), ends: ends.await?, count })
+}
+
+async fn of_letters(admin: &Admin, name: &str) -> Result<Purge, CommandError> {
+    let topic = lookup::dead_letter_topic(admin, name).await?;
+    let owner = Owner::Queue(name);
+    let letters = dead_letters::letters(admin, owner, &partitions_of(admin, &topic).await?).await?;
+    let count = dead_letters::count(&letters);
+    let ends = letters.into_iter().map(|(partition, offsets)| (partition, offsets.end)).into_map();
+    Ok(Purge { group: owner.bookmark_group(), ends, count })
+}

@@ -1,0 +1,64 @@
+//! Finds the topics that groups read: those in which they have offsets, and those assigned to their members.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use weir_client::{Admin, ClientError};
+use weir_private::groups::BOOKMARK_SUFFIX;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ordered::Ordered;
+
+use super::share_offsets::share_offsets;
+use crate::failure::Failed;
+
+/// The topics of each group.
+pub type Readers = BTreeMap<String, BTreeSet<Arc<str>>>;
+
+/// The topics of a queue; none if it does not exist.
+pub async fn topics_of(admin: &Admin, queue: &str) -> Result<BTreeSet<Arc<str>>, Failed> {
+    Ok(share_offsets(admin, queue).await?.into_keys().map(|partition| partition.topic).into_set())
+}
+
+/// The queues that this user may describe. A bookmark is no queue.
+pub async fn queues(admin: &Admin) -> Result<Readers, Failed> {
+    let mut names = names(admin, true).await?;
+    names.retain(|name| !name.ends_with(BOOKMARK_SUFFIX));
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut readers = Readers::new();
+    for (name, offsets) in admin.share_offsets(&names).await {
+        let partitions = unless_deleted(&name, offsets)?.unwrap_or_default().into_keys();
+        readers.insert(name, partitions.map(|partition| partition.topic).into_set());
+    }
+    Ok(readers)
+}
+
+/// The groups of all other types that this user may describe.
+pub async fn other_groups(admin: &Admin) -> Result<Readers, Failed> {
+    let names = names(admin, false).await?;
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut readers = Readers::new();
+    for (name, offsets) in admin.committed_offsets(&names).await {
+        let partitions = unless_deleted(&name, offsets)?.unwrap_or_default().into_keys();
+        readers.insert(name, partitions.map(|partition| partition.topic).into_set());
+    }
+    // A member need not have committed anything.
+    for (name, group) in admin.describe_groups_of_any_type(&names).await {
+        let members = unless_deleted(&name, group)?.into_iter().flat_map(|group| group.members);
+        readers.entry(name).or_default().extend(members.flat_map(|it| it.partitions).map(|it| it.topic));
+    }
+    Ok(readers)
+}
+
+/// The names of the share groups, or of all others.
+async fn names(admin: &Admin, are_shared: bool) -> Result<Vec<String>, Failed> {
+    let groups = admin.list_groups().await.map_err(|error| Failed::new("list the groups", error))?;
+    let chosen = groups.into_iter().filter(|(_, group)| (group.group_type.as_deref() == Some("share")) == are_shared);
+    Ok(chosen.map(|(name, _)| name).collect())
+}
+
+fn unless_deleted<T>(group: &str, answer: Result<T, ClientError>) -> Result<Option<T>, Failed> {
+    match answer {
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(None),
+        answer => answer.map(Some).map_err(|error| Failed::new(format!("find the topics of group {group}"), error)),
+    }
+}
