@@ -121,6 +121,13 @@ pub async fn settings(admin: &Admin, resource: &ConfigResource) -> Result<Vec<Se
     Ok(configs.unwrap_or_default().iter().map(Setting::from).collect())
 }
 
+/// Whether compaction is one of a topic's cleanup policies.
+pub async fn is_compacted(admin: &Admin, topic: &str) -> Result<bool, Failed> {
+    let settings = settings(admin, &ConfigResource::Topic(topic.to_owned())).await?;
+    let policy = settings.into_iter().find(|it| it.name == "cleanup.policy").and_then(|it| it.value);
+    Ok(policy.is_some_and(|policy| policy.contains("compact")))
+}
+
 /// The meaning of each setting of a topic, in the cluster's words (KIP-569).
 pub async fn meanings(client: &Client, topic: &str) -> Result<BTreeMap<String, String>, ClientError> {
     let asked = DescribeConfigsResource::default()

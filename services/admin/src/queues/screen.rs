@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
 
-use weir_client::{Admin, ConfigResource, Isolation};
+use weir_client::{Admin, Isolation};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
@@ -52,11 +52,8 @@ pub(super) struct Screen<'a> {
 impl<'a> Screen<'a> {
     /// A screen for the letters that go to `topic`.
     pub(super) async fn new(admin: &'a Admin, topic: &'a str, max_bytes: Option<usize>) -> Result<Self, LetterError> {
-        let is_compacted = match setting::settings(admin, &ConfigResource::Topic(topic.to_owned())).await {
-            Ok(settings) => {
-                let policy = settings.into_iter().find(|it| it.name == "cleanup.policy").and_then(|it| it.value);
-                Some(policy.is_some_and(|policy| policy.contains("compact")))
-            }
+        let is_compacted = match setting::is_compacted(admin, topic).await {
+            Ok(is_compacted) => Some(is_compacted),
             Err(failed) if failed.source.code() == Some(ErrorCode::TopicAuthorizationFailed) => None,
             Err(failed) => return Err(failed.into()),
         };

@@ -9,7 +9,7 @@ use weir_admin::setting;
 use weir_bucket::{BucketConfig, Folder, S3Config};
 use weir_client::host::DeliveryHost;
 use weir_client::http::Proxies;
-use weir_client::{Admin, Client, ConfigResource};
+use weir_client::{Admin, Client};
 
 use super::Schemas;
 use crate::halt::Halt;
@@ -45,12 +45,10 @@ impl Node {
 
     pub(crate) async fn is_compacted(&self, topic: &str) -> Result<bool, Halt> {
         let admin = Admin::new(Client::new(self.host.own_client()));
-        let settings = setting::settings(&admin, &ConfigResource::Topic(topic.to_owned())).await.map_err(|error| {
+        setting::is_compacted(&admin, topic).await.map_err(|error| {
             let cause = format!("the settings of topic {topic} cannot be read ({})", reason(&error.source));
             Halt::wait(cause, "see `weir health`")
-        })?;
-        let policy = settings.into_iter().find(|it| it.name == "cleanup.policy").and_then(|it| it.value);
-        Ok(policy.is_some_and(|policy| policy.contains("compact")))
+        })
     }
 
     /// Kills a debug build whose variable `WEIR_KILL_AT` is `name`, for the tests of exactly once.

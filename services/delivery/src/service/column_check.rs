@@ -31,11 +31,7 @@ impl Session {
         let client = topic::quick_client(self.caller.client());
         let sampler =
             Sampler { node: &self.node, caller: &*self.caller, client: &client, topic: name, takes_any_subject: false };
-        let sample = async {
-            let count = topic::find(&client, name).await.ok()??.partitions.len();
-            let ends = topic::ends(&client, name, &Vec::from_iter(0..count as i32)).await;
-            sampler.fields(&ends, settings, rows).await.ok()
-        };
+        let sample = async { sampler.fields(&topic::all_ends(&client, name).await.ok()?, settings, rows).await.ok() };
         let fields = timeout(TIMEOUT, sample).await.ok().flatten().unwrap_or_default();
         judge(declared, &fields).map_err(invalid)
     }

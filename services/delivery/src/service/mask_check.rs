@@ -104,8 +104,7 @@ impl Session {
         takes_any_subject: bool,
     ) -> Result<(Sample, Declared), Halt> {
         let client = topic::quick_client(self.caller.client());
-        let count = topic::find(&client, name).await?.map_or(0, |topic| topic.partitions.len());
-        let ends = topic::ends(&client, name, &Vec::from_iter(0..count as i32)).await;
+        let ends = topic::all_ends(&client, name).await?;
         let sampler =
             Sampler { node: &self.node, caller: &*self.caller, client: &client, topic: name, takes_any_subject };
         let sample = sampler.sample(&ends, settings).await?;

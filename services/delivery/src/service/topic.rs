@@ -38,6 +38,12 @@ pub(super) async fn ends(client: &Client, topic: &str, partitions: &[i32]) -> BT
     answers.filter_map(|(partition, listed)| Some((partition.partition.get(), listed.offset?))).into_map()
 }
 
+/// The [`ends`] of all partitions. A missing topic has none.
+pub(super) async fn all_ends(client: &Client, topic: &str) -> Result<BTreeMap<i32, i64>, ClientError> {
+    let count = find(client, topic).await?.map_or(0, |topic| topic.partitions.len());
+    Ok(ends(client, topic, &Vec::from_iter(0..count as i32)).await)
+}
+
 pub(super) fn lag(offset: i64, end: i64) -> u64 {
     u64::try_from(end - offset).unwrap_or(0)
 }

@@ -3,13 +3,9 @@
 
 use std::borrow::Cow;
 use std::fmt;
-use std::ops::Range;
 
-use crate::types::{Period, Primitive};
+use crate::types::{DAY_MICROS, Period, Primitive, READABLE_MICROS};
 
-const DAY_MICROS: i64 = 86_400_000_000;
-/// The years 1 to 9999. Some readers fail on a partition outside them.
-const READABLE_MICROS: Range<i64> = -719_162 * DAY_MICROS..2_932_897 * DAY_MICROS;
 /// The longest string that names a partition. Manifests repeat it for each file.
 const MAX_STRING_BYTES: usize = 256;
 

@@ -10,10 +10,10 @@ use weir_schema::shape::{Form, Time, Value};
 use super::json;
 use super::plan::kind_of;
 use super::row::Row;
-use super::times::{self, DAY_MICROS, READABLE_DAYS, READABLE_MICROS};
+use super::times;
 use super::tree::Kind;
 use crate::entry::BadRecord;
-use crate::types::Primitive;
+use crate::types::{DAY_MICROS, Primitive, READABLE_DAYS, READABLE_MICROS};
 
 /// The numbers that Debezium sends for PostgreSQL's `infinity` and `-infinity`, whatever the unit. For its own types, newer
 /// releases send the largest and smallest integers.

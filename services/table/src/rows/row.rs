@@ -8,11 +8,10 @@ use weir_schema::shape::Value;
 use super::literals;
 use super::misfits::Misfit;
 use super::rest::Rest;
-use super::times::DAY_MICROS;
 use super::tree::{Kind, Mark, ROW, Tree};
 use crate::columns::Cells;
 use crate::entry::BadRecord;
-use crate::types::{Primitive, names};
+use crate::types::{DAY_MICROS, Primitive, names};
 
 /// The memory that a row may take beyond the size of its record. Symbols of enums, defaults and nulls cost a payload
 /// almost nothing.

@@ -1,16 +1,9 @@
 //! Dates and times of ISO 8601, as RFC 3339 restricts them, from text and to text.
 
-use std::ops::RangeInclusive;
-
 use time::{Date, Month};
 
-use crate::types::Primitive;
+use crate::types::{DAY_MICROS, Primitive, READABLE_DAYS, READABLE_MICROS};
 
-pub(super) const DAY_MICROS: i64 = 86_400 * SECOND_MICROS;
-/// The years 1 to 9999, in days and in microseconds since 1970. Some readers fail on a time outside them.
-pub(super) const READABLE_DAYS: RangeInclusive<i64> = -719_162..=2_932_896;
-pub(super) const READABLE_MICROS: RangeInclusive<i64> =
-    *READABLE_DAYS.start() * DAY_MICROS..=(*READABLE_DAYS.end() + 1) * DAY_MICROS - 1;
 const SECOND_MICROS: i64 = 1_000_000;
 const JULIAN_DAY_OF_1970: i64 = 2_440_588;
 

@@ -25,6 +25,7 @@ use serde::{Deserialize, Serialize};
 pub use self::declared::Declared;
 pub(crate) use self::declared::DeclaredType;
 pub use self::leaves::Leaf;
+pub(crate) use self::period::{DAY_MICROS, READABLE_DAYS, READABLE_MICROS};
 pub use self::period::{Period, timestamp_micros};
 pub use self::primitive::{Physical, Primitive};
 pub use self::union::Conflict;

@@ -1,17 +1,20 @@
 //! The time of a row, and its partition.
 
-use std::ops::Range;
+use std::ops::RangeInclusive;
 
 use time::{Duration, OffsetDateTime};
 
-/// The years 1 to 9999 in milliseconds since 1970. Some readers fail on a time outside them.
-const READABLE_MS: Range<i64> = -62_135_596_800_000..253_402_300_800_000;
+pub(crate) const DAY_MICROS: i64 = 24 * HOUR_MICROS;
+/// The years 1 to 9999, in days and in microseconds since 1970. Some readers fail on a time outside them.
+pub(crate) const READABLE_DAYS: RangeInclusive<i64> = -719_162..=2_932_896;
+pub(crate) const READABLE_MICROS: RangeInclusive<i64> =
+    *READABLE_DAYS.start() * DAY_MICROS..=(*READABLE_DAYS.end() + 1) * DAY_MICROS - 1;
 const NO_TIMESTAMP: i64 = -1;
 const HOUR_MICROS: i64 = 3_600_000_000;
 
 /// The value of `_timestamp`. It is null if the record has no time, or one outside the years 1 to 9999.
 pub fn timestamp_micros(timestamp_ms: i64) -> Option<i64> {
-    (timestamp_ms != NO_TIMESTAMP && READABLE_MS.contains(&timestamp_ms)).then(|| timestamp_ms * 1000)
+    timestamp_ms.checked_mul(1000).filter(|micros| timestamp_ms != NO_TIMESTAMP && READABLE_MICROS.contains(micros))
 }
 
 /// One of Iceberg's transforms of a time.
