@@ -252,6 +252,33 @@ def test_the_latest_view_of_an_appending_table_applies_deletes_and_truncates(lap
     assert sql(unwrapped, f"SELECT _key FROM {unwrapped.name}_latest") == [("c",)]
 
 
+@pytest.mark.parametrize("options", [(), ("--upsert",), ("--upsert", "--hash", "key.id")], ids=["view", "mirror", "hashed"])
+def test_a_key_with_a_new_scale_is_the_same_key_and_a_notice_is_no_row(laptop, options):
+    def decimal(digits, scale):
+        return wrapped({"id": digits}, id={"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": scale}})
+
+    # Each pair is one key: 1, -1.5, 2.5 and 7.
+    pairs = [
+        (decimal("ZA==", "2"), decimal("JxA=", "4")),
+        (decimal("8Q==", "1"), decimal("/2o=", "2")),
+        ('{"id":2.5}', '{"id":2.500}'),
+        (wrapped({"id": 7}, id="int32"), decimal("Arw=", "2")),
+    ]
+    others = [decimal("ZA==", "4"), '{"id":"2.50"}', '{"id":"2.5x"}', '{"id":250}']
+    rows = [(key, "old") for key, _ in pairs] + [(key, "new") for key in [*(key for _, key in pairs), *others]]
+    records = [(key, {"after": {"v": text}, "source": {"connector": "c"}, "op": "u", "ts_ms": 1}) for key, text in rows]
+    records += [
+        ('{"serverName":"shop"}', {"ts_ms": 2}),
+        ('{"id":"5:7"}', {"status": "END", "id": "5:7", "event_count": 1, "data_collections": [], "ts_ms": 2}),
+        ('{"databaseName":"d"}', {"source": {"connector": "c"}, "databaseName": "d", "ddl": "DROP TABLE a", "ts_ms": 2}),
+    ]
+    feed = Feed(laptop, partitions=1)
+    laptop.produce(feed.topic, [{"key": key, "value": json.dumps(value)} for key, value in records])
+    feed.create(*options)
+    rig.described(laptop, feed.topic, lambda it: it["counts"]["records"] == len(records))
+    assert sql(feed, f"SELECT {'v' if options else 'after.v'} FROM {feed.name}_latest") == [("new",)] * 8
+
+
 @pytest.mark.debug_build
 def test_a_node_is_killed_at_each_step_of_a_commit_and_of_a_rewrite(new_cluster):
     feed = Feed(new_cluster(), partitions=2)

@@ -3,11 +3,43 @@
 //! A mirror keeps only `after` of an envelope, and deletes rows by its `op`. An application's own records can have these
 //! names too, so a value counts only if it has `source.connector`, or no field that Debezium does not write. Masks use a
 //! wider rule, since they fail closed.
+//!
+//! A connector also sends *notices*, which concern no row. They too count only with no field that Debezium does not write.
 
 use weir_schema::shape::{Form, ROOT, Shape};
 
 /// The field with the new row.
 pub(crate) const AFTER: &str = "after";
+
+/// The only field of a heartbeat's key.
+pub(crate) const SERVER_NAME: &str = "serverName";
+
+/// The fields that each kind of notice must have, and those that it may have.
+const NOTICES: [(Notice, &[&str], &[&str]); 3] = [
+    (Notice::Heartbeat, &["ts_ms"], &[]),
+    (Notice::Transaction, &["status", "id", "event_count", "data_collections"], &["ts_ms"]),
+    (Notice::SchemaChange, &["source", "databaseName", "ddl"], &["schemaName", "tableChanges", "ts_ms"]),
+];
+
+/// A record of a connector that concerns no row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Notice {
+    /// Its value is only a time, so its key must confirm it.
+    Heartbeat,
+    Transaction,
+    SchemaChange,
+}
+
+impl Notice {
+    /// The notice whose outermost fields have the `names`.
+    pub(crate) fn of<'a, I: Iterator<Item = &'a str>>(names: impl Fn() -> I) -> Option<Self> {
+        let fits = |required: &[&str], optional: &[&str]| {
+            names().all(|name| required.contains(&name) || optional.contains(&name))
+                && required.iter().all(|wanted| names().any(|name| name == *wanted))
+        };
+        NOTICES.iter().find(|(_, required, optional)| fits(required, optional)).map(|(notice, ..)| *notice)
+    }
+}
 
 /// The outermost fields of a value or a schema, as far as the rule needs them.
 #[derive(Default)]

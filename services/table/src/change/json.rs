@@ -7,10 +7,11 @@ use weir_json::{Json, Kind};
 
 use super::{Action, Fields, action_of, sources};
 use crate::connect::{is_null, unwrapped};
-use crate::debezium::{AFTER, Outline};
+use crate::debezium::{AFTER, Notice, Outline};
 
 /// A value without any of these names is not parsed.
-static NAMES: LazyLock<[Finder<'static>; 2]> = LazyLock::new(|| [r#""op""#, r#""__"#].map(Finder::new));
+static NAMES: LazyLock<[Finder<'static>; 5]> =
+    LazyLock::new(|| [r#""op""#, r#""__"#, r#""ts_ms""#, r#""event_count""#, r#""ddl""#].map(Finder::new));
 
 /// The effect of a value that is parsed, and has no wrapper.
 pub fn action_in(json: Json<'_>) -> Action {
@@ -22,7 +23,10 @@ pub(super) fn read(value: &[u8]) -> Fields {
         return Fields { is_deleted: true, ..Fields::default() };
     }
     let has_name = NAMES.iter().any(|name| name.find(value).is_some());
-    has_name.then(|| unwrapped(value)).flatten().map(fields_of).unwrap_or_default()
+    let Some(json) = has_name.then(|| unwrapped(value)).flatten() else { return Fields::default() };
+    let fields = fields_of(json);
+    let names = || json.members().map(|(name, _)| name.text().trim_matches('"'));
+    if fields.op.is_some() { fields } else { Fields { notice: Notice::of(names), ..fields } }
 }
 
 fn fields_of(json: Json<'_>) -> Fields {

@@ -10,9 +10,6 @@ use crate::debezium;
 use crate::entry::Framing;
 use crate::rows::{Encoding, decimal};
 
-/// The length of a field that `--hash` has replaced.
-const HASH_DIGITS: usize = 64;
-
 /// The declared types of a key's outermost fields.
 pub(super) enum KeyFields<'a> {
     Connect(Json<'a>),
@@ -45,7 +42,7 @@ impl<'a> KeyFields<'a> {
             }
             Self::Registered(Framing { schema, message, .. }) => {
                 let is_avro = schema.format() == Format::Avro;
-                if !is_avro && value.kind() == Kind::String || is_hash(value) {
+                if !is_avro && value.kind() == Kind::String {
                     return None;
                 }
                 let walker = Walker::new(schema, message, Walker::reading(schema, message, &[])).ok()?;
@@ -60,8 +57,4 @@ impl<'a> KeyFields<'a> {
         let Some(Logical::Decimal { scale, .. }) = logical else { return None };
         decimal(value, scale, encoding)
     }
-}
-
-fn is_hash(value: Json<'_>) -> bool {
-    value.as_str().is_some_and(|text| text.len() == HASH_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }

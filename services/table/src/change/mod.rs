@@ -32,6 +32,8 @@ use self::sources::TableId;
 pub use self::spelling::key_template;
 pub use self::toast::unchanged_fields;
 use self::typed::Layouts;
+use crate::connect::unwrapped;
+use crate::debezium::{Notice, SERVER_NAME};
 use crate::entry::{BadRecord, Entry, Part, without_mark};
 use crate::types::timestamp_micros;
 
@@ -47,7 +49,7 @@ pub enum Action {
     Delete,
     /// It removes all earlier rows.
     Truncate,
-    /// It is a logical decoding message, and concerns no row.
+    /// It concerns no row: a logical decoding message, a heartbeat, a transaction marker or a schema change.
     Ignore,
 }
 
@@ -74,6 +76,7 @@ struct Fields {
     /// The `op` of an envelope.
     op: Option<Action>,
     has_after: bool,
+    notice: Option<Notice>,
     /// Whether the value is null, or `ExtractNewRecordState` has marked it as deleted.
     is_deleted: bool,
     ts_ms: Option<i64>,
@@ -103,6 +106,9 @@ impl Classifier {
             (Some(payload), _) => json::read(without_mark(payload)),
         };
         entry.is_event = fields.op.is_some();
+        if fields.notice.is_some_and(|notice| notice != Notice::Heartbeat || has_key_of_heartbeat(entry)) {
+            return (Ok(Action::Ignore), fields.stamp(entry.record.timestamp));
+        }
         let action = if fields.op == Some(Action::Upsert) && !fields.has_after {
             Err(BadRecord("the change event has no `after`: let the connector send whole rows".to_owned()))
         } else {
@@ -134,6 +140,11 @@ impl Fields {
             processed.filter(|micros| *micros >= 0 && sent.is_none_or(|it| *micros <= it + MAX_SKEW_MICROS));
         Stamp { micros: processed.or(sent).unwrap_or(Stamp::UNKNOWN), lsn: self.lsn.unwrap_or(Stamp::UNKNOWN) }
     }
+}
+
+fn has_key_of_heartbeat(entry: &Entry) -> bool {
+    let key = entry.unmasked_text(Part::Key).ok().flatten().unwrap_or_default();
+    unwrapped(&key).is_some_and(|key| key.members().map(|(name, _)| name.text().trim_matches('"')).eq([SERVER_NAME]))
 }
 
 fn action_of(op: &[u8]) -> Option<Action> {

@@ -101,6 +101,37 @@ fn only_nulls_and_marked_rows_are_deletes_without_an_envelope() {
 }
 
 #[test]
+fn a_notice_of_the_connector_concerns_no_row() {
+    let keyed = |key: &str, mut entry: Entry| {
+        (entry.record.key, entry.key_schema) = (wrapped(key).record.key, None);
+        action(&entry)
+    };
+    let server = r#"{"serverName":"shop"}"#;
+    let marker = r#"{"status":"BEGIN","id":"5:7","event_count":null,"data_collections":null}"#;
+    let ddl = r#"{"source":{},"ts_ms":1,"databaseName":"d","schemaName":null,"ddl":"DROP TABLE a","tableChanges":[]}"#;
+    for (key, value, expected) in [
+        (server, r#"{"ts_ms":1}"#, Ignore),
+        (r#"{"id":"5:7"}"#, marker, Ignore),
+        (r#"{"databaseName":"d"}"#, ddl, Ignore),
+        (r#"{"id":1}"#, r#"{"ts_ms":1}"#, Upsert),
+        (server, r#"{"ts_ms":1,"load":2}"#, Upsert),
+        (r#"{"id":1}"#, r#"{"id":1,"status":"END","event_count":3}"#, Upsert),
+        (r#"{"id":1}"#, r#"{"id":1,"source":"a","databaseName":"d","ddl":""}"#, Upsert),
+    ] {
+        for entry in [plain(value.as_bytes()), wrapped(value)] {
+            assert_eq!(keyed(key, entry), Ok(expected), "{value}");
+        }
+    }
+    let avro = r#"{"type":"record","name":"Heartbeat","fields":[{"name":"ts_ms","type":"long"}]}"#;
+    for (format, schema) in
+        [(Format::Avro, avro), (Format::Protobuf, "syntax = 'proto3'; message H { int64 ts_ms = 1; }")]
+    {
+        let heartbeat = || encoded(format, schema, r#"{"ts_ms":1}"#);
+        assert_eq!([server, r#"{"id":1}"#].map(|key| keyed(key, heartbeat())), [Ok(Ignore), Ok(Upsert)]);
+    }
+}
+
+#[test]
 fn the_time_of_the_record_stands_in_for_a_missing_or_wild_one() {
     let micros = |times: &str| {
         let mut entry = plain(format!(r#"{{"after":{{}},"op":"c"{times}}}"#).as_bytes());
@@ -188,6 +219,12 @@ fn a_decimal_or_binary_key_is_the_same_under_every_scale_and_converter() {
         (avro(r#""string""#, r#""1.0""#), r#""1.0""#),
     ] {
         assert_eq!(key(&entry, &Mask::default()).unwrap(), format!(r#"{{"id":{expected}}}"#));
+        let hashing = Mask::new(&[], &["key.id".to_owned()], None).unwrap();
+        let hash = String::from_utf8(hashing.hash(expected.trim_matches('"').as_bytes()).to_vec()).unwrap();
+        match key(&entry, &hashing) {
+            Ok(key) => assert_eq!(key, format!(r#"{{"id":"{hash}"}}"#), "{expected}"),
+            Err(BadRecord(cause)) => assert!(cause.contains("a field to hash is an object"), "{cause}"),
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use weir_schema::shape::{ROOT, Shape, Sink, Value, Wanted};
 use weir_schema::{BadPayload, Schema, Walker};
 
 use super::{Fields, action_of, sources};
-use crate::debezium;
+use crate::debezium::{self, Notice};
 use crate::entry::Framing;
 
 /// The most layouts that are kept. The oldest makes room.
@@ -33,6 +33,7 @@ struct Layout {
     reading: usize,
     /// The role of each shape. `None` if the schema is not that of a change event.
     roles: Option<(Walker, Vec<Role>)>,
+    notice: Option<Notice>,
 }
 
 #[derive(Default)]
@@ -48,11 +49,16 @@ impl Layouts {
                 self.0.remove(0);
             }
             let walker = Walker::new(schema, message, reading).ok();
+            let notice = walker
+                .as_ref()
+                .map(Walker::shapes)
+                .and_then(|shapes| Notice::of(|| shapes[ROOT].children.iter().map(|child| &*shapes[*child].name)));
             let roles = walker.and_then(|walker| roles(walker.shapes()).map(|roles| (walker, roles)));
-            self.0.push(Layout { schema: schema.clone(), message: message.to_vec(), reading, roles });
+            self.0.push(Layout { schema: schema.clone(), message: message.to_vec(), reading, roles, notice });
             self.0.len() - 1
         });
-        let Some((walker, roles)) = &self.0[place].roles else { return Fields::default() };
+        let Layout { roles, notice, .. } = &self.0[place];
+        let Some((walker, roles)) = roles else { return Fields { notice: *notice, ..Fields::default() } };
         let mut reader = Reader { roles, fields: Fields::default() };
         walker.walk(payload, &mut reader).map(|()| reader.fields.checked(true)).unwrap_or_default()
     }

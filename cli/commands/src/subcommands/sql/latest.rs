@@ -7,22 +7,22 @@ use weir_table::debezium::Outline;
 use weir_table::types::names::{KEY, OFFSET, PARTITION, TIMESTAMP, TOMBSTONE};
 use weir_table::types::{Field, Type};
 
+use super::key;
 use crate::admin::deliveries::identifier;
 
 pub(super) fn newest_rows(view: &str, columns: &[Field]) -> String {
-    // Connect's wrapper has the schema, which changes when a key is widened.
-    let key = format!(
-        r#"coalesce(CASE WHEN starts_with({KEY}, '{{"schema"') AND json_valid({KEY}) THEN {KEY} ->> '$.payload' END, {KEY})"#
-    );
+    let key = key::comparable();
     let field = |path: &[&str]| column(columns, path).or_else(|| column(columns, &[&["payload"], path].concat()));
     let op = field(&["op"]).filter(|_| is_envelope(columns));
     let marks = [(op.clone(), "d"), (field(&["__op"]), "d"), (field(&["__deleted"]), "true")].into_iter();
     let is_live =
         marks.filter_map(|(column, mark)| Some(format!(" AND {}::VARCHAR IS DISTINCT FROM '{mark}'", column?)));
+    let no_notice = String::from_iter(notices(&field).map(|is_notice| format!(" AND ({is_notice}) IS NOT TRUE")));
+    // The names have spaces, which no column of a field has.
     let newest = format!(
-        "FROM (FROM {view} WHERE {KEY} IS NOT NULL \
-         QUALIFY row_number() OVER (PARTITION BY {key}, {PARTITION} ORDER BY {OFFSET} DESC) = 1) \
-         QUALIFY row_number() OVER (PARTITION BY {key} ORDER BY {TIMESTAMP} DESC NULLS LAST, {PARTITION} DESC) = 1 \
+        "SELECT * EXCLUDE (\"the key\") FROM (SELECT *, {key} AS \"the key\" FROM {view} WHERE {KEY} IS NOT NULL{no_notice} \
+         QUALIFY row_number() OVER (PARTITION BY \"the key\", {PARTITION} ORDER BY {OFFSET} DESC) = 1) \
+         QUALIFY row_number() OVER (PARTITION BY \"the key\" ORDER BY {TIMESTAMP} DESC NULLS LAST, {PARTITION} DESC) = 1 \
          AND {TOMBSTONE} IS NOT TRUE{}",
         String::from_iter(is_live)
     );
@@ -37,10 +37,20 @@ pub(super) fn newest_rows(view: &str, columns: &[Field]) -> String {
     // A truncate concerns only its own source table.
     let table = ["db", "schema", "table"].map(|name| field(&["source", name]).unwrap_or_else(|| "NULL".to_owned()));
     let table = format!("concat_ws('.', {})", table.join(", "));
-    // The names have spaces, which no column of a field has.
     format!(
         r#"FROM ({newest}) ANTI JOIN (SELECT {PARTITION} AS "t p", {OFFSET} AS "t o", {stamp} AS "t s", {table} AS "t t" FROM {view} WHERE {op}::VARCHAR = 't') ON {table} = "t t" AND CASE WHEN {PARTITION} = "t p" THEN {OFFSET} <= "t o" ELSE {stamp} < "t s" END"#
     )
+}
+
+/// The conditions for Debezium's heartbeats, transaction markers and schema changes, as far as the columns can hold one.
+fn notices(field: &dyn Fn(&[&str]) -> Option<String>) -> impl Iterator<Item = String> + use<> {
+    let heartbeat = field(&["ts_ms"])
+        .map(|time| format!(r#"{time} IS NOT NULL AND regexp_full_match("the key", '\{{"serverName": ?"[^"]*"\}}')"#));
+    let marker =
+        field(&["event_count"]).and(field(&["status"])).map(|status| format!("{status}::VARCHAR IN ('BEGIN', 'END')"));
+    let schema_change =
+        field(&["source", "connector"]).and(field(&["databaseName"])).map(|name| format!("{name} IS NOT NULL"));
+    [heartbeat, marker, schema_change].into_iter().flatten()
 }
 
 /// Whether the columns are those of Debezium's envelope, which an earlier release has put inside `payload`.

@@ -4,13 +4,14 @@
 //! |---|---|
 //! | `syntax` | texts, paths and Iceberg's types in DuckDB's SQL |
 //! | `scan` | the query that reads one table, and the access to its files |
-//! | `latest` | the query of the newest row of each key |
+//! | `key`, `latest` | the form in which keys are compared; the query of the newest row of each key |
 //! | `views` | the script that defines all views |
 //! | `gaps` | the warnings about columns that lack values |
 //! | `duckdb` | the process |
 
 mod duckdb;
 mod gaps;
+mod key;
 mod latest;
 mod scan;
 mod syntax;
