@@ -174,3 +174,27 @@ def test_a_redrive_to_the_topic_skips_repeated_and_superseded_letters(laptop, en
     headers = [{f"__connect.errors.{field}": it for field, it in origin.items()} for origin in origins]
     laptop.produce(dead, [{"key": key, "value": "v", "headers": it} for key, it in zip("ab", headers, strict=True)])
     assert {"sent": 1, "superseded": 1}.items() <= laptop.json("topic", "redrive", dead, "--to", compacted).items()
+
+
+def test_a_table_gets_the_records_that_it_lacks_from_the_topic(new_cluster):
+    cluster = new_cluster(settings={"delivery.memory.bytes": 16 << 20})
+    feed = Feed(cluster, partitions=3)
+    # They fill several windows of the redrive.
+    feed.write(6000, time_of=lambda n: TIME_MS + n, text="x" * 500)
+    feed.create("--filter", '{"value": {"id": [{"numeric": [">=", 4000]}]}}', "--partition-by", "none")
+    counted(cluster, feed.topic, records=2000, filtered=4000)
+    feed.command("alter", "--unset", "filter")
+    assert redrive(cluster, feed.topic, "--dry-run", "--from-topic", "beginning") == [{"topic_offsets": 6000}, {}]
+    assert redrive(cluster, feed.topic, "--from-topic", "2023-11-14T22:13:23Z")[1] == {"delivered": 1000, "present": 2000}
+    assert redrive(cluster, feed.topic, "--from-topic", "beginning")[1] == {"delivered": 3000, "present": 3000}
+    feed.write()
+    feed.verify()
+
+    feed.command("erase", "--key", "ann", "--yes")
+    assert "give --despite-erasure" in feed.command("redrive", "--from-topic", "beginning", check=False).stderr
+    assert redrive(cluster, feed.topic, "--from-topic", "beginning", "--despite-erasure")[1] == {"present": feed.count}
+    assert "give --despite-erasure" in feed.command("redrive", "--from-topic", "beginning", check=False).stderr
+    assert "say beginning" in feed.command("redrive", "--from-topic", "end", check=False).stderr
+    mirror = Feed(cluster)
+    mirror.create("--upsert")
+    assert "only an appending table" in mirror.command("redrive", "--from-topic", "1h", check=False).stderr

@@ -91,11 +91,15 @@ class Outlets:
         """
         return "A" + hashlib.sha256(bytes(len(self.erased))).hexdigest()[:12]
 
-    def redrive(self, lost=0):
+    def redrive(self, lost=0, lacks_erasure=False):
         """Repairs the dead letters of both tables. The command must name as many as a restore has `lost`."""
         for name in TABLES:
             self.cluster.weir("delivery", "alter", name, "--unset", "omit")
-            done = self.cluster.weir("delivery", "redrive", name, "--wait", f"{PATIENCE_S:.0f}s", check=False)
+            command = ["delivery", "redrive", name, "--wait", f"{PATIENCE_S:.0f}s"]
+            if lacks_erasure:
+                assert "a backup that lacks an erasure" in self.cluster.weir(*command, check=False).stderr
+                command.append("--despite-erasure")
+            done = self.cluster.weir(*command, check=False)
             assert done.returncode == bool(lost), done
             assert not lost or f"{lost} dead letters could not be found, so the target may lack" in done.stderr
             self.cluster.weir("delivery", "alter", name, MASK)
@@ -118,8 +122,8 @@ class Outlets:
 
         def attempt():
             remedy()
-            _compare(MIRROR, self._rows(MIRROR), Counter(it for it in current.items() if it[1] is not None))
-            rows = self._rows(HISTORY)
+            _compare(MIRROR, self.rows(MIRROR), Counter(it for it in current.items() if it[1] is not None))
+            rows = self.rows(HISTORY)
             _compare(HISTORY, rows, young + (old & (rows - young)))
             for partition in range(PARTITIONS):
                 copied = [(it.key().decode(), it.value()) for it in self.cluster.scan(COPY, partition)[0]]
@@ -139,7 +143,7 @@ class Outlets:
         for command in dict.fromkeys(re.findall(r"`weir (delivery (?:resume \S+|alter \S+ --from beginning))`", advice)):
             print(command, self.cluster.attempt(*command.split()))
 
-    def _rows(self, name):
+    def rows(self, name):
         from pyiceberg.catalog.rest import RestCatalog
         from pyiceberg.exceptions import NoSuchTableError, ServiceUnavailableError
 

@@ -19,11 +19,11 @@ def begin(site, nodes=1):
     return outlets
 
 
-def work(outlets, lost_letters=0):
+def work(outlets, lost_letters=0, lacks_erasure=False):
     """Writes, redrives and erases, and follows the advice of deliveries that stop."""
     outlets.write()
     outlets.verify(outlets.follow_advice)
-    outlets.redrive(lost_letters)
+    outlets.redrive(lost_letters, lacks_erasure)
     outlets.erase()
     outlets.verify()
 
@@ -63,24 +63,58 @@ def test_a_restore_to_a_time_repeats_no_redrive_and_undoes_no_erasure(site, has_
     # The copy goes back with the cluster. The tables keep the later records.
     outlets.copied = backed_up
     restore(site, outlets, "--restore-at", backup)
-    work(outlets, len(later_letters))
+    work(outlets, len(later_letters), lacks_erasure=True)
 
 
-def test_a_redrive_names_the_letters_that_a_restore_has_lost(site):
+def test_health_names_the_letters_that_a_restore_has_lost_and_the_topic_replaces_them(site):
     outlets = begin(site)
-    outlets.cluster.weir("delivery", "pause", HISTORY)
+    for name in (PATTERN, HISTORY):
+        outlets.cluster.weir("delivery", "pause", name)
     backed_up = set(outlets.letters)
     outlets.write()
+    lost = len(outlets.letters - backed_up)
     backup = mark_time(outlets.cluster)
-    outlets.cluster.weir("delivery", "resume", HISTORY)
+    for name in (PATTERN, HISTORY):
+        outlets.cluster.weir("delivery", "resume", name)
     outlets.verify()
-    outlets.cluster.kill()
-    cluster = site.start("--restore", "--restore-at", backup, settings=SETTINGS)
-    eventually(lambda: cluster.attempt("delivery", "resume", HISTORY)[0] == 0)
-    cluster.weir("delivery", "alter", HISTORY, "--unset", "omit")
-    done = cluster.weir("delivery", "redrive", HISTORY, "-o", "json", check=False)
+    restore(site, outlets, "--restore-at", backup)
+    cluster = outlets.cluster
+
+    def lacking():
+        report = cluster.weir("health", check=False).stdout
+        return {name for name in (MIRROR, HISTORY) if f"delivery {name} lacks {lost} dead letters after a restore" in report}
+
+    eventually(lambda: outlets.follow_advice() or lacking() == {MIRROR, HISTORY})
+    assert not cluster.health().ok
+    for name in (MIRROR, HISTORY):
+        cluster.weir("delivery", "alter", name, "--unset", "omit")
+    done = cluster.weir("delivery", "redrive", MIRROR, "-o", "json", check=False)
     found = json.loads(done.stdout)["found"]
-    assert (done.returncode, found["letters"], found["missing"]) == (1, len(backed_up), len(outlets.letters - backed_up))
+    assert (done.returncode, found["letters"], found["missing"]) == (1, len(backed_up), lost)
+    cluster.weir("delivery", "redrive", HISTORY, "--from-topic", "beginning")
+    texts = sorted(key for key, _ in outlets.rows(HISTORY).elements() if key.startswith("text"))
+    assert texts == sorted(it.key for it in outlets.letters)
+    eventually(lambda: not lacking())
+
+
+def test_a_redrive_does_not_silently_undo_an_erasure_that_a_restore_has_lost(site):
+    outlets = begin(site)
+    key = min(it.key for it in outlets.letters)
+    backup = mark_time(outlets.cluster)
+    # The key has only a letter, so the erasure removes no row.
+    outlets.cluster.weir("delivery", "erase", HISTORY, "--key", key)
+    restore(site, outlets, "--restore-at", backup)
+    outlets.verify(outlets.follow_advice)
+    cluster = outlets.cluster
+    eventually(lambda: outlets.follow_advice() or not outlets.stopped())
+    cluster.weir("delivery", "alter", HISTORY, "--unset", "omit")
+    cluster.weir("delivery", "erase", HISTORY, "--key", "another")
+    assert "give --despite-erasure" in cluster.weir("delivery", "redrive", HISTORY, check=False).stderr
+    assert not outlets.files_with(HISTORY, key)
+    cluster.weir("delivery", "erase", HISTORY, "--key", key)
+    assert "Repeat the erasures" in cluster.weir("delivery", "redrive", HISTORY, "--despite-erasure").stderr
+    texts = {key for key, _ in outlets.rows(HISTORY) if key.startswith("text")}
+    assert texts == {it.key for it in outlets.letters} - {key}
 
 
 @pytest.mark.parametrize(("topic", "stopped"), [(SOURCE, {MIRROR, HISTORY, COPY}), (COPY, {COPY})], ids=["source", "target"])

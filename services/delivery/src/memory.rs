@@ -11,6 +11,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 const UNIT_BYTES: usize = 1 << 16;
 /// The memory that a buffered byte may take. Jobs count lengths, and a buffer grows by doubling.
 const MEMORY_PER_BYTE: usize = 2;
+/// The size up to which a record is read under any budget.
+const LEAST_RECORD_BYTES: usize = 8 << 20;
+/// The largest record that a delivery reads, uncompressed. A new topic of letters takes it.
+pub(crate) const MAX_RECORD_BYTES: usize = 64 << 20;
 
 /// The budget of one node.
 pub(crate) struct Memory {
@@ -37,6 +41,11 @@ impl Memory {
     /// The memory for passing work, such as a merge of files.
     pub(crate) fn work_bytes(&self) -> usize {
         self.work_units * UNIT_BYTES
+    }
+
+    /// The largest record that this budget allows.
+    pub(crate) fn record_bytes(&self) -> usize {
+        self.work_bytes().clamp(LEAST_RECORD_BYTES, MAX_RECORD_BYTES)
     }
 
     /// Waits for a part of [`Self::work_bytes`], in the order of the calls. Larger work runs alone. The caller must not hold

@@ -11,7 +11,8 @@ use weir_client::{Client, ClientConfig, ClientError};
 use weir_private::Refused;
 
 use super::{
-    Alter, Asked, Changed, Command, Create, Description, EraseAnswer, RedriveAction, RedriveAnswer, TableListing,
+    Alter, Asked, Changed, Command, Create, Description, EraseAnswer, RedriveAction, RedriveAnswer, RedriveOptions,
+    TableListing,
 };
 
 /// The least time for a command. The broker may try the target, and waits for the other nodes.
@@ -57,15 +58,13 @@ pub async fn delete(client: &Client, name: &str, purge: bool) -> Result<Changed,
 }
 
 /// Starts, previews or stops a redrive of a delivery's dead letters. [`describe`] shows its progress.
-///
-/// `skips_superseded` tells whether a topic or an endpoint goes without the records whose key has a later record.
 pub async fn redrive(
     client: &Client,
     name: &str,
     action: RedriveAction,
-    skips_superseded: Option<bool>,
+    options: RedriveOptions,
 ) -> Result<RedriveAnswer, ApiError> {
-    call(client, Command::Redrive { name: name.to_owned(), action, skips_superseded }).await
+    call(client, Command::Redrive { name: name.to_owned(), action, options }).await
 }
 
 /// Starts to erase the rows of these keys from a delivery's table. [`describe`] shows the outcome.

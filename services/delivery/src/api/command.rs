@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use weir_private::Question;
 use weir_private::numbers::PrivateApi;
 
-use super::RedriveAction;
+use super::{RedriveAction, RedriveOptions};
 use crate::settings::Options;
 
 #[derive(Serialize, Deserialize)]
@@ -28,7 +28,8 @@ pub(crate) enum Command {
     Redrive {
         name: String,
         action: RedriveAction,
-        skips_superseded: Option<bool>,
+        #[serde(flatten)]
+        options: RedriveOptions,
     },
     Erase {
         name: String,

@@ -30,5 +30,7 @@ pub use erase::{EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, 
 pub use matching::{MatchCount, Matching, Warning};
 pub use misfit::Misfit;
 pub use pattern::PatternTopic;
-pub use redrive::{FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveState, RedriveStatus};
+pub use redrive::{
+    FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveOptions, RedriveState, RedriveStatus,
+};
 pub use tables::{FileWithDeletes, TableListing, TableVersion};

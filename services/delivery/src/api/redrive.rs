@@ -17,6 +17,18 @@ pub enum RedriveAction {
     Stop,
 }
 
+/// The user's choices.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RedriveOptions {
+    /// Whether a topic or an endpoint goes without the records whose key has a later record.
+    pub skips_superseded: Option<bool>,
+    /// The time from which an appending table also gets the topic's records that it lacks. 0 is the topic's beginning.
+    pub from_topic_ms: Option<i64>,
+    /// Whether it may deliver the keys of an erasure again.
+    pub despite_erasure: bool,
+}
+
 /// The answer to the command.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RedriveAnswer {
@@ -48,9 +60,17 @@ pub struct FoundLetters {
     pub unsigned: u64,
     /// Letters that the delivery has counted, and the topic no longer has.
     pub missing: u64,
+    /// The offsets of the topic that it checks against the table.
+    #[serde(default)]
+    pub topic_offsets: u64,
 }
 
 impl FoundLetters {
+    /// Whether a redrive has nothing to take, and no letter to report.
+    pub fn is_empty(&self) -> bool {
+        matches!(self, Self { letters: 0, unsigned: 0, missing: 0, topic_offsets: 0, is_partial: false, .. })
+    }
+
     /// A sentence for each kind of letter that is not redriven.
     pub fn remarks(&self) -> Vec<String> {
         let unsigned = "Skipped dead letters without this delivery's signature (from an earlier release, delivery or \

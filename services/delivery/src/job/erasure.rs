@@ -21,6 +21,9 @@ pub(crate) struct Erasure {
     /// Whether the hash of one of its keys depends on a spelling that the user has not given.
     #[serde(default)]
     pub(crate) needs_templates: bool,
+    /// The start time of the latest earlier erasure that only the table knows of.
+    #[serde(default)]
+    pub(crate) lost_ms: Option<i64>,
     salt: Uuid,
     /// For each key, the digest of each of its forms.
     digests: Vec<Vec<u128>>,
@@ -51,6 +54,7 @@ impl Erasure {
             round_ms: definition.round_ms,
             cut: None,
             needs_templates: false,
+            lost_ms: None,
             salt,
             digests: digests(salt, keys),
         }
@@ -62,6 +66,12 @@ impl Erasure {
 
     pub(crate) fn load(state: &State, definition: &Definition) -> Result<Option<Self>, Halt> {
         state.get(&Self::key(definition))
+    }
+
+    /// The start time of the latest erasure that a restore has lost. `in_table_ms` is that of the table's latest one.
+    pub(crate) fn lost_ms(known: Option<&Self>, in_table_ms: Option<i64>) -> Option<i64> {
+        let is_unknown = |started_ms: &i64| known.is_none_or(|it| *started_ms > it.status.started_ms);
+        in_table_ms.filter(is_unknown).or(known.and_then(|it| it.lost_ms))
     }
 
     pub(crate) fn is_running(&self) -> bool {

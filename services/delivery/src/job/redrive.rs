@@ -16,7 +16,7 @@ use std::ops::Range;
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::TopicId;
 
-use super::Definition;
+use super::{Definition, Erasure};
 use crate::halt::Halt;
 use crate::state::{State, Transaction};
 
@@ -89,6 +89,12 @@ pub(crate) struct Redrive {
     pub(crate) letters: Option<u64>,
     /// The part of the delivery's count of dead letters that this and earlier redrives cover.
     pub(crate) covered: u64,
+    /// The offsets of the topic whose records it treats as letters.
+    #[serde(default)]
+    pub(crate) rescan: BTreeMap<i32, Range<i64>>,
+    /// The start time of the latest erasure that a user has allowed it to undo.
+    #[serde(default)]
+    pub(crate) despite_erasure_ms: i64,
 }
 
 /// The relation of a letter to a redrive.
@@ -142,12 +148,32 @@ impl Redrive {
             restart: (!is_same_round && !definition.writes_once()).then_some(starts),
             rollback,
             follows_rollback,
+            despite_erasure_ms: self.despite_erasure_ms,
             // A table keeps the positions of the deliveries that have fed it before.
             base: committed.range(..0).map(|(_, position)| *position).fold(self.end(), i64::max),
             span: offsets.values().copied().fold(self.span, i64::max),
             until: Boundary { round: definition.round, offsets },
             ..Self::default()
         }
+    }
+
+    /// The start time of an erasure whose keys it may deliver again, unless a user has allowed that. `in_table_ms` is that
+    /// of the table's latest erasure, and must have been read before `known`.
+    ///
+    /// No erasure keeps its keys. It only marks their letters, and a restore can lose those marks.
+    pub(crate) fn endangered_erasure(
+        &self,
+        definition: &Definition,
+        in_table_ms: Option<i64>,
+        known: Option<&Erasure>,
+    ) -> Option<i64> {
+        let endangered = if self.rescan.is_empty() {
+            // An earlier erasure is that of a deleted delivery, whose letters are unsigned.
+            Erasure::lost_ms(known, in_table_ms).filter(|started_ms| *started_ms > definition.created_ms)
+        } else {
+            in_table_ms.max(known.map(|it| it.status.started_ms))
+        };
+        endangered.filter(|started_ms| *started_ms > self.despite_erasure_ms && !self.partitions.is_empty())
     }
 
     /// The position of an input whose letters are all settled.
@@ -234,6 +260,30 @@ mod tests {
         let rewound = next(&next(&Redrive::default(), 0, 0, &[(0, 2)]), 1, 4, &[(0, 7)]);
         assert_eq!([1, 3, 4, 9].map(|offset| select(&rewound, 0, offset)), [Repeated, Taken, Replayed, Replayed]);
         assert_eq!([4, 7].map(|offset| select(&rewound, 1, offset)), [Taken, Uncommitted]);
+    }
+
+    #[test]
+    fn it_endangers_an_erasure_that_a_restore_has_lost_and_with_a_rescan_any() {
+        let definition = Definition::sample("a", "b");
+        let letters = Redrive { partitions: [0].into(), ..Redrive::default() };
+        let rescan = Redrive { rescan: [(0, 0..9)].into(), ..letters.clone() };
+        let allowed = Redrive { despite_erasure_ms: 7, ..letters.clone() };
+        let known = Erasure::new(None, &definition, &[], 5);
+        let mut later = Erasure::new(Some(&known), &definition, &[], 9);
+        later.lost_ms = Erasure::lost_ms(Some(&known), Some(7));
+        for (in_table_ms, known, expected) in [
+            (None, None, [None, None, None]),
+            (Some(5), Some(&known), [None, Some(5), None]),
+            (Some(7), None, [Some(7), Some(7), None]),
+            (Some(8), Some(&known), [Some(8), Some(8), Some(8)]),
+            (Some(9), Some(&later), [Some(7), Some(9), None]),
+        ] {
+            assert_eq!(
+                [&letters, &rescan, &allowed].map(|it| it.endangered_erasure(&definition, in_table_ms, known)),
+                expected
+            );
+            assert_eq!(Redrive::default().endangered_erasure(&definition, in_table_ms, known), None);
+        }
     }
 
     #[test]

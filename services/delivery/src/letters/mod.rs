@@ -36,12 +36,11 @@ pub(crate) use self::letter::{Letter, Restored, detached, restore};
 pub(crate) use self::signer::Signer;
 use crate::halt::Halt;
 use crate::job::{Definition, Fate, Job, Progress};
+use crate::memory::MAX_RECORD_BYTES;
 use crate::position::partition_of;
 use crate::settings::Target;
 use crate::state::Transaction;
 
-/// The largest record that a delivery reads, uncompressed. A new topic of letters takes it.
-pub(crate) const MAX_RECORD_BYTES: usize = 64 << 20;
 /// Room for the headers of a letter, and for the smaller letters in its batch.
 pub(crate) const SPARE_BYTES: usize = 1 << 20;
 /// Most letters that are encoded at once.

@@ -102,9 +102,7 @@ impl Session {
             Command::Pause { name } => encode(self.set_paused(&name, true).await),
             Command::Resume { name } => encode(self.set_paused(&name, false).await),
             Command::Delete { name, purge } => encode(self.delete(&name, purge).await),
-            Command::Redrive { name, action, skips_superseded } => {
-                encode(self.redrive(&name, action, skips_superseded).await)
-            }
+            Command::Redrive { name, action, options } => encode(self.redrive(&name, action, options).await),
             Command::Erase { name, keys } => encode(self.erase(&name, &keys).await),
             Command::List => encode(self.list().await),
             Command::Describe { name } => encode(self.describe(&name).await),

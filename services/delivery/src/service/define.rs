@@ -102,7 +102,7 @@ impl Session {
         let must_not_repeat = is_restored || (keeps_offsets && old.writes_once());
         let mut start_notes = Vec::new();
         if keeps_offsets {
-            let delivered = targets::delivered(&self.node, &old, &settings).await?;
+            let delivered = targets::contents(&self.node, &old, &settings).await?.positions;
             if must_not_repeat {
                 let note = restart::fit(&self.patient_client(), &old, delivered.clone(), &mut new).await;
                 start_notes.extend(note.map_err(invalid)?);

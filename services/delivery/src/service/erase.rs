@@ -38,6 +38,7 @@ impl Session {
         let needs_templates = settings.hashes_written_keys()
             && !known.has_only_plain_keys()
             && !keys.iter().all(|key| has_one_spelling(key));
+        let in_table_ms = targets::contents(&self.node, &definition, &settings).await?.erasure_ms;
         let mut mask = settings.mask;
         let is_of_key = |path: &String| matches!(path.split('.').next(), Some("key" | "_key"));
         if definition.options.0.get("omit").is_some_and(|paths| paths.iter().any(is_of_key)) {
@@ -57,6 +58,7 @@ impl Session {
         }
         let mut erasure = Erasure::new(previous.as_ref(), &definition, &forms, now_ms());
         erasure.needs_templates = needs_templates;
+        erasure.lost_ms = Erasure::lost_ms(previous.as_ref(), in_table_ms);
         // A running redrive has chosen its letters already.
         let redrive = Redrive::load(&self.node.state, &definition)?;
         if Fates::load(&self.node.state, &definition)?.state_of(&redrive) == RedriveState::Running {

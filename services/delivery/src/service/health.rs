@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use weir_admin::finding::counted;
 use weir_admin::text::quantity::{duration, rough_duration};
 use weir_client::host::{DeliveryFigures, DeliveryState};
 use weir_private::troubles::{Facts, Severity, Trouble};
@@ -74,6 +75,25 @@ pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &F
         next: format!(
             "`weir consume {dead_letters} --from 1d -e --show headers` shows their causes; fix those, and run {redrive}"
         ),
+    })
+}
+
+/// A problem if a restore has lost dead letters that no redrive has reported yet.
+pub(super) fn of_lost_letters(definition: &Definition, count: u64) -> Option<Trouble> {
+    let Definition { name, topic, .. } = definition;
+    (count > 0).then(|| Trouble {
+        facts: Facts::default(),
+        severity: Severity::Problem,
+        what: format!("delivery {name} lacks {} after a restore", counted(count as usize, "dead letter")),
+        effect: format!("Its target may lack those records of topic {topic}."),
+        next: if definition.appends_rows() {
+            format!("`weir delivery redrive {name} --from-topic beginning` delivers those that the topic still has")
+        } else {
+            format!(
+                "write the records again, as a new snapshot of Debezium does, or deliver the topic to a new target; \
+                 `weir delivery redrive {name}` ends this report"
+            )
+        },
     })
 }
 

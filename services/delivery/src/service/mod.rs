@@ -16,6 +16,7 @@
 //! | `mask_rules`, `mask_check` | the masks that are refused or warned of; their trial on schemas and records |
 //! | `column_check` | the trial of `--column` on records |
 //! | `commands`, `define`, `delete` | the commands and their rights; `create` and `alter`; `delete` |
+//! | `census` | the dead letters that await a redrive, and those that are missing |
 //! | `redrive`, `erase` | the commands of these names |
 //! | `patterns` | a delivery for each topic that matches a pattern |
 //!
@@ -24,6 +25,7 @@
 
 mod attempts;
 mod board;
+mod census;
 mod column_check;
 mod commands;
 mod define;

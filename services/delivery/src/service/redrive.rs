@@ -4,16 +4,14 @@
 
 use weir_private::Refused;
 use weir_protocol::acl::Operation;
-use weir_protocol::clock::now_ms;
 
+use super::census::{self, Census};
 use super::commands::{Session, invalid, overtaken, replace};
 use super::targets;
-use crate::api::{FoundLetters, RedriveAction, RedriveAnswer, RedriveState, RedriveStatus};
-use crate::job::{Definition, Erasure, Fates, Progress, Redrive};
-use crate::letters::Journal;
+use crate::api::{FoundLetters, RedriveAction, RedriveAnswer, RedriveOptions, RedriveState, RedriveStatus};
+use crate::job::{Definition, Erasure, Fates, LostLetters, Progress, Redrive};
 use crate::settings::{Settings, Target};
 use crate::source::{self, ErasedLetters};
-use crate::tables;
 
 const UNDECIDED: &str = "some dead letters have, or may have, a later record of their key, and Weir cannot tell what the \
                          endpoint does with keys: give --skip-superseded if it keeps the newest state of each key, or \
@@ -27,13 +25,13 @@ struct Plan {
 }
 
 impl Session {
-    /// `choice` is the user's word on whether superseded letters are skipped.
     pub(super) async fn redrive(
         &self,
         name: &str,
         action: RedriveAction,
-        choice: Option<bool>,
+        options: RedriveOptions,
     ) -> Result<RedriveAnswer, Refused> {
+        let choice = options.skips_superseded;
         let definition = self.find(name).await?;
         self.need(Operation::Read, &definition.topic)?;
         self.need(Operation::Read, &definition.dead_letters)?;
@@ -47,10 +45,19 @@ impl Session {
             let cause = "only a topic, an endpoint or a function takes --include-superseded or --skip-superseded";
             return Err(invalid(format!("{cause}: leave it out")));
         }
+        if options.from_topic_ms.is_some() && !definition.appends_rows() {
+            let cause = "only an appending table can tell which records it lacks, as --from-topic needs";
+            return Err(invalid(format!("{cause}: deliver the topic to a new target instead")));
+        }
+        if options.from_topic_ms.is_some() && !is_finished && latest.rescan.is_empty() {
+            return Err(invalid(
+                "a redrive without --from-topic is unfinished: finish it without that option first".to_owned(),
+            ));
+        }
         let unplanned = |redrive| Plan { redrive, found: None, notes: Vec::new() };
-        let Plan { redrive: new, found, mut notes } = match action {
+        let Plan { redrive: mut new, found, mut notes } = match action {
             RedriveAction::Start | RedriveAction::DryRun if is_finished => {
-                self.plan(&definition, &latest, action, choice).await?
+                self.plan(&definition, &latest, action, options).await?
             }
             RedriveAction::Start => {
                 let skips_superseded = choice.unwrap_or(latest.skips_superseded);
@@ -59,12 +66,17 @@ impl Session {
             RedriveAction::Stop if !is_finished => unplanned(Redrive { is_stopped: true, ..latest.clone() }),
             RedriveAction::Stop | RedriveAction::DryRun => unplanned(latest.clone()),
         };
+        if action != RedriveAction::Stop {
+            let is_allowed = options.despite_erasure || action == RedriveAction::DryRun;
+            notes.extend(self.check_erasures(&definition, &mut new, is_allowed).await?);
+        }
         if action == RedriveAction::DryRun {
             let redrive = status(&latest, &fates).filter(|_| !is_finished);
             return Ok(RedriveAnswer { redrive, found, notes });
         }
+        let has_lost_letters = LostLetters::load(&self.node.state, &definition)?.unreported(&latest) > 0;
         // A redrive with nothing to take or to leave behind would only hide the outcome of the last one.
-        if let Some(FoundLetters { letters: 0, repeated: 0, unsigned: 0, missing: 0, is_partial: false, .. }) = found {
+        if found.as_ref().is_some_and(|found| found.is_empty() && found.repeated == 0) && !has_lost_letters {
             return Ok(RedriveAnswer { redrive: None, found, notes });
         }
         if new != latest {
@@ -78,41 +90,19 @@ impl Session {
         definition: &Definition,
         previous: &Redrive,
         action: RedriveAction,
-        choice: Option<bool>,
+        options: RedriveOptions,
     ) -> Result<Plan, Refused> {
         let settings = definition.settings(&*self.node.host)?;
-        if matches!(settings.target, Target::Table(_)) {
-            // After a restore, only the table knows of the letters that were lost.
-            tables::store_totals(&self.node, definition, &settings).await?;
-        }
-        // A letter is written before it is committed, and committed before it is counted. So they are read in reverse.
-        let totals = Progress::load(&self.node.state, definition)?.counts;
-        let fates = Fates::load(&self.node.state, definition)?;
-        let rollback = targets::last_rollback(&self.node, &settings).await?;
-        let committed = targets::delivered(&self.node, definition, &settings).await?;
-        let committed = committed.into_iter().map(|(input, position)| (input, position.offset)).collect();
-        let mut redrive = previous.next(definition, &committed, rollback, now_ms());
-        redrive.void = Journal::void(&self.node.state, definition, &committed)?;
-        // Any client may have written an unsigned letter. Only a table can keep it from doubling a record.
-        redrive.takes_unsigned = definition.appends_rows()
-            && totals.dead_letters > fates.signed
-            && Erasure::load(&self.node.state, definition)?.is_none();
-        redrive.covered = totals.dead_letters - fates.unusable(definition, totals);
-        if redrive.follows_rollback {
-            // The delivery has counted letters twice, so all that it has counted so far is covered.
-            tables::store_totals(&self.node, definition, &settings).await?;
-            redrive.covered = Progress::load(&self.node.state, definition)?.counts.dead_letters;
-        }
-        let mut found = source::count_letters(&self.node, definition, previous, &mut redrive).await?;
-        if !redrive.follows_rollback {
-            if !found.is_partial {
-                let present = found.letters + found.repeated + found.unsigned;
-                found.missing = fates.awaiting(previous, definition, totals).saturating_sub(present);
+        let Census { mut redrive, mut found } = census::take(&self.node, definition, &settings, previous).await?;
+        if let Some(since_ms) = options.from_topic_ms {
+            found.topic_offsets =
+                source::add_rescan(&self.node, definition, &*self.caller, since_ms, &mut redrive).await?;
+            if found.topic_offsets > 0 {
+                // Each rescan undoes an erasure anew.
+                redrive.despite_erasure_ms = 0;
             }
-            let first_failures = found.letters.saturating_sub(fates.counts.failed);
-            redrive.covered = redrive.covered.max(previous.covered + first_failures);
         }
-
+        let choice = options.skips_superseded;
         let skips = match choice.or(settings.target.keeps_state_by_key()) {
             None if !redrive.partitions.is_empty() => self.skips_by_compaction(definition, &settings).await?,
             known => known.or(Some(false)),
@@ -142,6 +132,36 @@ impl Session {
             _ => None,
         };
         Ok(Plan { redrive, found: Some(found), notes: Vec::from_iter(note) })
+    }
+
+    /// Refuses a redrive that may deliver erased keys again, unless that `is_allowed`. Returns a warning.
+    async fn check_erasures(
+        &self,
+        definition: &Definition,
+        redrive: &mut Redrive,
+        is_allowed: bool,
+    ) -> Result<Option<String>, Refused> {
+        let in_table_ms =
+            targets::contents(&self.node, definition, &definition.settings(&*self.node.host)?).await?.erasure_ms;
+        let known = Erasure::load(&self.node.state, definition)?;
+        let Some(started_ms) = redrive.endangered_erasure(definition, in_table_ms, known.as_ref()) else {
+            return Ok(None);
+        };
+        let (cause, erasures) = if redrive.rescan.is_empty() {
+            ("the cluster was restored from a backup that lacks an erasure", "the erasures since that backup")
+        } else {
+            ("the topic may still have their records", "the table's erasures")
+        };
+        if !is_allowed {
+            return Err(invalid(format!(
+                "the redrive may deliver erased keys again, because {cause}: give --despite-erasure, and repeat {erasures} \
+                 afterwards"
+            )));
+        }
+        redrive.despite_erasure_ms = started_ms;
+        Ok(Some(format!(
+            "With --despite-erasure, the redrive may deliver erased keys again, because {cause}. Repeat {erasures} afterwards."
+        )))
     }
 
     /// Whether a topic or an endpoint goes without superseded records. Compaction shows that keys stand for state. A target

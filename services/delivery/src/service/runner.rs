@@ -22,7 +22,7 @@ use weir_protocol::ordered::Ordered;
 use super::attempts::{Attempts, store_instead, store_stop};
 use super::board::{Slot, View};
 use super::member::Member;
-use super::{identity, topic};
+use super::{census, identity, topic};
 use crate::halt::Halt;
 use crate::job::{Definition, Job, Node, Progress};
 use crate::settings::Kind;
@@ -99,6 +99,7 @@ impl Runner {
             tokio::select! {
                 () = next_order => {}
                 () = self.until_resized(definition, count) => {}
+                () = self.count_lost_letters(definition) => {}
                 () = self.keep_table(definition), if count == Some(0) && has_table(definition) => {}
             }
         });
@@ -149,6 +150,18 @@ impl Runner {
             }
             sleep(TOPIC_INTERVAL).await;
         }
+    }
+
+    /// Lets one node count the dead letters once after each restore. Never resolves.
+    async fn count_lost_letters(&self, definition: &Definition) {
+        while census::is_due(&self.node, definition) {
+            if topic::is_first_broker(&self.client, &*self.node.host) {
+                // The job meets the same obstacles, and reports them.
+                let _ = Box::pin(census::count_lost(&self.node, definition)).await;
+            }
+            sleep(TOPIC_INTERVAL).await;
+        }
+        std::future::pending().await
     }
 
     fn show(&self, definition: &Definition, partitions: &BTreeSet<i32>) {

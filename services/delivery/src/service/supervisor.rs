@@ -21,7 +21,7 @@ use super::patterns::{self, Pattern};
 use super::runner::Runner;
 use super::{health, topic};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, Fates, Misfits, NamedCounts, Node, Progress, Redrive};
+use crate::job::{DEFINITIONS, Definition, Fates, LostLetters, Misfits, NamedCounts, Node, Progress, Redrive};
 
 /// Interval at which the holds and the troubles follow the stored progress.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
@@ -107,7 +107,10 @@ impl Supervisor {
                 troubles.extend(health::of_state(definition, &progress, now_ms()));
                 troubles.extend(Misfits::load(&self.node.state, definition)?.trouble(&definition.name, now_ms()));
                 let fates = Fates::load(&self.node.state, definition)?;
-                if !fates.are_settled(&Redrive::load(&self.node.state, definition)?, definition, progress.counts) {
+                let redrive = Redrive::load(&self.node.state, definition)?;
+                let lost = LostLetters::load(&self.node.state, definition)?.unreported(&redrive);
+                troubles.extend(health::of_lost_letters(definition, lost));
+                if !fates.are_settled(&redrive, definition, progress.counts) {
                     troubles.extend(health::of_letters(definition, &progress, &fates, now_ms()));
                 }
                 let counts = NamedCounts::load(&self.node.state, definition)?;

@@ -6,8 +6,8 @@ use futures_util::future::{BoxFuture, FutureExt};
 
 use crate::halt::Halt;
 use crate::job::{Definition, Job, KeyForms, Node, Progress};
-use crate::position::Positions;
 use crate::settings::{Settings, Target};
+use crate::tables::Contents;
 use crate::{files, push, tables, topics};
 
 pub(super) fn run(job: &Arc<Job>) -> BoxFuture<'_, Result<(), Halt>> {
@@ -47,23 +47,11 @@ pub(super) fn notes_on_existing<'a>(
     tables::notes::on_existing(node, definition, settings).boxed()
 }
 
-/// The ends of the records in the target. The stored progress of a table lags behind its commits.
-pub(super) async fn delivered(
-    node: &Arc<Node>,
-    definition: &Definition,
-    settings: &Settings,
-) -> Result<Positions, Halt> {
+/// The stored progress of a table lags behind its commits, so the table itself is asked.
+pub(super) async fn contents(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<Contents, Halt> {
     match settings.target {
-        Target::Table(_) => tables::positions(node, definition, settings).boxed().await,
-        _ => Ok(Progress::load(&node.state, definition)?.positions),
-    }
-}
-
-/// The latest rollback of the target, which only a table can have.
-pub(super) async fn last_rollback(node: &Arc<Node>, settings: &Settings) -> Result<Option<(i64, i64)>, Halt> {
-    match settings.target {
-        Target::Table(_) => tables::last_rollback(node, settings).boxed().await,
-        _ => Ok(None),
+        Target::Table(_) => tables::contents(node, definition, settings).boxed().await,
+        _ => Ok(Contents { positions: Progress::load(&node.state, definition)?.positions, ..Contents::default() }),
     }
 }
 

@@ -53,7 +53,7 @@ use self::cursor::Cursor;
 use self::leaders::{Leaders, SILENCE, next_done};
 use self::piece::Piece;
 use self::replay::Replay;
-pub(crate) use self::replay::{ErasedLetters, count_letters, preview};
+pub(crate) use self::replay::{ErasedLetters, add_rescan, count_letters, preview};
 pub(crate) use self::sample::{Sample, Sampler, ends_with_letters};
 use self::sieve::Sieve;
 use self::written::Written;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use weir_admin::failure::reason;
+use weir_client::host::Caller;
 use weir_client::{Client, ClientError, FetchBounds, FetchPosition, Isolation, OffsetSpec};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
@@ -14,15 +15,13 @@ use weir_protocol::ids::{TopicId, TopicPartition};
 use super::chunk::Chunk;
 use super::piece::{CHUNK_BYTES, Piece, Room};
 use crate::halt::Halt;
-use crate::job::{Node, Offsets};
-use crate::letters::{MAX_RECORD_BYTES, SPARE_BYTES};
+use crate::job::{Definition, Node, Offsets};
+use crate::letters::SPARE_BYTES;
 use crate::position::Position;
 
 /// Attempts at one step. With [`PAUSE`] they outlast the election of a leader, and the news of a new topic.
 const MAX_ATTEMPTS: usize = 15;
 const PAUSE: Duration = Duration::from_millis(200);
-/// The size up to which a record is read under any budget.
-const LEAST_RECORD_BYTES: usize = 8 << 20;
 
 /// A topic with the offsets that it had when it was opened.
 pub(super) struct Log {
@@ -38,6 +37,19 @@ impl Log {
     /// Opens a dead-letter topic with the node's rights: its reader uses only the letters that the delivery has signed.
     pub(super) async fn of_letters(node: &Arc<Node>, topic: &str, id: Option<TopicId>) -> Result<Option<Self>, Halt> {
         Self::open(node, Client::new(node.host.own_client()), topic, id, Isolation::ReadUncommitted).await
+    }
+
+    /// Opens the topic of a delivery, with the rights of `caller`.
+    pub(super) async fn of_delivery(
+        node: &Arc<Node>,
+        definition: &Definition,
+        caller: &dyn Caller,
+    ) -> Result<Self, Halt> {
+        let Definition { name, topic, topic_id, .. } = definition;
+        let log =
+            Self::open(node, Client::new(caller.client()), topic, Some(*topic_id), Isolation::ReadCommitted).await?;
+        let next = format!("deliver a new topic of that name with `weir delivery alter {name} --from beginning`");
+        log.ok_or_else(|| Halt::wait(format!("topic {topic} was deleted"), next))
     }
 
     /// `None` if there is no such topic for a while, or none with the `id` that is given.
@@ -122,7 +134,7 @@ impl Log {
 
     async fn unpack(&self, mut piece: Piece) -> Result<(Chunk, Piece), Halt> {
         let memory = &self.node.memory;
-        let record_bytes = memory.work_bytes().clamp(LEAST_RECORD_BYTES, MAX_RECORD_BYTES) + SPARE_BYTES;
+        let record_bytes = memory.record_bytes() + SPARE_BYTES;
         let mut room = Room { batch_bytes: 2 * CHUNK_BYTES, record_bytes, streams: false };
         loop {
             let _window = if room.streams { Some(memory.reserve(record_bytes).await) } else { None };

@@ -16,14 +16,12 @@ use super::reader::Reader;
 use super::selection::select;
 use crate::halt::Halt;
 use crate::job::{Event, Job};
-use crate::letters::{Letter, MAX_RECORD_BYTES, detached};
+use crate::letters::{Letter, detached};
 
 /// Most bytes that are unpacked or filtered without a change of thread.
 const INLINE_BYTES: usize = 64 << 10;
 /// The largest chunk of several records.
 const MAX_CHUNK_BYTES: usize = 8 << 20;
-/// The size up to which a record is read under any budget.
-const LEAST_RECORD_BYTES: usize = 8 << 20;
 
 pub(super) struct Sieve {
     job: Arc<Job>,
@@ -75,7 +73,7 @@ impl Sieve {
 
     async fn unpack(&self, mut piece: Piece) -> Result<(Chunk, Piece), RecordError> {
         let node = &self.job.node;
-        let record_bytes = node.memory.work_bytes().clamp(LEAST_RECORD_BYTES, MAX_RECORD_BYTES);
+        let record_bytes = node.memory.record_bytes();
         let mut room = Room { batch_bytes: INLINE_BYTES, record_bytes, streams: false };
         if piece.size_bytes() <= INLINE_BYTES
             && let Some(chunk) = piece.unpack(room)?

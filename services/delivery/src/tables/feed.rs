@@ -17,7 +17,7 @@ use super::pace::Pace;
 use super::screen::screen;
 use super::table::{Outcome, Table};
 use crate::halt::Halt;
-use crate::job::{Counts, NamedCounts, of_partitions};
+use crate::job::{Counts, Erasure, NamedCounts, of_partitions};
 use crate::letters::Letters;
 use crate::position::Positions;
 use crate::source::{Chunk, Source};
@@ -34,6 +34,15 @@ type Turn<'a> = (Buffer, SemaphorePermit<'a>);
 /// Returns when the job ends, or when the table's offsets are no longer those that it reads from.
 pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
     let (job, ledger) = (&table.job, table.head().await?.ledger);
+    if let Some(redrive) = &job.redrive {
+        // A restore can bring back a redrive that had been stopped for an erasure.
+        let known = Erasure::load(&job.node.state, &job.definition)?;
+        if redrive.endangered_erasure(&job.definition, ledger.erasure_ms(), known.as_ref()).is_some() {
+            let command = format!("weir delivery redrive {}", job.definition.name);
+            let next = format!("run `{command} --stop`, or `{command} --despite-erasure` and then repeat the erasure");
+            return Err(Halt::wait("the redrive may deliver erased keys again", next));
+        }
+    }
     let positions = job.inputs.iter().map(|&input| (input, ledger.position(input))).into_map();
     job.note_table_totals(ledger.totals);
     job.advance(&positions, Counts::default());

@@ -35,7 +35,7 @@ pub(super) struct Ledger {
     /// Absent in a table that appends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) mirror: Option<MirrorState>,
-    /// The start time of the latest erasure, and the rows that it has removed. Only its report depends on it.
+    /// The start time of the latest erasure, and the rows that it has removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) erased: Option<(i64, u64)>,
     /// The sequence number after which its delivery's commits were added up, and their totals. A rollback keeps them.
@@ -181,6 +181,10 @@ impl Ledger {
 
     pub(super) fn count(&mut self, counts: Counts) {
         self.totals.get_or_insert((self.sequence, Counts::default())).1 += counts;
+    }
+
+    pub(super) fn erasure_ms(&self) -> Option<i64> {
+        self.erased.map(|(started_ms, _)| started_ms)
     }
 
     pub(super) fn rows_erased_by(&self, started_ms: i64) -> u64 {

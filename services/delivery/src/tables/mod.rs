@@ -10,7 +10,7 @@
 //! | `claim` | a delivery's right to a table, and the table's creation |
 //! | `layout` | a table's partitions, and the checks of a table that a user has made |
 //! | `notes` | the remarks of `create` and `alter` |
-//! | `positions` | a table's offsets and its latest rollback, for a new start or a redrive |
+//! | `positions` | a table's offsets, and its latest rollback and erasure, for a new start or a redrive |
 //! | `screen` | the records of a redrive that the table must not get |
 //! | `projection`, `rewrite` | a few columns of a file; data files as one new file, without some of their rows |
 //! | `mirror` | the commits and rewrites of a table that has the current row of each key |
@@ -44,7 +44,7 @@ use std::sync::Arc;
 
 pub(crate) use self::buffer::new_rows;
 pub(crate) use self::listing::{listing, names};
-pub(crate) use self::positions::{last_rollback, positions, store_totals};
+pub(crate) use self::positions::{Contents, contents, store_totals};
 pub(crate) use self::purge::purge;
 pub(crate) use self::register::{location, uuid};
 use crate::halt::Halt;

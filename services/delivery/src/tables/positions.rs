@@ -1,4 +1,4 @@
-//! The offsets at which a table ends, its totals and its latest rollback, as its catalog tells them.
+//! The offsets at which a table ends, its totals, and its latest rollback and erasure, as its catalog tells them.
 
 use std::sync::Arc;
 
@@ -20,20 +20,24 @@ pub(crate) async fn store_totals(node: &Arc<Node>, definition: &Definition, sett
     node.state.update(|transaction| news.store(transaction, definition)).await
 }
 
-/// See [`Ledger::rollback`].
-pub(crate) async fn last_rollback(node: &Arc<Node>, settings: &Settings) -> Result<Option<(i64, i64)>, Halt> {
-    let loaded = catalog_of(node, settings)?.load().await?;
-    Ok(loaded.and_then(|loaded| Ledger::of(&loaded.metadata).ok()?.rollback))
+/// The extent of a target, and the changes that no delivery has made.
+#[derive(Default)]
+pub(crate) struct Contents {
+    /// The ends of its records. Empty if a table has nothing of the delivery's topic.
+    pub(crate) positions: Positions,
+    /// See [`Ledger::rollback`].
+    pub(crate) rollback: Option<(i64, i64)>,
+    /// The start time of its latest erasure.
+    pub(crate) erasure_ms: Option<i64>,
 }
 
-/// Empty if the table has nothing of the topic of `definition`.
-pub(crate) async fn positions(
-    node: &Arc<Node>,
-    definition: &Definition,
-    settings: &Settings,
-) -> Result<Positions, Halt> {
-    let Some(loaded) = catalog_of(node, settings)?.load().await? else { return Ok(Positions::new()) };
+pub(crate) async fn contents(node: &Arc<Node>, definition: &Definition, settings: &Settings) -> Result<Contents, Halt> {
+    let Some(loaded) = catalog_of(node, settings)?.load().await? else { return Ok(Contents::default()) };
     let ledger =
         Ledger::of(&loaded.metadata).map_err(|cause| refusal(table_of(settings), &cause.to_string(), OTHER_NAME))?;
-    Ok(if ledger.topic_id == definition.topic_id { ledger.positions } else { Positions::new() })
+    Ok(Contents {
+        rollback: ledger.rollback,
+        erasure_ms: ledger.erasure_ms(),
+        positions: if ledger.topic_id == definition.topic_id { ledger.positions } else { Positions::new() },
+    })
 }

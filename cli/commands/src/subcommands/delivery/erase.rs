@@ -2,19 +2,18 @@
 
 use std::fs::File;
 use std::io::{self, Read};
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
-use tokio::time::{sleep, timeout};
 use weir_admin::finding::counted;
 use weir_admin::text::quantity;
-use weir_client::{Client, utf16};
+use weir_client::utf16;
 use weir_delivery::api::{
-    self, ApiError, EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, MAX_ERASED_KEYS, Status,
+    self, Description, EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, MAX_ERASED_KEYS,
 };
-use weir_protocol::error_code::ErrorCode;
 
-use super::shown;
+use super::watch::watch;
 use crate::admin::deliveries::failed;
 use crate::connection::{ClusterOptions, candidates};
 use crate::error::{CommandError, Failure};
@@ -22,7 +21,6 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 
-const POLL: Duration = Duration::from_millis(250);
 /// The keys with their line breaks.
 const MAX_FILE_BYTES: usize = MAX_ERASED_KEY_BYTES + 2 * MAX_ERASED_KEYS;
 
@@ -86,7 +84,7 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
     let failure = |error| failed(format!("erase rows of delivery {name}"), error);
     let EraseAnswer { mut erasure, notes } = api::erase(client, &name, keys.clone()).await.map_err(failure)?;
     if !wait.is_zero() {
-        timeout(wait, watch(client, &name, &mut erasure)).await.unwrap_or(Ok(())).map_err(failure)?;
+        watch(client, &name, wait, |delivery| follow(&mut erasure, delivery)).await.map_err(failure)?;
     }
     let has_ended = erasure.state != ErasureState::Running;
     let unmatched: Vec<_> =
@@ -138,28 +136,13 @@ fn keys_in(bytes: &[u8]) -> Result<Vec<String>, String> {
     Ok(keys)
 }
 
-/// Keeps `latest` up to date for as long as the erasure can go on without a command, and tells each new obstacle.
-async fn watch(client: &Client, name: &str, latest: &mut ErasureStatus) -> Result<(), ApiError> {
-    let mut told = Vec::new();
-    while latest.state == ErasureState::Running {
-        sleep(POLL).await;
-        let delivery = match api::describe(client, name).await {
-            Ok(delivery) => delivery,
-            Err(ApiError::Refused(refused)) if refused.code == ErrorCode::ResourceNotFound => {
-                return Err(ApiError::Refused(refused));
-            }
-            Err(_) => continue,
-        };
-        shown::tell_new_obstacles(&delivery, &mut told);
-        match delivery.erasure {
-            Some(erasure) if erasure.number == latest.number => *latest = erasure,
-            // The outcome of a later erasure says nothing about these keys.
-            Some(erasure) if erasure.number > latest.number => break,
-            _ => {}
-        }
-        if matches!(delivery.status, Status::Paused | Status::Stopped) {
-            break;
-        }
+/// Keeps `latest` up to date while it runs.
+fn follow(latest: &mut ErasureStatus, delivery: Description) -> ControlFlow<()> {
+    match delivery.erasure {
+        Some(erasure) if erasure.number == latest.number => *latest = erasure,
+        // The outcome of a later erasure says nothing about these keys.
+        Some(erasure) if erasure.number > latest.number => return ControlFlow::Break(()),
+        _ => {}
     }
-    Ok(())
+    if latest.state == ErasureState::Running { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
 }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `flags` | the options of `create` and `alter`, made from the deliveries' table |
 //! | `shown` | a delivery and its changes as text and as JSON |
+//! | `watch` | the wait for a redrive or an erasure |
 //! | `pattern` | the topics of a pattern |
 //! | `create`, `list`, `describe`, `alter`, `redrive`, `erase`, `delete` | one action each |
 
@@ -17,6 +18,7 @@ mod list;
 mod pattern;
 mod redrive;
 mod shown;
+mod watch;
 
 use clap::{Args, Subcommand};
 use weir_delivery::api;

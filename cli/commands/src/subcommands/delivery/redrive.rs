@@ -1,25 +1,24 @@
 //! `weir delivery redrive`. The nodes do the work, so the redrive goes on if the command is interrupted.
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use clap::Args;
-use tokio::time::{sleep, timeout};
 use weir_admin::finding::counted;
+use weir_admin::log_position::LogPosition;
 use weir_admin::text::quantity;
 use weir_client::Client;
 use weir_delivery::api::{
-    self, ApiError, FoundLetters, RedriveAction, RedriveAnswer, RedriveState, RedriveStatus, Status,
+    self, Description, FoundLetters, RedriveAction, RedriveAnswer, RedriveOptions, RedriveState, RedriveStatus,
 };
-use weir_protocol::error_code::ErrorCode;
 
 use super::shown;
+use super::watch::watch;
 use crate::admin::deliveries::failed;
 use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format};
-
-const POLL: Duration = Duration::from_millis(250);
 
 /// Deliver a delivery's dead letters again, to its target alone.
 #[derive(Debug, Args)]
@@ -40,6 +39,12 @@ pub(super) struct Arguments {
     /// Skip those records, so that no key goes back to an earlier state. The default with a compacted topic.
     #[arg(long, conflicts_with_all = ["stop", "include_superseded"])]
     skip_superseded: bool,
+    /// Also give an appending table the topic's records that it lacks, from `beginning`, a time, or an age such as 2h.
+    #[arg(long, value_name = "TIME", conflicts_with = "stop", value_parser = start_time)]
+    from_topic: Option<i64>,
+    /// Go on although erased keys may be delivered again. Repeat the erasure afterwards.
+    #[arg(long, conflicts_with = "stop")]
+    despite_erasure: bool,
     /// Longest wait for the outcome. With 0s, only start the redrive.
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = quantity::duration)]
     wait: Duration,
@@ -69,7 +74,7 @@ impl Failure for RedriveError {
                  failed again"
             ),
             Self::Missing { .. } => {
-                "a new delivery to a new target gets the records that the topic still has".to_owned()
+                "an appending table gets the records that the topic still has with --from-topic, and so does a new target".to_owned()
             }
             Self::Unsigned { .. } => {
                 "`weir topic redrive` appends all letters to the source topic without that check, so \
@@ -96,7 +101,8 @@ pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -
 }
 
 async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Result<(), CommandError> {
-    let Arguments { name, dry_run, stop, include_superseded, skip_superseded, wait } = arguments;
+    let Arguments { name, dry_run, stop, include_superseded, skip_superseded, from_topic, despite_erasure, wait } =
+        arguments;
     let action = if dry_run {
         RedriveAction::DryRun
     } else if stop {
@@ -105,13 +111,14 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
         RedriveAction::Start
     };
     let failure = |error| failed(format!("redrive delivery {name}"), error);
-    let choice = (include_superseded || skip_superseded).then_some(skip_superseded);
+    let skips_superseded = (include_superseded || skip_superseded).then_some(skip_superseded);
+    let options = RedriveOptions { skips_superseded, from_topic_ms: from_topic, despite_erasure };
     let RedriveAnswer { mut redrive, found, notes } =
-        api::redrive(client, &name, action, choice).await.map_err(failure)?;
+        api::redrive(client, &name, action, options).await.map_err(failure)?;
     found.iter().flat_map(FoundLetters::remarks).chain(notes).for_each(|note| output::remark(&note));
     let waits = action == RedriveAction::Start && !wait.is_zero();
-    if let Some(redrive) = redrive.as_mut().filter(|_| waits) {
-        timeout(wait, watch(client, &name, redrive)).await.unwrap_or(Ok(())).map_err(failure)?;
+    if let Some(redrive) = redrive.as_mut().filter(|it| waits && it.state == RedriveState::Running) {
+        watch(client, &name, wait, |delivery| follow(redrive, delivery)).await.map_err(failure)?;
     }
     match (format, &redrive, &found) {
         (Format::Json, ..) => {
@@ -119,7 +126,7 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
             output::print_json(&shown)?;
         }
         (_, _, Some(found)) if dry_run => output::print(&preview(found))?,
-        (_, _, Some(FoundLetters { letters: 0, unsigned: 0, missing: 0, is_partial: false, .. })) => {
+        (_, _, Some(found)) if found.is_empty() => {
             output::print(&format!("delivery {name} has no dead letters to redrive"))?;
         }
         (_, Some(redrive), _) => output::print(&shown::redrive(redrive))?,
@@ -129,7 +136,9 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
     match counts.failed + counts.unverifiable + counts.unavailable {
         _ if state != RedriveState::Finished => Err(RedriveError::Unfinished { name }.into()),
         0 => match found {
-            Some(FoundLetters { missing: count @ 1.., .. }) => Err(RedriveError::Missing { count }.into()),
+            Some(found) if let count @ 1.. = unrecovered(&found, counts.delivered) => {
+                Err(RedriveError::Missing { count }.into())
+            }
             Some(FoundLetters { unsigned: count @ 1.., .. }) => Err(RedriveError::Unsigned { count }.into()),
             _ => Ok(()),
         },
@@ -137,27 +146,26 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
     }
 }
 
-/// Keeps `latest` up to date for as long as the redrive can go on without a command, and tells each new obstacle.
-async fn watch(client: &Client, name: &str, latest: &mut RedriveStatus) -> Result<(), ApiError> {
-    let mut told = Vec::new();
-    while latest.state == RedriveState::Running {
-        sleep(POLL).await;
-        let delivery = match api::describe(client, name).await {
-            Ok(delivery) => delivery,
-            Err(ApiError::Refused(refused)) if refused.code == ErrorCode::ResourceNotFound => {
-                return Err(ApiError::Refused(refused));
-            }
-            Err(_) => continue,
-        };
-        shown::tell_new_obstacles(&delivery, &mut told);
-        if let Some(redrive) = delivery.redrive.filter(|redrive| redrive.number >= latest.number) {
-            *latest = redrive;
-        }
-        if matches!(delivery.status, Status::Paused | Status::Stopped) {
-            break;
-        }
+/// Keeps `latest` up to date while it runs.
+fn follow(latest: &mut RedriveStatus, delivery: Description) -> ControlFlow<()> {
+    if let Some(redrive) = delivery.redrive.filter(|redrive| redrive.number >= latest.number) {
+        *latest = redrive;
     }
-    Ok(())
+    if latest.state == RedriveState::Running { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+}
+
+/// The missing letters that the `delivered` records cannot stand for.
+fn unrecovered(found: &FoundLetters, delivered: u64) -> u64 {
+    found.missing.saturating_sub(delivered.saturating_sub(found.letters))
+}
+
+/// Reads the value of --from-topic as a time, with 0 for the beginning.
+fn start_time(text: &str) -> Result<i64, &'static str> {
+    match text.parse() {
+        Ok(LogPosition::Earliest) => Ok(0),
+        Ok(LogPosition::At(time_ms)) => Ok(time_ms),
+        _ => Err("say beginning, a time such as 2026-01-02T03:04:05Z, or how long ago, such as 15m"),
+    }
 }
 
 fn preview(found: &FoundLetters) -> String {
@@ -170,5 +178,11 @@ fn preview(found: &FoundLetters) -> String {
         ),
         None => ", and skip those whose key has a later record, which takes too long to count here".to_owned(),
     };
-    format!("would redrive {bound}{}{skipped}", counted(found.letters as usize, "dead letter"))
+    let rescan = match found.topic_offsets {
+        0 => String::new(),
+        count => {
+            format!(", and check {} of the topic for records that the table lacks", counted(count as usize, "offset"))
+        }
+    };
+    format!("would redrive {bound}{}{skipped}{rescan}", counted(found.letters as usize, "dead letter"))
 }

@@ -1,7 +1,7 @@
 //! Pauses, resumes, redrives and deletes a delivery.
 
 use maud::html;
-use weir_delivery::api::{self, Changed, FoundLetters, RedriveAction, RedriveState};
+use weir_delivery::api::{self, Changed, FoundLetters, RedriveAction, RedriveOptions, RedriveState};
 use weir_delivery::settings::Kind;
 
 use super::{find, form, home, outcome};
@@ -57,7 +57,8 @@ pub(crate) async fn redrive(visit: &Visit) -> Result<Reply, Problem> {
         _ => Plan::new((RedriveAction::Start, None), command),
     };
     let redrive = |(action, skips_superseded)| async move {
-        let answer = api::redrive(visit.client(), name, action, skips_superseded).await?;
+        let options = RedriveOptions { skips_superseded, ..RedriveOptions::default() };
+        let answer = api::redrive(visit.client(), name, action, options).await?;
         let notes = answer.found.iter().flat_map(FoundLetters::remarks).chain(answer.notes).collect();
         Ok(outcome(&Changed { name: name.clone(), is_changed: true, notes }, home(visit)))
     };

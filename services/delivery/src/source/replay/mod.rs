@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `census` | the letters that a new redrive finds |
 //! | `window` | as many of them as fit the memory, checked against the topic |
+//! | `rescan` | the records of the topic that stand in for lost letters |
 //! | `erased` | the letters whose keys were erased from the table |
 //! | `unsigned` | the letters of earlier releases |
 //! | `keys` | the keys of records, as a table decodes them |
@@ -14,6 +15,7 @@
 mod census;
 mod erased;
 mod keys;
+mod rescan;
 mod unsigned;
 mod window;
 
@@ -28,6 +30,7 @@ use weir_table::entry::Entry;
 
 pub(crate) use self::census::{count_letters, preview};
 pub(crate) use self::erased::ErasedLetters;
+pub(crate) use self::rescan::add_rescan;
 use self::window::{Selector, Slot, Window};
 use super::chunk::Chunk;
 use super::cursor::Cursor;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_admin::queues::later::{LaterRecords, Standing};
+use weir_client::OffsetSpec;
 use weir_client::host::Caller;
-use weir_client::{Client, Isolation, OffsetSpec};
 use weir_protocol::records::Record;
 use weir_table::entry::content_bytes;
 
@@ -125,7 +125,28 @@ impl Selector<'_> {
     pub(super) async fn load(&self, from: Offsets, max_bytes: usize) -> Result<Window, Halt> {
         let Self { node, definition, redrive, .. } = *self;
         let mut window = Window { from, ..Window::default() };
-        let Some(log) = Log::of_letters(node, &redrive.topic, Some(redrive.topic_id)).await? else { return Ok(window) };
+        self.add_letters(&mut window, max_bytes).await?;
+        self.confirm_unsigned(&mut window).await?;
+        self.add_rescanned(&mut window, max_bytes).await?;
+        self.follow_pointers(&mut window).await?;
+        let erased = ErasedLetters::load(&node.state, definition)?;
+        for (&(partition, _), slot) in &mut window.slots {
+            if matches!(slot, Slot::Record(record) if erased.has(partition, record)) {
+                *slot = Slot::Skipped(Fate::Removed);
+            }
+        }
+        if redrive.skips_superseded {
+            self.skip_superseded(&mut window).await?;
+        }
+        Ok(window)
+    }
+
+    async fn add_letters(&self, window: &mut Window, max_bytes: usize) -> Result<(), Halt> {
+        let Self { node, definition, redrive, .. } = *self;
+        if redrive.ranges.is_empty() {
+            return Ok(());
+        }
+        let Some(log) = Log::of_letters(node, &redrive.topic, Some(redrive.topic_id)).await? else { return Ok(()) };
         let signer = Signer::load(&node.state, definition)?;
         let mut scan = log.scan(redrive.ranges.clone());
         while let Some(chunk) = scan.next().await? {
@@ -139,18 +160,31 @@ impl Selector<'_> {
                 }
             }
         }
-        self.confirm_unsigned(&mut window).await?;
-        self.follow_pointers(&mut window).await?;
-        let erased = ErasedLetters::load(&node.state, definition)?;
-        for (&(partition, _), slot) in &mut window.slots {
-            if matches!(slot, Slot::Record(record) if erased.has(partition, record)) {
-                *slot = Slot::Skipped(Fate::Removed);
+        Ok(())
+    }
+
+    /// A letter keeps its slot, because a truncated log has another record at its offset.
+    async fn add_rescanned(&self, window: &mut Window, max_bytes: usize) -> Result<(), Halt> {
+        for (&partition, range) in &self.redrive.rescan {
+            let Some(start) = window.from.get(&partition).map(|from| range.start.max(*from)) else { continue };
+            if start >= range.end || !window.covers(partition, start) {
+                continue;
+            }
+            let log = self.open_topic().await?;
+            let mut scan = log.scan([(partition, start..range.end)]);
+            while let Some(chunk) = scan.next().await? {
+                let copies = chunk.entries.into_iter().map(|entry| (entry.record, true));
+                for (record, has_copy) in copies.chain(chunk.letters.into_iter().map(|it| (it.record, false))) {
+                    if matches!(window.slots.get(&(partition, record.offset)), None | Some(Slot::Skipped(_))) {
+                        window.add(Restored { partition, record, has_copy }, true, max_bytes);
+                    }
+                }
+                if !window.covers(partition, chunk.next.offset) {
+                    break;
+                }
             }
         }
-        if redrive.skips_superseded {
-            self.skip_superseded(&mut window).await?;
-        }
-        Ok(window)
+        Ok(())
     }
 
     /// An erasure, which a stopped redrive allows, has not checked the keys of unsigned letters.
@@ -230,11 +264,7 @@ impl Selector<'_> {
     }
 
     async fn open_topic(&self) -> Result<Log, Halt> {
-        let Definition { name, topic, topic_id, .. } = self.definition;
-        let client = Client::new(self.caller.client());
-        let log = Log::open(self.node, client, topic, Some(*topic_id), Isolation::ReadCommitted).await?;
-        let next = format!("deliver a new topic of that name with `weir delivery alter {name} --from beginning`");
-        log.ok_or_else(|| Halt::wait(format!("topic {topic} was deleted"), next))
+        Log::of_delivery(self.node, self.definition, self.caller).await
     }
 }
 

@@ -68,8 +68,25 @@ fn unknown_spellings(table: &Table, erasure: &Erasure) -> Result<Option<String>,
     Ok((erasure.needs_templates && (forms.lacks_templates || may_be_earlier)).then(|| sentence.to_owned()))
 }
 
+/// Enters the erasure in the ledger, also if no row has its keys. After a restore, only the table may know of it.
+async fn enter(table: &Table, started_ms: i64) -> Result<(), Halt> {
+    let _turn = table.rewriting.lock().await;
+    loop {
+        let head = table.head().await?;
+        if head.ledger.erasure_ms() == Some(started_ms) {
+            return Ok(());
+        }
+        let note = |ledger: &mut Ledger| {
+            ledger.erased = Some((started_ms, ledger.rows_erased_by(started_ms)));
+            true
+        };
+        table.commit(&head.metadata, Change::default(), &note).await?;
+    }
+}
+
 /// Returns the cut, and a sentence for each kind of file in it that may still hold the rows.
 async fn make_cut(table: &Table, erasure: &Erasure) -> Result<(i64, Vec<String>), Halt> {
+    enter(table, erasure.status.started_ms).await?;
     let mut eraser = RowEraser::new(table, erasure);
     let mut clean = eraser.run().await?;
     let head = loop {

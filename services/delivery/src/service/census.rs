@@ -1,0 +1,72 @@
+//! Compares the dead letters that a delivery has counted with those that their topic has: for a redrive, and after a restore.
+
+use std::sync::Arc;
+
+use weir_protocol::clock::now_ms;
+
+use super::targets;
+use crate::api::FoundLetters;
+use crate::halt::Halt;
+use crate::job::{Definition, Erasure, Fates, LostLetters, Node, Progress, Redrive};
+use crate::letters::Journal;
+use crate::settings::{Settings, Target};
+use crate::{source, tables};
+
+pub(super) struct Census {
+    /// The redrive that takes the letters.
+    pub(super) redrive: Redrive,
+    pub(super) found: FoundLetters,
+}
+
+/// Counts the letters since the redrive `previous`.
+pub(super) async fn take(
+    node: &Arc<Node>,
+    definition: &Definition,
+    settings: &Settings,
+    previous: &Redrive,
+) -> Result<Census, Halt> {
+    if matches!(settings.target, Target::Table(_)) {
+        // After a restore, only the table knows of the letters that were lost.
+        tables::store_totals(node, definition, settings).await?;
+    }
+    // A letter is written before it is committed, and committed before it is counted. So they are read in reverse.
+    let totals = Progress::load(&node.state, definition)?.counts;
+    let fates = Fates::load(&node.state, definition)?;
+    let contents = targets::contents(node, definition, settings).await?;
+    let committed = contents.positions.into_iter().map(|(input, position)| (input, position.offset)).collect();
+    let mut redrive = previous.next(definition, &committed, contents.rollback, now_ms());
+    redrive.void = Journal::void(&node.state, definition, &committed)?;
+    // Any client may have written an unsigned letter. Only a table can keep it from doubling a record.
+    redrive.takes_unsigned = definition.appends_rows()
+        && totals.dead_letters > fates.signed
+        && Erasure::load(&node.state, definition)?.is_none();
+    redrive.covered = totals.dead_letters - fates.unusable(definition, totals);
+    if redrive.follows_rollback {
+        // The delivery has counted letters twice, so all that it has counted so far is covered.
+        tables::store_totals(node, definition, settings).await?;
+        redrive.covered = Progress::load(&node.state, definition)?.counts.dead_letters;
+    }
+    let mut found = source::count_letters(node, definition, previous, &mut redrive).await?;
+    if !redrive.follows_rollback {
+        if !found.is_partial {
+            let present = found.letters + found.repeated + found.unsigned;
+            found.missing = fates.awaiting(previous, definition, totals).saturating_sub(present);
+        }
+        let first_failures = found.letters.saturating_sub(fates.counts.failed);
+        redrive.covered = redrive.covered.max(previous.covered + first_failures);
+    }
+    Ok(Census { redrive, found })
+}
+
+/// Whether the cluster was restored since the letters were last counted.
+pub(super) fn is_due(node: &Node, definition: &Definition) -> bool {
+    LostLetters::load(&node.state, definition).is_ok_and(|lost| lost.restores < definition.restores)
+}
+
+/// Stores the number of letters that a restore has lost, for `weir health`.
+pub(super) async fn count_lost(node: &Arc<Node>, definition: &Definition) -> Result<(), Halt> {
+    let previous = Redrive::load(&node.state, definition)?;
+    let census = take(node, definition, &definition.settings(&*node.host)?, &previous).await?;
+    let lost = LostLetters { restores: definition.restores, redrive: previous.number, count: census.found.missing };
+    node.state.update(|transaction| lost.store(transaction, definition)).await
+}
