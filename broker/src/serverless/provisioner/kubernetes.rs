@@ -9,8 +9,10 @@
 //! uid, to the same end.
 //!
 //! A set with the update strategy `OnDelete` leaves its restarts to the cluster, which deletes one outdated pod at a time.
-//! The set that its annotation [`RESTART_AFTER`] names, that of the first nodes, is rolled out before.
+//! The set that its annotation [`RESTART_AFTER`] names, that of the first nodes, is rolled out before, by `restarter`.
 
+pub(super) mod restarter;
+mod rollout;
 mod view;
 pub(super) mod zone;
 
@@ -65,11 +67,7 @@ enum Step {
 impl Kubernetes {
     pub(super) fn new(settings: &Settings, customer: &Customer) -> Result<Self, ConfigError> {
         let api = api_server(settings)?;
-        let (key, namespace) = match settings.set(NAMESPACE) {
-            Some(namespace) => (NAMESPACE, Ok(namespace.to_owned())),
-            None => (NAMESPACE_FILE.name(), read_word(settings.text(NAMESPACE_FILE).as_ref())),
-        };
-        let namespace = namespace.and_then(object_name).map_err(|reason| wrong(settings, key, reason))?;
+        let namespace = namespace(settings)?;
         let name = object_name(settings.text(SET).to_owned()).map_err(|reason| wrong(settings, &SET, reason))?;
         Ok(Self {
             api,
@@ -114,8 +112,7 @@ impl Kubernetes {
         if set.spec.ordinals["start"].as_i64().is_some_and(|start| start != 0) {
             return Err(format!("the ordinals of StatefulSet {name} must begin at 0: remove spec.ordinals"));
         }
-        let labels: Vec<_> = set.spec.selector.match_labels.iter().map(|(key, it)| format!("{key}={it}")).collect();
-        let path = format!("/api/v1/namespaces/{namespace}/pods?labelSelector={}", escaped(&labels.join(",")));
+        let path = pods_path(namespace, &set);
         let action = format!("list the pods of {namespace}/{name}");
         let Items { items: pods } = self.send(Method::GET, &path, None, &action).await?.read(&action)?;
         // Without a selector: the set takes a claim by its name, also one that was restored without labels.
@@ -361,6 +358,21 @@ fn api_server(settings: &Settings) -> Result<JsonApi, ConfigError> {
     let url = settings.set(URL).map(str::to_owned).or_else(url_in_cluster);
     let url = url.ok_or_else(|| wrong(settings, URL, "It must be set on a node that does not run in a pod"))?;
     JsonApi::at_url("the Kubernetes API", &url, settings, "serverless.kubernetes")
+}
+
+/// The namespace that the settings name, or else that of this pod.
+fn namespace(settings: &Settings) -> Result<String, ConfigError> {
+    let (key, namespace) = match settings.set(NAMESPACE) {
+        Some(namespace) => (NAMESPACE, Ok(namespace.to_owned())),
+        None => (NAMESPACE_FILE.name(), read_word(settings.text(NAMESPACE_FILE).as_ref())),
+    };
+    namespace.and_then(object_name).map_err(|reason| wrong(settings, key, reason))
+}
+
+/// The path that lists the pods of a set.
+fn pods_path(namespace: &str, set: &StatefulSet) -> String {
+    let labels: Vec<_> = set.spec.selector.match_labels.iter().map(|(key, it)| format!("{key}={it}")).collect();
+    format!("/api/v1/namespaces/{namespace}/pods?labelSelector={}", escaped(&labels.join(",")))
 }
 
 /// The address of the API server, from the variables that Kubernetes gives each pod.

@@ -23,6 +23,7 @@ use weir_private::troubles::Trouble;
 use weir_protocol::ids::BrokerId;
 
 use crate::config::{BrokerConfig, ConfigError, key};
+pub use kubernetes::restarter::restart_outdated_pods;
 pub use kubernetes::zone::{KUBERNETES_NODE, zone_of_kubernetes_node};
 
 /// The outcome of a call. An error is a sentence for the operator, with cause and remedy, and without secrets.

@@ -25,6 +25,7 @@ pub(crate) mod produce;
 mod queue;
 mod quota;
 mod recover_quorum;
+mod restart_pods;
 mod schema;
 mod security;
 pub(crate) mod serve;
@@ -128,6 +129,8 @@ pub(crate) enum Command {
     Bucket(bucket::Arguments),
     /// Restart a metadata quorum whose majority is lost for good.
     RecoverQuorum(recover_quorum::Arguments),
+    #[command(hide = true)]
+    RestartPods(restart_pods::Arguments),
     /// Name clusters, and choose the one that commands talk to.
     #[command(alias = "contexts")]
     Context(context::Arguments),
@@ -166,6 +169,7 @@ pub(crate) fn carry_out(command: Command, new_console: NewConsole) -> Result<(),
         Command::Backup(arguments) => run(backup::run(arguments)),
         Command::Bucket(arguments) => run(bucket::run(arguments)),
         Command::RecoverQuorum(arguments) => recover_quorum::run(&arguments),
+        Command::RestartPods(arguments) => restart_pods::run(&arguments).map_err(CommandError::Serve),
         Command::Context(arguments) => context::run(arguments),
         Command::Completions(arguments) => completions::run(&arguments),
         Command::Man(arguments) => man::run(&arguments, Arguments::command()),

@@ -24,7 +24,7 @@ use crate::serverless::provisioner::strangers::kept_disks;
 pub(super) const OWNER: &str = "weir.cluster.id";
 /// The annotation of a claim of this cluster whose broker the metadata had forgotten. It lasts when the id is used again.
 pub(super) const KEEP: &str = "weir.keep";
-/// The annotation of the set that names another set, whose pods Kubernetes restarts first.
+/// The annotation of the set that names another set, whose pods are restarted first.
 pub(super) const RESTART_AFTER: &str = "weir.restart.after";
 /// The label of a pod that names the template from which it was made.
 const REVISION: &str = "controller-revision-hash";
@@ -45,8 +45,22 @@ impl StatefulSet {
 
     /// Whether all its pods are of its present template, and available.
     pub(super) fn is_rolled_out(&self) -> bool {
-        let Status { updated_replicas, available_replicas, .. } = self.status;
-        self.is_observed() && updated_replicas.min(available_replicas) >= u32::from(self.spec.replicas)
+        self.is_observed() && self.is_available() && self.status.updated_replicas >= u32::from(self.spec.replicas)
+    }
+
+    /// Whether all its pods have been ready for its `minReadySeconds`.
+    pub(super) fn is_available(&self) -> bool {
+        self.status.available_replicas >= u32::from(self.spec.replicas)
+    }
+
+    /// Whether one of its pods was made from another template, and Kubernetes will not replace it.
+    pub(super) fn leaves_outdated(&self, pod: &Metadata) -> bool {
+        let revisions = pod.labels.get(REVISION).zip(self.status.update_revision.as_ref());
+        self.spec.update_strategy["type"] == "OnDelete" && revisions.is_some_and(|(own, wanted)| own != wanted)
+    }
+
+    pub(super) fn pod_name(&self, ordinal: u16) -> String {
+        format!("{}-{ordinal}", self.metadata.name)
     }
 
     pub(super) fn restarts_after(&self) -> Option<&str> {
@@ -119,7 +133,30 @@ pub(super) struct Items<T> {
 
 #[derive(Deserialize)]
 pub(super) struct Pod {
-    metadata: Metadata,
+    pub(super) metadata: Metadata,
+    #[serde(default)]
+    status: Tree,
+}
+
+impl Pod {
+    pub(super) fn is_ready(&self) -> bool {
+        self.in_status("conditions").any(|it| it["type"] == "Ready" && it["status"] == "True")
+    }
+
+    /// Whether it has containers, and all of them run.
+    pub(super) fn is_running(&self) -> bool {
+        let mut containers = self.in_status("containerStatuses").peekable();
+        containers.peek().is_some() && containers.all(|it| it["state"]["running"].is_object())
+    }
+
+    /// The restarts of its containers.
+    pub(super) fn crashes(&self) -> u64 {
+        self.in_status("containerStatuses").filter_map(|it| it["restartCount"].as_u64()).fold(0, u64::saturating_add)
+    }
+
+    fn in_status(&self, list: &'static str) -> impl Iterator<Item = &Value> {
+        self.status[list].as_array().into_iter().flatten()
+    }
 }
 
 #[derive(Deserialize)]
@@ -174,7 +211,7 @@ pub(super) struct View {
 
 impl View {
     pub(super) fn new(set: StatefulSet, pods: Vec<Pod>, claims: Option<Vec<Claim>>, cluster_id: &str) -> Self {
-        let pods = pods.into_iter().map(|Pod { metadata }| (metadata.name.clone(), metadata)).into_map();
+        let pods = pods.into_iter().map(|Pod { metadata, .. }| (metadata.name.clone(), metadata)).into_map();
         let claims = claims.map(|claims| claims.into_iter().map(|it| (it.metadata.name.clone(), it)).into_map());
         Self { set, pods, claims, cluster_id: cluster_id.to_owned() }
     }
@@ -191,15 +228,12 @@ impl View {
     }
 
     pub(super) fn pod(&self, ordinal: u16) -> Option<&Metadata> {
-        self.pods.get(&self.pod_name(ordinal))
+        self.pods.get(&self.set.pod_name(ordinal))
     }
 
     /// The pod of an ordinal, if it was made from another template and Kubernetes will not replace it.
     pub(super) fn outdated_pod(&self, ordinal: u16) -> Option<&Metadata> {
-        let StatefulSet { spec, status, .. } = &self.set;
-        let is_left_to_cluster = spec.update_strategy["type"] == "OnDelete" && ordinal < spec.replicas;
-        let wanted = status.update_revision.as_ref().filter(|_| is_left_to_cluster)?;
-        self.pod(ordinal).filter(|pod| pod.labels.get(REVISION).is_some_and(|revision| revision != wanted))
+        self.pod(ordinal).filter(|pod| ordinal < self.set.spec.replicas && self.set.leaves_outdated(pod))
     }
 
     /// The claims of an ordinal that this cluster may delete.
@@ -254,7 +288,7 @@ impl View {
 
     /// The pod or claim of an ordinal beyond the scale that has yet to end, in words.
     pub(super) fn ending(&self, ordinal: u16) -> Option<String> {
-        let pod = self.pod_name(ordinal);
+        let pod = self.set.pod_name(ordinal);
         if self.pods.contains_key(&pod) {
             return Some(format!("pod {pod}"));
         }
@@ -305,13 +339,9 @@ impl View {
         self.claims.is_none() && !self.set.spec.volume_claim_templates.is_empty() && !self.deletes("whenScaled")
     }
 
-    fn pod_name(&self, ordinal: u16) -> String {
-        format!("{}-{ordinal}", self.set.metadata.name)
-    }
-
     fn claim_names(&self, ordinal: u16) -> impl Iterator<Item = String> {
         let templates = self.set.spec.volume_claim_templates.iter().filter_map(|it| it["metadata"]["name"].as_str());
-        templates.map(move |template| format!("{template}-{}", self.pod_name(ordinal)))
+        templates.map(move |template| format!("{template}-{}", self.set.pod_name(ordinal)))
     }
 
     fn claims(&self, ordinal: u16) -> impl Iterator<Item = &Claim> {
