@@ -1,34 +1,58 @@
-# Serverless mode in Kubernetes 1.27 or later. Name your image in both sets, then: kubectl apply -f docker/kubernetes.yaml
+# Serverless mode in Kubernetes 1.27 or later. Name your image in all three places, then: kubectl apply -f docker/kubernetes.yaml
 #
 # This is the output of docker/chart with mode=serverless and zoneFromNode=false, and fits any namespace. Clients use
 # weir.NAMESPACE.svc:9092. See docs/guides/kubernetes.md. After a change of the chart: python3 tests/kubernetes/chart.py --write
 ---
-# One budget for all brokers: any two of them may share a partition.
+# One budget for all nodes: any two brokers may share a partition.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: "weir"
-  labels: {app.kubernetes.io/part-of: "weir"}
+  labels:
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
-    matchLabels: {app.kubernetes.io/part-of: "weir"}
+    matchLabels:
+      app.kubernetes.io/part-of: "weir"
     matchExpressions:
-      - {key: app.kubernetes.io/name, operator: In, values: ["weir", weir-added]}
+      - {key: app.kubernetes.io/name, operator: In, values: ["weir", weir-added, weir-controller]}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: "weir"
-  labels: {app.kubernetes.io/part-of: "weir"}
+  labels:
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: "weir-restarter"
+  labels:
+    app.kubernetes.io/component: restarter
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
 ---
 # The active controller scales the set of added brokers, restarts their pods, and deletes the claims of those that it has emptied.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: weir-scaler
-  labels: {app.kubernetes.io/part-of: "weir"}
+  name: "weir-scaler"
+  labels:
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: ["weir", weir-added], verbs: [get]}
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [weir-added], verbs: [update]}
@@ -36,21 +60,59 @@ rules:
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [list, update, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: "weir-restarter"
+  labels:
+    app.kubernetes.io/component: restarter
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
+rules:
+  - {apiGroups: [apps], resources: [statefulsets], resourceNames: ["weir","weir-added"], verbs: [get]}
+  - {apiGroups: [""], resources: [pods], verbs: [list]}
+  - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
-  name: weir-scaler
-  labels: {app.kubernetes.io/part-of: "weir"}
+  name: "weir-scaler"
+  labels:
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: weir-scaler}
 subjects: [{kind: ServiceAccount, name: "weir"}]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: "weir-restarter"
+  labels:
+    app.kubernetes.io/component: restarter
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: weir-restarter}
+subjects: [{kind: ServiceAccount, name: weir-restarter}]
 ---
 # The bootstrap address.
 apiVersion: v1
 kind: Service
 metadata:
   name: "weir"
-  labels: {app.kubernetes.io/part-of: "weir"}
+  labels:
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
 spec:
-  selector: {app.kubernetes.io/name: "weir"}
+  selector:
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
   ports:
     - {name: kafka, port: 9092}
     # The target is a name, so that during an upgrade a pod without this port gets no request.
@@ -60,20 +122,83 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: weir-nodes
-  labels: {app.kubernetes.io/part-of: "weir", app.kubernetes.io/component: nodes}
+  name: "weir-nodes"
+  labels:
+    app.kubernetes.io/component: nodes
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/part-of: "weir"}
+  selector:
+    app.kubernetes.io/part-of: "weir"
   ports: [{name: kafka, port: 9092}, {name: metrics, port: 9644}]
 ---
-# The nodes that always run. Kubernetes restarts one at a time, and the next once that one has caught up.
+# Replaces outdated pods: broken ones first, then one at a time while no other is down. It is ready once that is done.
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: "weir-restarter"
+  labels:
+    app.kubernetes.io/component: restarter
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
+spec:
+  replicas: 1
+  # An image that cannot be pulled then leaves no restarter, and stops no broker.
+  strategy: {type: Recreate}
+  # A broker may take long to catch up.
+  progressDeadlineSeconds: 86400
+  selector:
+    matchLabels:
+      app.kubernetes.io/instance: weir
+      app.kubernetes.io/name: weir-restarter
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: weir
+        app.kubernetes.io/name: weir-restarter
+      # Each change of the sets makes a new restarter, for whose readiness Helm and Argo CD wait.
+      annotations: {weir.sets.checksum: "d5aded6221e07e5d"}
+    spec:
+      serviceAccountName: weir-restarter
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1000
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: restarter
+          image: "weir:latest"
+          imagePullPolicy: IfNotPresent
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources:
+            requests:
+              cpu: 10m
+              memory: 32Mi
+          command: [weir, restart-pods]
+          args: ["weir","weir-added"]
+          ports: [{name: health, containerPort: 9644}]
+          readinessProbe: {httpGet: {path: /health/caught-up, port: health}, periodSeconds: 2, timeoutSeconds: 2}
+---
+# The brokers that always run.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: "weir"
-  labels: {app.kubernetes.io/part-of: "weir"}
+  labels:
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
   annotations:
     weir.controllers: "3"
     weir.owner: weir/weir
@@ -81,24 +206,29 @@ metadata:
     weir.storage.size: 20Gi
 spec:
   replicas: 3
-  updateStrategy: {type: RollingUpdate}
   minReadySeconds: 5
+  updateStrategy:
+    rollingUpdate: null
+    type: OnDelete
   serviceName: weir-nodes
   podManagementPolicy: Parallel
   # With Delete, a lower scale or an uninstall would take records.
   persistentVolumeClaimRetentionPolicy: {whenScaled: Retain, whenDeleted: Retain}
   selector:
-    matchLabels: {app.kubernetes.io/name: "weir"}
+    matchLabels:
+      app.kubernetes.io/name: "weir"
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: "weir"
-        app.kubernetes.io/part-of: "weir"
+        app.kubernetes.io/component: broker
+        app.kubernetes.io/instance: weir
+        app.kubernetes.io/name: weir
+        app.kubernetes.io/part-of: weir
     spec:
       serviceAccountName: "weir"
       automountServiceAccountToken: true
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 90
+      enableServiceLinks: false
       securityContext:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
@@ -111,19 +241,31 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {matchLabels: {app.kubernetes.io/name: "weir"}}
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: weir
+              app.kubernetes.io/part-of: weir
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {matchLabels: {app.kubernetes.io/name: "weir"}}
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: weir
+              app.kubernetes.io/part-of: weir
       containers:
         - name: weir
           image: "weir:latest"
           imagePullPolicy: IfNotPresent
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources:
+            requests:
+              cpu: 500m
+              memory: 1Gi
           command: [sh, -c]
           args:
             - |
-              ordinal=${POD_NAME##*-} roles=broker listeners=PLAINTEXT://:9092 advertised=PLAINTEXT://$POD_HOST:9092
+              ordinal=${POD_NAME##*-}
+              roles=broker listeners=PLAINTEXT://:9092 advertised=PLAINTEXT://$POD_HOST:9092
               if [ "$ordinal" -lt 3 ]; then roles=broker,controller listeners=$listeners,CONTROLLER://:9093; fi
               exec weir serve -o node.id=$((1 + ordinal)) -o process.roles=$roles \
                 -o "listeners=$listeners" -o "advertised.listeners=$advertised"
@@ -155,15 +297,11 @@ spec:
           readinessProbe: {httpGet: {path: /health/caught-up, port: metrics}, periodSeconds: 2, timeoutSeconds: 2}
           lifecycle:
             preStop: {httpGet: {path: "/health/stoppable?wait=30", port: metrics}}
-          resources:
-            requests:
-              cpu: 500m
-              memory: 1Gi
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/weir}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    - metadata:
+        name: data
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 20Gi}}
@@ -172,9 +310,14 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: weir-added
-  labels: {app.kubernetes.io/part-of: "weir"}
-  annotations: {weir.restart.after: "weir"}
+  name: "weir-added"
+  labels:
+    app.kubernetes.io/instance: weir
+    app.kubernetes.io/name: weir
+    app.kubernetes.io/part-of: weir
+    app.kubernetes.io/version: 0.1.0
+  annotations:
+    weir.restart.after: weir
 spec:
   # Do not name `replicas` here: applying a lower number stops added brokers until the cluster has put the scale back. Without
   # it the set begins with one pod, which the cluster removes.
@@ -184,17 +327,20 @@ spec:
   # With Delete, a lower scale or an uninstall would take records.
   persistentVolumeClaimRetentionPolicy: {whenScaled: Retain, whenDeleted: Retain}
   selector:
-    matchLabels: {app.kubernetes.io/name: "weir-added"}
+    matchLabels:
+      app.kubernetes.io/name: "weir-added"
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: "weir-added"
-        app.kubernetes.io/part-of: "weir"
+        app.kubernetes.io/component: added-broker
+        app.kubernetes.io/instance: weir
+        app.kubernetes.io/name: weir-added
+        app.kubernetes.io/part-of: weir
     spec:
       serviceAccountName: "weir"
       automountServiceAccountToken: false
-      enableServiceLinks: false
       terminationGracePeriodSeconds: 90
+      enableServiceLinks: false
       securityContext:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
@@ -207,19 +353,29 @@ spec:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {matchLabels: {app.kubernetes.io/part-of: "weir"}}
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/part-of: "weir"
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
-          labelSelector: {matchLabels: {app.kubernetes.io/part-of: "weir"}}
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/part-of: "weir"
       containers:
         - name: weir
           image: "weir:latest"
           imagePullPolicy: IfNotPresent
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources:
+            requests:
+              cpu: 500m
+              memory: 1Gi
           command: [sh, -c]
           args:
             - |
-              ordinal=${POD_NAME##*-} roles=broker listeners=PLAINTEXT://:9092 advertised=PLAINTEXT://$POD_HOST:9092
+              ordinal=${POD_NAME##*-}
+              roles=broker listeners=PLAINTEXT://:9092 advertised=PLAINTEXT://$POD_HOST:9092
               exec weir serve -o node.id=$((WEIR_SERVERLESS_BROKER_ID_BASE + ordinal)) -o process.roles=$roles \
                 -o "listeners=$listeners" -o "advertised.listeners=$advertised"
           env:
@@ -249,15 +405,11 @@ spec:
           readinessProbe: {httpGet: {path: /health/caught-up, port: metrics}, periodSeconds: 2, timeoutSeconds: 2}
           lifecycle:
             preStop: {httpGet: {path: "/health/stoppable?wait=30", port: metrics}}
-          resources:
-            requests:
-              cpu: 500m
-              memory: 1Gi
-          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/weir}
   volumeClaimTemplates:
-    - metadata: {name: data}
+    - metadata:
+        name: data
       spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 20Gi}}

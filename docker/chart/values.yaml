@@ -4,7 +4,12 @@
 fullnameOverride: ""
 
 # Build the image with docker/build, and push it to a registry of yours. It must be of the chart's release, or later.
-image: weir:latest
+# A whole reference works too: `image: registry.example/weir:0.1.0`.
+image:
+  repository: weir
+  tag: latest
+  # sha256:...
+  digest: ""
 imagePullPolicy: IfNotPresent
 # Names of Secrets.
 imagePullSecrets: []
@@ -13,10 +18,19 @@ imagePullSecrets: []
 mode: fixed
 # The nodes that always run. Their ids begin at 1.
 replicas: 3
-# How many of them are controllers too: 1, 3 or 5. This cannot change after the install.
+# How many of them are controllers too, or the number of dedicated controllers: 1, 3 or 5. This cannot change after the install.
 controllers: 3
 # Lets an upgrade lower `replicas`. Set it once `weir cluster drain` has emptied the brokers that go.
 drained: false
+
+# Controllers in pods of their own, with ids from 1001. `enabled` and `storage` cannot change after the install.
+# They have the brokers' nodeSelector, affinity and tolerations, unless you add those here.
+dedicatedControllers:
+  enabled: false
+  # Also takes labels and annotations.
+  storage: {size: 10Gi, className: ""}
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
 
 serverless:
   # The fewest and the most brokers, `replicas` included.
@@ -29,13 +43,25 @@ settings: {}
 # Settings whose values lie in Secrets, such as `delegation.token.secret.key: {name: weir-tokens, key: secret}`.
 secretSettings: {}
 
-# The volume of each broker. Neither value can change after the install.
+# The key that encrypts the stored passwords of links and deliveries, and signs console sessions. Keep a copy: no backup has it.
+secretsKey:
+  # A Secret with 32 random bytes in base64.
+  secretName: ""
+  key: secrets.key
+
+# The volumes of each broker. An upgrade cannot change these values.
 storage:
+  # Each is a log directory.
+  disks: 1
+  # Of each volume.
   size: 20Gi
   # Empty: the default class.
   className: ""
+  # Of the claims.
+  labels: {}
+  annotations: {}
 
-# Of each pod. Brokers read through the page cache, which counts against a limit of memory.
+# Of each broker. Brokers read through the page cache, which counts against a limit of memory.
 resources:
   requests: {cpu: 500m, memory: 1Gi}
 
@@ -53,6 +79,13 @@ restarts:
   waitSeconds: 30
   # The time that a broker then has to hand its partitions over and flush its logs.
   stopSeconds: 60
+
+# A small pod that carries out upgrades: it replaces broken pods first, and stops no healthy pod while another is down.
+# It needs a Role. Without it, Kubernetes restarts the pods from the highest ordinal down, even while a lower one is down.
+restarter:
+  enabled: true
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
 
 # TLS on all listeners. Set one of the two.
 tls:
@@ -97,7 +130,12 @@ restoreOptions:
   # Takes the bucket from a cluster that still makes backups. Its later records are not restored.
   takeOver: false
 
+# The account of the nodes. The chart binds its roles to it.
 serviceAccount:
+  # false: an account of yours, which `name` names.
+  create: true
+  # Empty: the cluster's name.
+  name: ""
   # Such as eks.amazonaws.com/role-arn.
   annotations: {}
 
@@ -113,6 +151,14 @@ external:
   annotations: {}
   # LoadBalancer: the ranges of addresses that may connect; empty for all.
   sourceRanges: []
+  # LoadBalancer: the implementation, such as service.k8s.aws/nlb.
+  loadBalancerClass: ""
+  # Cluster or Local. Local keeps the clients' addresses; only a node that runs the broker then answers for it.
+  externalTrafficPolicy: ""
+  # A certificate for *.DOMAIN, which these clients get instead of that of `tls`. Set one of the two. It needs no ca.crt.
+  tls:
+    secretName: ""
+    issuerRef: {}
   # Allows such clients without `tls` or without `users`.
   allowUnsecured: false
 
@@ -122,7 +168,17 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
-# These go into every pod as they are.
+# The labels by which the sets and Services select their pods. This cannot change after the install.
+# recommended: app.kubernetes.io/name=weir, with instance and component. legacy: app.kubernetes.io/name is the set's name.
+# auto: those that the release has, or recommended for a new one. `helm template` (Argo CD) sees no cluster and takes legacy, so
+# set recommended there for a new release, and for one that `helm install` made with this chart.
+selectors: auto
+# Of all objects and pods, but not of claims.
+commonLabels: {}
+# Of all objects, but not of pods or claims.
+commonAnnotations: {}
+
+# These go into the pod of every node as they are.
 podAnnotations: {}
 podLabels: {}
 podSecurityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}
@@ -130,6 +186,7 @@ priorityClassName: ""
 nodeSelector: {}
 affinity: {}
 tolerations: []
+initContainers: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

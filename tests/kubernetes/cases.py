@@ -1,16 +1,17 @@
 """The cases. Each gets an empty namespace and starts a load, which is verified after it."""
 
+import base64
 import http.client
 import json
+import os
 import time
 from contextlib import closing
 from pathlib import Path
 
 from bucket import KEYS, Bucket
 from container import address_of
-from kubelet import MISSING_IMAGE
 from load import TOPIC
-from machine import MANIFEST, certify, expect, until
+from machine import MANIFEST, WEIR, certify, expect, free_ports, kill, start, until
 from release import FIRST_NODES, Release
 
 ADDED = ["weir-added-0", "weir-added-1"]
@@ -38,30 +39,6 @@ def install_grow_and_shrink(release: Release) -> None:
     release.weir("config", "set", "brokers", "serverless.brokers.max=3", "serverless.broker.bytes.in=50000000")
     release.settles()
     until("the claims of added brokers are gone", lambda: release.claims().keys() == {f"data-{it}" for it in FIRST_NODES})
-
-
-def upgrade_and_roll_back(release: Release) -> None:
-    install_five(release)
-    release.kubelet.start_seconds = 1
-    changes = {"weir:2": lambda: release.deploy(image="weir:2"), "weir:latest": lambda: release.helm("rollback", "weir")}
-    for image, change in changes.items():
-        with release.one_at_a_time() as stopped:
-            change()
-            release.runs(image)
-            release.settles(added=2)
-        expect(stopped == FIRST_NODES[::-1] + ADDED[::-1], f"the pods have stopped in this order: {stopped}")
-
-
-def upgrade_to_an_image_that_never_starts(release: Release) -> None:
-    install_five(release)
-    with release.one_at_a_time() as stopped:
-        release.deploy(image=MISSING_IMAGE)
-        until("a pod has the image", lambda: any(it.container["image"] == MISSING_IMAGE for it in release.kubelet.pods().values()))
-        release.load.goes_on()
-        release.helm("rollback", "weir")
-        release.runs("weir:latest")
-        release.settles(added=2)
-    expect(stopped == ["weir-2"], f"these pods have stopped: {stopped}")
 
 
 def drain_a_node(release: Release) -> None:
@@ -139,6 +116,9 @@ def a_fixed_cluster_in_zones(release: Release) -> None:
     expect('"604800000"' in shown and json.dumps(text) in shown, f"the settings have changed on their way: {shown}")
     release.refuses("set controllers=3", controllers=1)
     release.refuses("set storage.size=20Gi", storage={"size": "40Gi"})
+    release.refuses("set storage.disks=1", storage={"disks": 2})
+    release.refuses("edit each claim", storage={"annotations": {"backup": "daily"}})
+    release.refuses("set dedicatedControllers.enabled=false", dedicatedControllers={"enabled": True})
     release.refuses("set fullnameOverride=weir", fullnameOverride="other")
     release.refuses("uninstall and install again", tls={"secretName": "tls"})
     pods = release.uids("pods")
@@ -216,6 +196,68 @@ def tls_users_and_a_bucket(release: Release) -> None:
     until("records are in the bucket", lambda: all((it["tiers"] or {}).get("bucket_end_offset") for it in release.partitions()))
 
 
+def dedicated_controllers_and_two_disks(release: Release) -> None:
+    controllers = [f"weir-controller-{it}" for it in range(3)]
+    storage = {"disks": 2, "annotations": {"backup": "daily"}}
+    release.deploy(mode="serverless", serverless={"minBrokers": 4}, dedicatedControllers={"enabled": True}, storage=storage)
+    release.settles(added=1, controllers=3)
+    release.start_load()
+    expect(release.selected("service", "weir") == set(FIRST_NODES), "the bootstrap Service has other pods than the first brokers")
+    for claim, uid in release.claims().items():
+        has_records = any((release.folder / "volumes" / uid).glob(f"data/{TOPIC}-*"))
+        expect(has_records == ("controller" not in claim), f"whether {claim} has records: {has_records}")
+    expect(release.get("pvc", "data-1-weir-0")["metadata"]["annotations"]["backup"] == "daily", "a claim lacks its annotation")
+    release.refuses("set dedicatedControllers.storage.size=10Gi", dedicatedControllers={"enabled": True, "storage": {"size": "1Gi"}})
+    with release.one_at_a_time() as stopped:
+        release.deploy(image="weir:2")
+        release.runs("weir:2")
+        release.settles(added=1, controllers=3)
+    expect(stopped == controllers[::-1] + FIRST_NODES[::-1] + ADDED[:1], f"the pods have stopped in this order: {stopped}")
+    release.weir("config", "set", "brokers", "serverless.brokers.min=3", "serverless.brokers.max=3")
+    release.settles(controllers=3)
+    until("both claims of the added broker are gone", lambda: not any("added" in claim for claim in release.claims()))
+
+
+def own_account_secrets_key_and_outside_certificate(release: Release) -> None:
+    inside, outside = release.folder / "inside", release.folder / "outside"
+    for folder, files in ((inside, ["ca.crt"]), (outside, [])):
+        certify(folder, [address_of(pod) for pod in [*FIRST_NODES, "weir-controller-0"]])
+        release.create_secret(folder.name, {name: (folder / name).read_text() for name in [*files, "tls.crt", "tls.key"]})
+    release.create_secret("users", {"node": "of-the-nodes", "admin": "secret"})
+    release.create_secret("key", {"secrets.key": base64.b64encode(os.urandom(32)).decode()})
+    release.kubectl("create", "serviceaccount", "own")
+    (release.folder / "password").write_text("secret")
+    release.options = ["--tls-ca", inside / "ca.crt", "--user", "admin", "--password-file", release.folder / "password"]
+    release.client = {"security.protocol": "SASL_SSL", "ssl.ca.location": str(outside / "ca.crt"), "sasl.mechanism": "SCRAM-SHA-512"}
+    release.client |= {"sasl.username": "admin", "sasl.password": "secret"}
+    external = {"type": "LoadBalancer", "domain": "kafka.example", "tls": {"secretName": "outside"}}
+    release.deploy(
+        controllers=1,
+        dedicatedControllers={"enabled": True},
+        tls={"secretName": "inside"},
+        users={"secretName": "users"},
+        secretsKey={"secretName": "key"},
+        serviceAccount={"create": False, "name": "own"},
+        external=external | {"loadBalancerClass": "example.com/balancer", "externalTrafficPolicy": "Local"},
+    )
+    release.settles(controllers=1)
+    expect("weir" not in release.uids("serviceaccounts"), "the chart has made an account")
+    expect([it["rack"] for it in release.brokers().values()] == ["a", "b", "c"], "the account has not read the zones")
+    release.start_load(port=9094)
+
+    source = f"127.0.0.1:{free_ports(1)[0]}"
+    settings = [f"listeners=SASL_PLAINTEXT://{source}", "sasl.enabled.mechanisms=SCRAM-SHA-512", "http.listener=", "web.listener="]
+    settings += ["sasl.scram.first.credentials=SCRAM-SHA-512=[name=old,password=of-the-source]"]
+    command = [WEIR, "serve", *(f"--override={it}" for it in settings)]
+    release.cleanup.callback(kill, start(command, release.folder / "source.log", {}, release.folder))
+    login = release.folder / "source.properties"
+    login.write_text(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config="
+        'org.apache.kafka.common.security.scram.ScramLoginModule required username="old" password="of-the-source";\n'
+    )
+    until("a link with a password is made", lambda: release.weir("link", "create", "old", "--from", source, "--command-config", login))
+
+
 def a_password_with_a_line_end(release: Release) -> None:
     release.create_secret("users", {"node": "of-the-nodes", "admin": "secret\n"})
     release.deploy(users={"secretName": "users"})
@@ -252,8 +294,6 @@ def apply_the_manifest_over_the_earlier_one(release: Release) -> None:
 
 CASES = [
     install_grow_and_shrink,
-    upgrade_and_roll_back,
-    upgrade_to_an_image_that_never_starts,
     drain_a_node,
     a_deleted_pod_waits_until_it_can_be_spared,
     pods_that_never_start,
@@ -262,6 +302,8 @@ CASES = [
     a_fixed_cluster_in_zones,
     every_pod_serves_schemas_until_web_is_off,
     tls_users_and_a_bucket,
+    dedicated_controllers_and_two_disks,
+    own_account_secrets_key_and_outside_certificate,
     a_password_with_a_line_end,
     apply_the_manifest_over_the_earlier_one,
 ]

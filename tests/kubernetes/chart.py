@@ -12,10 +12,10 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from machine import CHART, MANIFEST, PROGRAMS, ROOT, Failure, expect, run
+from machine import CHART, MANIFEST, PROGRAMS, ROOT, Failure, expect, refused, run
 
 HEAD = """\
-# Serverless mode in Kubernetes 1.27 or later. Name your image in both sets, then: kubectl apply -f docker/kubernetes.yaml
+# Serverless mode in Kubernetes 1.27 or later. Name your image in all three places, then: kubectl apply -f docker/kubernetes.yaml
 #
 # This is the output of docker/chart with mode=serverless and zoneFromNode=false, and fits any namespace. Clients use
 # weir.NAMESPACE.svc:9092. See docs/guides/kubernetes.md. After a change of the chart: python3 tests/kubernetes/chart.py --write
@@ -24,10 +24,13 @@ SECURED = {"tls": {"issuerRef": {"name": "ca"}}, "users": {"secretName": "users"
 # Values with which the chart makes objects of all its kinds.
 EVERYTHING = SECURED | {
     "mode": "serverless",
-    "external": {"type": "LoadBalancer", "domain": "kafka.example"},
+    "dedicatedControllers": {"enabled": True},
+    "external": {"type": "LoadBalancer", "domain": "kafka.example", "tls": {"issuerRef": {"name": "acme"}}},
     "serviceMonitor": {"enabled": True},
 }
 RESTORED = {"bucket": {"url": "s3://name/prefix"}, "restore": True}
+EXPOSED = {"type": "NodePort", "domain": "kafka.example", "allowUnsecured": True}
+DIGEST = "sha256:" + "0" * 64
 TEXT = 'a: "b" #c\n- {{ d }} $(E)'
 
 # Values, and what the output must have.
@@ -74,11 +77,37 @@ RENDERED = {
         ['RESTORE_AT, value: "2026-03-02T10:15:00Z"', 'RESTORE_READ_ONLY, value: "true"'],
     ),
     "a takeover": (RESTORED | {"restoreOptions": {"takeOver": True}}, ['RESTORE_TAKE_OVER, value: "true"']),
-    "a monitor": ({"serviceMonitor": {"enabled": True, "labels": {"release": "stack"}}}, ["weir/streams/weir", '"release":"stack"']),
+    "a monitor": ({"serviceMonitor": {"enabled": True, "labels": {"release": "stack"}}}, ["weir/streams/weir", "release: stack"]),
     "settings as they were written": (
         {"settings": {"a.b-c_d": TEXT, "large": 604_800_000_000, "flag": False}, "secretSettings": {"s": {"name": "n", "key": "k"}}},
         [f"WEIR_A_B___C__D, value: {json.dumps(TEXT.replace('$', '$$'))}", '"604800000000"', 'FLAG, value: "false"', '"key":"k"'],
     ),
+    "an image as one text": ({"image": "registry.example:5000/weir:1"}, ['image: "registry.example:5000/weir:1"']),
+    "a tag": ({"image": {"tag": "1.10"}}, ['image: "weir:1.10"']),
+    "a digest": ({"image": {"repository": "host:5000/weir", "tag": "", "digest": DIGEST}}, [f'image: "host:5000/weir@{DIGEST}"']),
+    "the key for secrets": (
+        {"secretsKey": {"secretName": "key", "key": "k"}},
+        ['SECRETS_KEY_FILE, value: "/etc/weir/secrets-key/k"', "mountPath: /etc/weir/secrets-key,", 'secretName: "key"'],
+    ),
+    "the key for secrets as a setting": ({"settings": {"secrets.key.file": "/keys/k"}}, ['SECRETS_KEY_FILE, value: "/keys/k"']),
+    "several disks": (
+        {"storage": {"disks": 3, "labels": {"tier": "hot"}}},
+        ['"/var/lib/weir/data,/mnt/data-1/data,/mnt/data-2/data"', "name: data-2\n        labels:\n          tier: hot"],
+    ),
+    "more dedicated controllers than brokers": (
+        {"replicas": 1, "dedicatedControllers": {"enabled": True, "nodeSelector": {"pool": "small"}}},
+        ['1003@weir-controller-2.weir-nodes:9093"', "process.roles=controller", "pool: small", '["weir-controller","weir"]'],
+    ),
+    "options of load balancers": (
+        {"external": EXPOSED | {"type": "LoadBalancer", "loadBalancerClass": "a.example/b", "externalTrafficPolicy": "Local"}},
+        ["loadBalancerClass: a.example/b", "externalTrafficPolicy: Local"],
+    ),
+    "a certificate for clients outside": (
+        EVERYTHING,
+        ['dnsNames: ["*.kafka.example"]', 'secretName: "weir-external-tls"', '"/etc/weir/external-tls/tls.crt"'],
+    ),
+    "rolling updates by Kubernetes": ({"restarter": {"enabled": False}}, ["type: RollingUpdate", "partition: 0"]),
+    "pod labels that earlier charts allowed": ({"podLabels": {"app.kubernetes.io/component": "queue"}}, ["component: queue"]),
     "additions to pods": (
         {
             "imagePullSecrets": ["registry"],
@@ -87,11 +116,12 @@ RENDERED = {
             "podSecurityContext": {"runAsUser": None},
             "nodeSelector": {"disk": "fast"},
             "tolerations": [{"operator": "Exists"}],
+            "initContainers": [{"name": "prepare", "image": "busybox"}],
             "extraEnv": [{"name": "WEIR_LOG", "value": "debug"}],
             "extraVolumes": [{"name": "keys", "secret": {"secretName": "keys"}}],
             "extraVolumeMounts": [{"name": "keys", "mountPath": "/etc/weir/keys"}],
         },
-        ['name: "registry"', 'team: "true"', "disk: fast", "operator: Exists", "WEIR_LOG", "secretName: keys", "/etc/weir/keys"],
+        ['name: "registry"', 'team: "true"', "disk: fast", "operator: Exists", "WEIR_LOG", "secretName: keys", "/etc/weir/keys", "busybox"],
     ),
 }
 
@@ -128,6 +158,23 @@ REFUSED = [
     (RESTORED | {"restoreOptions": {"readOnly": True, "takeOver": True}}, "remove restoreOptions.takeOver"),
     (RESTORED | {"mode": "serverless", "restoreOptions": {"readOnly": True}}, "mode=fixed"),
     ({"podLabels": {"app.kubernetes.io/name": "other"}}, "podLabels"),
+    ({"selectors": "recommended", "podLabels": {"app.kubernetes.io/instance": "other"}}, "from podLabels"),
+    ({"commonLabels": {"app.kubernetes.io/instance": "other"}}, "from commonLabels"),
+    ({"storage": {"labels": {"app.kubernetes.io/name": "other"}}}, "from storage.labels"),
+    ({"commonLabels": {"team": "data and more"}}, "commonLabels/team"),
+    ({"secretsKey": {"secretName": "My Key"}}, "secretsKey/secretName"),
+    ({"image": {"tag": 1.10}}, "want string"),
+    ({"image": {"repository": "weir:1"}}, "move it to image.tag"),
+    ({"serviceAccount": {"create": False}}, "needs serviceAccount.name"),
+    ({"serviceAccount": {"create": False, "name": "own", "annotations": {"a": "b"}}}, "annotate your own"),
+    ({"secretsKey": {"secretName": "key"}, "settings": {"secrets.key.file": "/k"}}, "derives"),
+    ({"storage": {"disks": 0}}, "disks"),
+    ({"dedicatedControllers": {"enabled": True, "storage": {"disks": 2}}}, "disks"),
+    ({"dedicatedControllers": {"nodeSelector": {"pool": "small"}}}, "needs dedicatedControllers.enabled"),
+    ({"external": EXPOSED | {"loadBalancerClass": "a.example/b"}}, "needs external.type=LoadBalancer"),
+    ({"external": {"externalTrafficPolicy": "Local"}}, "needs external.type"),
+    ({"external": EXPOSED | {"tls": {"secretName": "outside"}}}, "set tls"),
+    (SECURED | {"external": EXPOSED | {"tls": {"secretName": "outside", "issuerRef": {"name": "ca"}}}}, "either external.tls"),
 ]
 
 
@@ -136,13 +183,23 @@ def helm(*arguments: object, values: object) -> str:
         return run([PROGRAMS / "helm", *arguments, "--namespace", "streams", "--values", "-"], {"HOME": home}, json.dumps(values))
 
 
-def render(values: object) -> str:
-    return helm("template", "weir", CHART, values=values)
+def render(values: object, release: str = "weir") -> str:
+    return helm("template", release, CHART, values=values)
+
+
+def objects(output: str, kind: str = r"\w+") -> list[str]:
+    return [text for text in output.split("\n---\n") if re.search(f"^kind: {kind}$", text, re.MULTILINE)]
+
+
+def block(text: str, key: str) -> dict[str, str]:
+    """The first map of texts under this key."""
+    lines = re.search(rf"^( *){key}:\n((?:\1  \S.*\n)+)", text + "\n", re.MULTILINE)[2]
+    return {name: value.strip('"') for name, value in re.findall(r"(\S+): (.*)", lines)}
 
 
 def manifest() -> str:
-    output = render({"mode": "serverless", "zoneFromNode": False})
-    return HEAD + re.sub(r'^(# Source: .*|  namespace: "streams")?\n', "", output, flags=re.MULTILINE)
+    output = render({"mode": "serverless", "zoneFromNode": False, "selectors": "legacy"})
+    return HEAD + re.sub(r'^(# Source: .*|  namespace: "streams"|    (helm.sh/chart|app.kubernetes.io/managed-by): .*)?\n', "", output, flags=re.MULTILINE)
 
 
 def renders(values: object, parts: list[str]) -> None:
@@ -153,12 +210,7 @@ def renders(values: object, parts: list[str]) -> None:
 
 
 def is_refused(values: object, word: str) -> None:
-    try:
-        render(values)
-    except Failure as refusal:
-        expect(word in str(refusal).partition("Error:")[2], f"the refusal lacks `{word}`: {refusal}")
-    else:
-        raise Failure("the values are taken")
+    refused(word, lambda: render(values))
 
 
 def manifest_is_the_output() -> None:
@@ -168,20 +220,58 @@ def manifest_is_the_output() -> None:
 
 def objects_name_their_namespace() -> None:
     """Otherwise `helm template | kubectl apply` puts them into another one than the ClusterRoleBinding and the certificate name."""
-    for text in render(EVERYTHING).split("\n---\n"):
+    for text in objects(render(EVERYTHING)):
         kind = re.search(r"^kind: (\w+)", text, re.MULTILINE)[1]
         expect(('\n  namespace: "streams"\n' in text) != kind.startswith("Cluster"), f"the namespace of a {kind} is wrong")
+
+
+def objects_have_common_labels() -> None:
+    output = render(EVERYTHING | {"commonLabels": {"team": "data"}, "commonAnnotations": {"owner": "ops"}}, "kafka")
+    wanted = {"app.kubernetes.io/name": "weir", "app.kubernetes.io/instance": "kafka", "app.kubernetes.io/managed-by": "Helm", "team": "data"}
+    for text in objects(output):
+        expect(wanted.items() <= block(text, "labels").items(), f"labels are missing: {text}")
+        expect(block(text, "annotations").get("owner") == "ops", f"an annotation is missing: {text}")
+    for text in objects(output, "(StatefulSet|Deployment)"):
+        expect(block(text.partition("  template:")[2], "labels").get("team") == "data", f"the pods lack a label: {text}")
+
+
+def selectors_without_a_cluster() -> None:
+    """By default they are those of earlier charts: the release may be one of theirs, and a set's selector cannot change."""
+    kinds = {
+        "auto": [{"name": "kafka"}, {"name": "kafka-added"}],
+        "recommended": [{"name": "weir", "instance": "kafka", "component": it} for it in ("broker", "added-broker")],
+    }
+    for kind, wanted in kinds.items():
+        output = render({"mode": "serverless", "selectors": kind}, "kafka")
+        selectors = [block(text, "matchLabels") for text in objects(output, "StatefulSet")]
+        expect([{key.partition("/")[2]: value for key, value in it.items()} for it in selectors] == wanted, f"{kind} gives {selectors}")
+        bootstrap = block(objects(output, "Service")[0], "selector")
+        expect(len(bootstrap) > 1, f"with {kind}, the bootstrap Service selects every pod with {bootstrap}")
+
+
+def an_existing_account_gets_the_roles() -> None:
+    output = render(EVERYTHING | {"serviceAccount": {"create": False, "name": "own"}})
+    expect(["weir-restarter" in text for text in objects(output, "ServiceAccount")] == [True], "an account is made for the nodes")
+    expect(output.count('serviceAccountName: "own"') == 3, "a set has another account")
+    expect(output.count('kind: ServiceAccount, name: "own"') == 2, "a role is bound to another account")
+
+
+def the_restarter_follows_the_sets() -> None:
+    """`helm upgrade --wait` waits for a new restarter, and for nothing else of a rollout."""
+    changes = [{}, {"replicas": 4}, {"settings": {"log.retention.hours": 1}}, {"podAnnotations": {"a": "b"}}]
+    expect(len({objects(render(it), "Deployment")[0] for it in changes}) == len(changes), "a change leaves the restarter as it is")
+    expect("restarter" not in render({"restarter": {"enabled": False}}), "restarter.enabled=false leaves objects")
 
 
 def web_can_be_off() -> None:
     output = render(EVERYTHING | {"web": {"enabled": False}})
     expect("9080" not in output, "the port is still named")
-    expect(output.count('WEIR_WEB_LISTENER, value: ""') == 2, "a set keeps the listener of the image")
+    expect(output.count('WEIR_WEB_LISTENER, value: ""') == 3, "a set keeps the listener of the image")
 
 
 def added_brokers_do_not_restore() -> None:
     output = render(RESTORED | {"mode": "serverless", "restoreOptions": {"takeOver": True}})
-    sets = [text for text in output.split("\n---\n") if "\nkind: StatefulSet\n" in text]
+    sets = objects(output, "StatefulSet")
     expect(["WEIR_RESTORE" in text for text in sets] == [True, False], "only the nodes that always run may restore")
 
 
@@ -208,7 +298,9 @@ def main() -> int:
         MANIFEST.write_text(manifest())
     checks: dict[str, Callable[[], None]] = {"the manifest": manifest_is_the_output, "the version": version_is_that_of_the_release}
     checks |= {"namespaces": objects_name_their_namespace, "a dependency": is_a_dependency, "no web listener": web_can_be_off}
-    checks |= {"added brokers after a restore": added_brokers_do_not_restore}
+    checks |= {"added brokers after a restore": added_brokers_do_not_restore, "labels": objects_have_common_labels}
+    checks |= {"selectors": selectors_without_a_cluster, "an account": an_existing_account_gets_the_roles}
+    checks |= {"the restarter": the_restarter_follows_the_sets}
     checks |= {name: partial(renders, *case) for name, case in RENDERED.items()}
     checks |= {f"refusal of {values}": partial(is_refused, values, word) for values, word in REFUSED}
     failed = 0

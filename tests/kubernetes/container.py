@@ -8,6 +8,7 @@ import base64
 import os
 import re
 import subprocess
+import zlib
 from pathlib import Path
 from typing import Any
 
@@ -28,7 +29,17 @@ IMAGE_ENV = {
 
 def address_of(pod: str) -> str:
     """The same for each pod of this name, and apart from those of another run of the suite."""
-    return f"127.{1 + os.getpid() % 250}.{int('-added-' in pod)}.{1 + int(pod.rsplit('-', 1)[1])}"
+    group = next((number for number, word in enumerate(("-added-", "-controller-", "-restarter-"), 1) if word in pod), 0)
+    return f"127.{1 + os.getpid() % 250}.{group}.{1 + ordinal_of(pod)}"
+
+
+def is_restarter(pod: str) -> bool:
+    return "-restarter-" in pod
+
+
+def ordinal_of(pod: str) -> int:
+    """A restarter has none, and gets a number from its random name."""
+    return zlib.crc32(pod.encode()) % 250 if is_restarter(pod) else int(pod.rsplit("-", 1)[1])
 
 
 class Container:
@@ -58,7 +69,7 @@ class Container:
         own = address_of(self._name)
         text = text.replace("://:", f"://{own}:").replace("0.0.0.0", own).replace("$HOSTNAME.", f"{self._name}.")
         text = re.sub(r"^(?=:\d+$)", own, text)
-        text = re.sub(r"\b(weir(?:-added)?-\d+)\.[\w.-]+", lambda host: address_of(host[1]), text)
+        text = re.sub(r"\b(weir(?:-added|-controller)?-\d+)\.[\w.-]+", lambda host: address_of(host[1]), text)
         mounts = "|".join(map(re.escape, self._paths))
         return re.sub(rf"(?<![\w/])({mounts})\b", lambda path: str(self._paths[path[1]]), text)
 

@@ -8,6 +8,7 @@ import json
 import secrets
 import ssl
 import threading
+import time
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -26,7 +27,9 @@ from machine import (
 
 # The nodes, with their zones.
 NODES = {"node-a": "a", "node-b": "b", "node-c": "c", "node-without-zone": None}
-CONTROLLERS = "statefulset,garbagecollector,serviceaccount,pvc-protection,disruption,root-ca-cert-publisher"
+# The API server closes a connection that is idle for 90 s.
+REUSE_SECONDS = 30
+CONTROLLERS = "statefulset,deployment,replicaset,garbagecollector,serviceaccount,pvc-protection,disruption,root-ca-cert-publisher"
 
 
 class ControlPlane:
@@ -85,8 +88,9 @@ class ControlPlane:
 
     def call(self, method: str, path: str, body: object = None) -> Any:
         """The answer to a request; None if the object is gone, or another has its name."""
-        if not hasattr(self._of_thread, "connection"):
+        if time.monotonic() > getattr(self._of_thread, "reuse_until", 0):
             self._of_thread.connection = http.client.HTTPSConnection("127.0.0.1", self.port, timeout=60, context=self._tls)
+        self._of_thread.reuse_until = time.monotonic() + REUSE_SECONDS
         connection = self._of_thread.connection
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": kind}

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from container import Container, address_of
+from container import Container, address_of, is_restarter, ordinal_of
 from control_plane import ControlPlane
 from machine import Failure, kill
 
@@ -30,6 +30,8 @@ class Pod:
     object: dict[str, Any]
     process: subprocess.Popen | None = None
     is_ready: bool = False
+    was_running: bool = False
+    failed_probes: int = 0
     deleted: threading.Event = field(default_factory=threading.Event)
 
     @property
@@ -51,6 +53,8 @@ class Kubelet:
     def __init__(self, plane: ControlPlane, namespace: str, folder: Path) -> None:
         # Whether the pod of this name finds no node.
         self.is_unschedulable: Callable[[str], bool] = lambda _: False
+        # Whether the container of a node cannot run, as for lack of memory.
+        self.crashes: Callable[[Pod], bool] = lambda _: False
         # Called just before a broker gets SIGTERM.
         self.before_stop: Callable[[Pod], None] = lambda _: None
         # The time that pulling an image and attaching a volume take.
@@ -63,13 +67,16 @@ class Kubelet:
         self._spawn(self._watch)
 
     def pods(self) -> dict[str, Pod]:
-        """The pods that are bound to a node, by their names."""
-        return {pod.name: pod for pod in list(self._pods.values())}
+        """The bound pods of brokers and controllers, by their names."""
+        return {pod.name: pod for pod in list(self._pods.values()) if not is_restarter(pod.name)}
+
+    def restarters(self) -> list[Pod]:
+        return [pod for pod in list(self._pods.values()) if is_restarter(pod.name)]
 
     def close(self) -> None:
         self._closed.set()
         self._threads[0].join()
-        for pod in self.pods().values():
+        for pod in list(self._pods.values()):
             pod.deleted.set()
             if pod.process:
                 kill(pod.process)
@@ -107,7 +114,7 @@ class Kubelet:
         name = metadata["name"]
         if not self.is_unschedulable(name):
             nodes = [it for it in self._plane.call("GET", "/api/v1/nodes")["items"] if not it["spec"].get("unschedulable")]
-            node = nodes[int(name.rsplit("-", 1)[1]) % len(nodes)]["metadata"]["name"]
+            node = nodes[ordinal_of(name) % len(nodes)]["metadata"]["name"]
             binding = {"metadata": {"name": name, "uid": metadata["uid"]}, "target": {"name": node}}
             self._plane.call("POST", f"{self._path}/{name}/binding", binding)
 
@@ -116,9 +123,13 @@ class Kubelet:
         try:
             while not pod.deleted.wait(pause):
                 pause = probe["periodSeconds"] if pod.runs else RESTART_SECONDS
-                if not pod.runs and pod.container["image"] != MISSING_IMAGE:
+                if not is_restarter(pod.name) and self.crashes(pod):
+                    if pod.process:
+                        kill(pod.process)
+                    pod.process = None
+                elif not pod.runs and pod.container["image"] != MISSING_IMAGE:
                     self._start(pod)
-                self._report(pod, pod.runs and self._ask(pod, probe["httpGet"], probe["timeoutSeconds"]))
+                self._report(pod, pod.runs and self._probe(pod, probe))
             if pod.runs and not self._closed.is_set():
                 self._stop(pod)
         finally:
@@ -135,19 +146,28 @@ class Kubelet:
         except Failure as missing:
             print(f"  {missing}")
 
+    def _probe(self, pod: Pod, probe: dict[str, Any]) -> bool:
+        """Whether the pod is ready. It stays so until several probes in a row have failed."""
+        pod.failed_probes = 0 if self._ask(pod, probe["httpGet"], probe["timeoutSeconds"]) else pod.failed_probes + 1
+        return pod.failed_probes < (probe["failureThreshold"] if pod.is_ready else 1)
+
     def _report(self, pod: Pod, is_ready: bool) -> None:
-        if is_ready != pod.is_ready:
+        runs = pod.runs
+        if (is_ready, runs) != (pod.is_ready, pod.was_running):
             now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
             status = {"phase": "Running", "conditions": [{"type": "Ready", "status": str(is_ready), "lastTransitionTime": now}]}
+            state = {"running": {}} if runs else {"waiting": {"reason": "CrashLoopBackOff"}}
+            status["containerStatuses"] = [{"name": pod.container["name"], "ready": is_ready, "restartCount": 0, "state": state}]
             self._plane.call("PATCH", f"{self._path}/{pod.name}/status", {"status": status})
-            pod.is_ready = is_ready
+            pod.is_ready, pod.was_running = is_ready, runs
 
     def _stop(self, pod: Pod) -> None:
         grace = pod.object["spec"]["terminationGracePeriodSeconds"]
         deadline = time.monotonic() + grace
         if hook := pod.container.get("lifecycle", {}).get("preStop"):
             self._ask(pod, hook["httpGet"], grace)
-        self.before_stop(pod)
+        if not is_restarter(pod.name):
+            self.before_stop(pod)
         pod.process.terminate()
         try:
             pod.process.wait(max(deadline - time.monotonic(), 2))

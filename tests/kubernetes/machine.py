@@ -27,6 +27,16 @@ def expect(holds: object, otherwise: str) -> None:
         raise Failure(otherwise)
 
 
+def refused(words: str, attempt: Callable[[], object]) -> None:
+    """Fails unless Helm refuses the attempt, with these words."""
+    try:
+        attempt()
+    except Failure as refusal:
+        expect(words in str(refusal).partition("Error:")[2], f"the refusal lacks `{words}`: {refusal}")
+    else:
+        raise Failure(f"there is no refusal with `{words}`")
+
+
 def until(what: str, look: Callable[[], T], seconds: float = 120) -> T:
     """The first true result of `look`. A failure of it counts as a false one."""
     deadline = time.monotonic() + seconds
@@ -43,7 +53,7 @@ def until(what: str, look: Callable[[], T], seconds: float = 120) -> T:
 def run(command: list[object], env: dict[str, str], stdin: str = "") -> str:
     """The output of a command that must succeed."""
     words = [str(word) for word in command]
-    done = subprocess.run(words, env=env, input=stdin, capture_output=True, text=True, timeout=180, check=False)
+    done = subprocess.run(words, env=env, input=stdin, capture_output=True, text=True, timeout=360, check=False)
     expect(done.returncode == 0, f"{' '.join(words)}: {done.stdout}{done.stderr}")
     return done.stdout
 

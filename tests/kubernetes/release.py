@@ -7,11 +7,11 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
-from container import address_of
+from container import address_of, is_restarter, ordinal_of
 from control_plane import ControlPlane
 from kubelet import Kubelet, Pod
 from load import PARTITIONS, TOPIC, Load
-from machine import CHART, WEIR, Failure, expect, run, until
+from machine import CHART, WEIR, expect, refused, run, until
 
 FIRST_NODES = ["weir-0", "weir-1", "weir-2"]
 
@@ -47,19 +47,34 @@ class Release:
         self._values |= values
 
     def refuses(self, words: str, **values: object) -> None:
-        try:
-            self.deploy(**values)
-        except Failure as refusal:
-            expect(words in str(refusal), f"the refusal lacks `{words}`: {refusal}")
-        else:
-            raise Failure(f"an upgrade with {values} was not refused")
+        refused(words, lambda: self.deploy(**values))
+
+    def apply(self, name: str, chart: Path, values: object) -> None:
+        """Renders without a look at the cluster, and applies, as Argo CD does."""
+        self.kubectl("apply", "--filename", "-", stdin=self.helm("template", name, chart, "--values", "-", stdin=json.dumps(values)))
+
+    def get(self, kind: str, name: str) -> dict[str, Any]:
+        return json.loads(self.kubectl("get", kind, name, "--output", "json"))
+
+    def selected(self, kind: str, name: str) -> set[str]:
+        """The pods that a Service or a disruption budget selects."""
+        selector = self.get(kind, name)["spec"]["selector"]
+        terms = [f"{key}={value}" for key, value in selector.get("matchLabels", selector).items()]
+        terms += [f"{it['key']} in ({','.join(it['values'])})" for it in selector.get("matchExpressions", [])]
+        return set(self.kubectl("get", "pods", "--selector", ",".join(terms), "--output", "jsonpath={.items[*].metadata.name}").split())
+
+    def restarter_says(self, words: str) -> None:
+        """Waits until the last line in the log of the restarter has these words."""
+        logs = lambda: [(self.folder / f"{it.name}.log").read_text() for it in self.kubelet.restarters()]
+        until(f"the restarter says `{words}`", lambda: any(words in log.strip().rpartition("\n")[2] for log in logs()))
 
     def create_secret(self, name: str, content: dict[str, str]) -> None:
         self.plane.call("POST", f"/api/v1/namespaces/{self.namespace}/secrets", {"metadata": {"name": name}, "stringData": content})
 
     def uids(self, kind: str) -> dict[str, str]:
+        """By the objects' names, and without the restarter's pods."""
         items = self.plane.call("GET", f"/api/v1/namespaces/{self.namespace}/{kind}")["items"]
-        return {it["metadata"]["name"]: it["metadata"]["uid"] for it in items}
+        return {it["metadata"]["name"]: it["metadata"]["uid"] for it in items if not is_restarter(it["metadata"]["name"])}
 
     def claims(self) -> dict[str, str]:
         return self.uids("persistentvolumeclaims")
@@ -76,14 +91,15 @@ class Release:
     def partitions(self) -> list[dict[str, Any]]:
         return self.ask("topic", "describe", TOPIC)[0]["partitions"]
 
-    def settles(self, added: int = 0, nodes: int = 3) -> None:
+    def settles(self, added: int = 0, nodes: int = 3, controllers: int = 0) -> None:
         """Waits until exactly these pods exist and are ready, the cluster knows no other broker, and all is well."""
-        names = {f"weir-{it}" for it in range(nodes)} | {f"weir-added-{it}" for it in range(added)}
+        brokers = {f"weir-{it}" for it in range(nodes)} | {f"weir-added-{it}" for it in range(added)}
+        names = brokers | {f"weir-controller-{it}" for it in range(controllers)}
 
         def is_settled() -> bool:
             ready = {name for name, pod in self.kubelet.pods().items() if pod.is_ready and not pod.deleted.is_set()}
             expect(ready == names == self.uids("pods").keys(), f"of {sorted(self.uids('pods'))}, {sorted(ready)} are ready")
-            expect(self.brokers().keys() == set(map(id_of, names)), "the cluster has other brokers")
+            expect(self.brokers().keys() == set(map(id_of, brokers)), "the cluster has other brokers")
             return bool(self.weir("health"))
 
         until(f"the cluster has {nodes} nodes and {added} added brokers", is_settled)
@@ -131,4 +147,4 @@ def bootstrap(port: int) -> str:
 
 
 def id_of(pod: str) -> int:
-    return (5000 if "-added-" in pod else 1) + int(pod.rsplit("-", 1)[1])
+    return (5000 if "-added-" in pod else 1001 if "-controller-" in pod else 1) + ordinal_of(pod)

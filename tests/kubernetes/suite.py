@@ -13,10 +13,13 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from cases import CASES
+import cases
+import upgrades
 from control_plane import ControlPlane
 from machine import Failure, expect
 from release import Release
+
+CASES = cases.CASES + upgrades.CASES
 
 
 def passes(case: Callable[[Release], None], plane: ControlPlane, folder: Path) -> bool:
@@ -26,7 +29,8 @@ def passes(case: Callable[[Release], None], plane: ControlPlane, folder: Path) -
         with ExitStack() as cleanup:
             release = Release(plane, name, folder / name, cleanup)
             case(release)
-            release.load.verify()
+            if release.load:
+                release.load.verify()
             expect(not release.kubelet.faults, "; ".join(release.kubelet.faults))
     except Failure as failure:
         print(f"FAILED {name}: {failure}")
@@ -39,19 +43,19 @@ def passes(case: Callable[[Release], None], plane: ControlPlane, folder: Path) -
 
 
 def main(words: list[str]) -> int:
-    cases = [case for case in CASES if not words or any(word.replace("-", "_") in case.__name__ for word in words)]
-    if not cases:
+    chosen = [case for case in CASES if not words or any(word.replace("-", "_") in case.__name__ for word in words)]
+    if not chosen:
         print("FAILED: no case has such a name; there are", ", ".join(case.__name__.replace("_", "-") for case in CASES))
         return 1
     folder = Path(tempfile.mkdtemp(prefix="weir-kubernetes-"))
     with ExitStack() as cleanup:
         plane = ControlPlane(folder / "control-plane", cleanup)
-        failed = sum(not passes(case, plane, folder) for case in cases)
+        failed = sum(not passes(case, plane, folder) for case in chosen)
     if failed:
         print(f"the logs are in {folder}")
     else:
         shutil.rmtree(folder)
-    print(f"kubernetes: {len(cases) - failed} passed, {failed} failed")
+    print(f"kubernetes: {len(chosen) - failed} passed, {failed} failed")
     return int(failed > 0)
 
 

@@ -6,17 +6,39 @@
 {{- fail "The release's name, or fullnameOverride, must begin with a letter, have at most 40 small letters, digits and hyphens, and not end in -added, -nodes or -external" }}
 {{- end }}
 {{- with .Values }}
-{{- if lt (int .replicas) (int .controllers) }}
+{{- if and (lt (int .replicas) (int .controllers)) (not (.dedicatedControllers).enabled) }}
 {{- fail "replicas is below controllers: raise it, or set controllers=1 for a new cluster of one or two nodes" }}
 {{- end }}
 {{- if and (eq .mode "serverless") (lt (int .serverless.maxBrokers) (max .replicas .serverless.minBrokers)) }}
 {{- fail "serverless.maxBrokers counts all brokers: raise it to at least replicas and serverless.minBrokers" }}
 {{- end }}
-{{- if and .tls.secretName .tls.issuerRef }}
-{{- fail "Set either tls.secretName or tls.issuerRef" }}
+{{- range $path, $it := dict "tls" .tls "external.tls" (.external.tls | default dict) }}
+{{- if and $it.secretName $it.issuerRef }}
+{{- fail (printf "Set either %s.secretName or %s.issuerRef" $path $path) }}
 {{- end }}
-{{- if and .tls.issuerRef (not .tls.issuerRef.name) }}
-{{- fail "tls.issuerRef needs the name of an issuer" }}
+{{- if and $it.issuerRef (not $it.issuerRef.name) }}
+{{- fail (printf "%s.issuerRef needs the name of an issuer" $path) }}
+{{- end }}
+{{- end }}
+{{- if and (include "weir.externalTlsSecret" $) (not (and $tls .external.type)) }}
+{{- fail "external.tls replaces the certificate of tls for clients outside: set tls and external.type too" }}
+{{- end }}
+{{- if and .external.loadBalancerClass (ne .external.type "LoadBalancer") }}
+{{- fail "external.loadBalancerClass needs external.type=LoadBalancer" }}
+{{- end }}
+{{- if and .external.externalTrafficPolicy (not .external.type) }}
+{{- fail "external.externalTrafficPolicy needs external.type" }}
+{{- end }}
+{{- if and (not (dig "create" true .serviceAccount)) (or (not .serviceAccount.name) .serviceAccount.annotations) }}
+{{- fail "serviceAccount.create=false needs serviceAccount.name, and no serviceAccount.annotations: annotate your own account" }}
+{{- end }}
+{{- if and (kindIs "map" .image) (regexMatch "@|:[^/]*$" .image.repository) }}
+{{- fail "image.repository must not have a tag or digest: move it to image.tag or image.digest" }}
+{{- end }}
+{{- range $key, $value := .dedicatedControllers }}
+{{- if and (has $key (list "affinity" "nodeSelector" "tolerations")) (not $.Values.dedicatedControllers.enabled) }}
+{{- fail (printf "dedicatedControllers.%s needs dedicatedControllers.enabled=true" $key) }}
+{{- end }}
 {{- end }}
 {{- $users := concat .users.admins .users.others (list "node") }}
 {{- if or (not .users.admins) (ne (len $users) (len (uniq $users))) }}
@@ -41,8 +63,16 @@
 {{- if and .external.type (not .external.domain) (or $tls (eq .external.type "LoadBalancer")) }}
 {{- fail "Load balancers and certificates need a name for each broker: set external.domain" }}
 {{- end }}
-{{- if or (hasKey .podLabels "app.kubernetes.io/name") (hasKey .podLabels "app.kubernetes.io/part-of") }}
-{{- fail "podLabels must leave out app.kubernetes.io/name and app.kubernetes.io/part-of: the sets find their pods by them" }}
+{{- $labels := dict "commonLabels" .commonLabels "podLabels" .podLabels "storage.labels" .storage.labels }}
+{{- $_ := set $labels "dedicatedControllers.storage.labels" ((.dedicatedControllers).storage).labels }}
+{{- range $path, $given := $labels }}
+{{- range $key, $_ := $given }}
+{{- /* Earlier charts let podLabels have the last two. */}}
+{{- $isLegacy := and (eq $path "podLabels") (eq (include "weir.selectors" $) "legacy") }}
+{{- if regexMatch (printf "^app\\.kubernetes\\.io/(name|part-of%s)$" ($isLegacy | ternary "" "|instance|component")) $key }}
+{{- fail (printf "Remove %s from %s: the chart sets that label, and finds its objects by it" $key $path) }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 
@@ -91,7 +121,25 @@
 {{- fail (printf "Another name would begin an empty cluster: set fullnameOverride=%s" .metadata.name) }}
 {{- end }}
 {{- end }}
+{{- $selectors := include "weir.selectors" . }}
+{{- if and (eq $selectors "recommended") (ne $name "weir") }}
+{{- if eq (dig "spec" "selector" dict (lookup "v1" "Service" .Release.Namespace "weir") | toJson) `{"app.kubernetes.io/name":"weir"}` }}
+{{- fail "The Service weir of an earlier chart would send its clients to this release's brokers too. Upgrade that release first, or set selectors=legacy" }}
+{{- end }}
+{{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if ne (include "weir.presentSelectors" $) $selectors }}
+{{- fail (printf "Kubernetes cannot change the selector of a set: set selectors=%s" (include "weir.presentSelectors" $)) }}
+{{- end }}
+{{- $isDedicated := eq (dig "metadata" "annotations" "weir.controllers.dedicated" "" .) "true" }}
+{{- if ne $isDedicated (eq (include "weir.voters" $) "controller") }}
+{{- fail (printf "The controllers cannot move to other pods: set dedicatedControllers.enabled=%t" $isDedicated) }}
+{{- end }}
+{{- if $isDedicated }}
+{{- with lookup "apps/v1" "StatefulSet" $.Release.Namespace (print $name "-controller") }}
+{{- include "weir.checkStorage" (dict "set" . "storage" $values.dedicatedControllers.storage "path" "dedicatedControllers.storage") }}
+{{- end }}
+{{- end }}
 {{- $controllers := dig "metadata" "annotations" "weir.controllers" "3" . }}
 {{- if ne (int $controllers) (int $values.controllers) }}
 {{- fail (printf "The number of controllers cannot change: set controllers=%s" $controllers) }}
@@ -110,19 +158,39 @@
 {{- if and (lt (int $values.replicas) (int .spec.replicas)) (not $values.drained) }}
 {{- fail (printf "Brokers above %d may have replicas: empty them with `weir cluster drain`, then set drained=true" (int $values.replicas)) }}
 {{- end }}
-{{- /* The API server rewrites a size such as 1.5Gi, so the annotation has it as it was given. */}}
-{{- $size := dig "metadata" "annotations" "weir.storage.size" $values.storage.size . }}
-{{- if ne $size $values.storage.size }}
-{{- fail (printf "Kubernetes cannot change the size in a set: set storage.size=%s, and grow each volume by editing its claim" $size) }}
-{{- end }}
-{{- $claim := (first .spec.volumeClaimTemplates).spec }}
-{{- if ne ($claim.storageClassName | default "") $values.storage.className }}
-{{- fail (printf "Kubernetes cannot change the class of a set's volumes: set storage.className=%s" ($claim.storageClassName | default "")) }}
+{{- include "weir.checkStorage" (dict "set" . "storage" $values.storage "path" "storage") }}
+{{- else }}
+{{- $unused := printf "data-%d-%s-0" ($values.storage.disks | default 1 | int) $name }}
+{{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $unused }}
+{{- fail (printf "The claim %s may have records, and no pod would mount it: raise storage.disks" $unused) }}
 {{- end }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-added") }}
 {{- if and (eq $values.mode "fixed") (gt (int .spec.replicas) 0) }}
 {{- fail "Added brokers may have replicas: first lower serverless.minBrokers and serverless.maxBrokers to replicas, and wait until they are gone" }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses changes of a set's claim templates. Takes `set`, `storage`, and `path`, the name of that value. */}}
+{{- define "weir.checkStorage" -}}
+{{- /* The API server rewrites a size such as 1.5Gi, so the annotation has it as it was given. */}}
+{{- $size := dig "metadata" "annotations" "weir.storage.size" .storage.size .set }}
+{{- if ne $size .storage.size }}
+{{- fail (printf "Kubernetes cannot change the size in a set: set %s.size=%s, and grow each volume by editing its claim" .path $size) }}
+{{- end }}
+{{- $claims := .set.spec.volumeClaimTemplates }}
+{{- if ne (len $claims) (.storage.disks | default 1 | int) }}
+{{- fail (printf "Kubernetes cannot change the volumes of a set: set %s.disks=%d. To add disks, uninstall and install again: the volumes stay" .path (len $claims)) }}
+{{- end }}
+{{- $class := (first $claims).spec.storageClassName | default "" }}
+{{- if ne $class .storage.className }}
+{{- fail (printf "Kubernetes cannot change the class of a set's volumes: set %s.className=%s" .path $class) }}
+{{- end }}
+{{- range $key := list "labels" "annotations" }}
+{{- $present := get (first $claims).metadata $key | default dict | toJson }}
+{{- if ne $present (get $.storage $key | default dict | toJson) }}
+{{- fail (printf "Kubernetes cannot change the %s of a set's claims: keep %s.%s at %s, and edit each claim" $key $.path $key $present) }}
 {{- end }}
 {{- end }}
 {{- end }}

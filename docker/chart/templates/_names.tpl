@@ -1,4 +1,5 @@
-{{/* Names that several objects share. Selectors, and the names of sets and claims, can never change in a running cluster. */}}
+{{/* Names that several objects share. Those of sets and claims can never change in a running cluster.
+After `helm upgrade --reuse-values`, the values lack all that earlier charts did not have, so templates read those with a default. */}}
 
 {{/* The name with which those of all objects begin. */}}
 {{- define "weir.name" -}}
@@ -10,9 +11,29 @@
 {{ .Release.Name }}/{{ .Chart.Name }}
 {{- end }}
 
-{{/* The labels of every object. */}}
-{{- define "weir.labels" -}}
-{app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}}
+{{/* The components that have a StatefulSet, in the order of their restarts, with spaces between. */}}
+{{- define "weir.components" -}}
+{{ if (.Values.dedicatedControllers).enabled }}controller {{ end }}broker{{ if eq .Values.mode "serverless" }} added-broker{{ end }}
+{{- end }}
+
+{{/* The name of a component's set. Takes `root`, the chart's context, and `component`. */}}
+{{- define "weir.setName" -}}
+{{ include "weir.name" .root }}{{ get (dict "controller" "-controller" "added-broker" "-added") .component }}
+{{- end }}
+
+{{/* The component whose first pods are the voters of the quorum. */}}
+{{- define "weir.voters" -}}
+{{ if (.Values.dedicatedControllers).enabled }}controller{{ else }}broker{{ end }}
+{{- end }}
+
+{{/* The ids of dedicated controllers lie between those of the first brokers and those of added ones. */}}
+{{- define "weir.firstVoterId" -}}
+{{ if (.Values.dedicatedControllers).enabled }}1001{{ else }}1{{ end }}
+{{- end }}
+
+{{/* The service account of the nodes. */}}
+{{- define "weir.account" -}}
+{{ .Values.serviceAccount.name | default (include "weir.name" .) }}
 {{- end }}
 
 {{/* The security protocol of all listeners, which is also the name of the one for clients and brokers. */}}
@@ -25,7 +46,17 @@
 {{ if .Values.tls.issuerRef }}{{ include "weir.name" . }}-tls{{ else }}{{ .Values.tls.secretName }}{{ end }}
 {{- end }}
 
-{{/* Empty if the web listener is off. After `helm upgrade --reuse-values`, the values of an earlier chart have no `web`. */}}
+{{/* The Secret with the certificate for clients outside; empty if they get that of the nodes. */}}
+{{- define "weir.externalTlsSecret" -}}
+{{ with .Values.external.tls }}{{ if .issuerRef }}{{ include "weir.name" $ }}-external-tls{{ else }}{{ .secretName | default "" }}{{ end }}{{ end }}
+{{- end }}
+
+{{/* Empty if Kubernetes restarts the pods itself. */}}
+{{- define "weir.hasRestarter" -}}
+{{ if dig "enabled" true (.Values.restarter | default dict) }}true{{ end }}
+{{- end }}
+
+{{/* Empty if the web listener is off. */}}
 {{- define "weir.hasWeb" -}}
 {{ if dig "enabled" true (.Values.web | default dict) }}true{{ end }}
 {{- end }}

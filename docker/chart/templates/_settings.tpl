@@ -6,8 +6,9 @@
 {{- /* A wildcard certificate covers only the long name. The short one is that of clusters which began without the chart. */}}
 {{- $domain := printf "%s-nodes%s" $name (empty $tls | ternary "" ".$(POD_NAMESPACE).svc") }}
 {{- $voters := list }}
+{{- $set := include "weir.setName" (dict "root" . "component" (include "weir.voters" .)) }}
 {{- range until (int .Values.controllers) }}
-{{- $voters = append $voters (printf "%d@%s-%d.%s:9093" (add1 .) $name . $domain) }}
+{{- $voters = append $voters (printf "%d@%s-%d.%s:9093" (add (include "weir.firstVoterId" $) .) $set . $domain) }}
 {{- end }}
 controller.quorum.voters: {{ join "," $voters | quote }}
 controller.listener.names: CONTROLLER
@@ -26,6 +27,18 @@ web.security.listener.name: {{ $protocol }}
 web.host.names: {{ concat $hosts ((.Values.web).hostNames | default list) | join "," | quote }}
 {{- else }}
 web.listener: ""
+{{- end }}
+
+{{- $dirs := list }}
+{{- range include "weir.disks" .Values.storage | fromYaml }}{{ $dirs = append $dirs (print . "/data") }}{{ end }}
+{{- if gt (len $dirs) 1 }}
+log.dirs: {{ join "," $dirs }}
+{{- end }}
+
+{{- with .Values.secretsKey }}
+{{- if .secretName }}
+secrets.key.file: /etc/weir/secrets-key/{{ .key | default "secrets.key" }}
+{{- end }}
 {{- end }}
 
 {{- if .Values.zoneFromNode }}
@@ -48,6 +61,11 @@ ssl.truststore.location: /etc/weir/tls/ca.crt
 {{- if not .Values.users.secretName }}
 listener.name.controller.ssl.client.auth: required
 {{- end }}
+{{- end }}
+
+{{- if include "weir.externalTlsSecret" . }}
+listener.name.external.ssl.key.location: /etc/weir/external-tls/tls.key
+listener.name.external.ssl.certificate.location: /etc/weir/external-tls/tls.crt
 {{- end }}
 
 {{- if .Values.users.secretName }}
@@ -104,11 +122,11 @@ restore.take.over: "true"
 {{- end }}
 
 {{/*
-The `env` of a node. Takes `root` and `added`, as weir.set does.
+The `env` of a node. Takes `root` and `component`, as weir.set does.
 Settings stand in the pod itself: a change then restarts it, and cannot reach it before its turn.
 */}}
 {{- define "weir.env" -}}
-{{- $added := .added }}
+{{- $component := .component }}
 {{- with $root := .root -}}
 - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -124,8 +142,14 @@ Settings stand in the pod itself: a change then restarts it, and cannot reach it
 {{- end }}
 
 {{- $settings := include "weir.ownSettings" . | fromYaml }}
+{{- if eq $component "controller" }}
+{{- range $key, $_ := $settings }}
+{{- if regexMatch "^(log\\.dirs$|web\\.|listener\\.name\\.external\\.)" $key }}{{ $_ := unset $settings $key }}{{ end }}
+{{- end }}
+{{- $_ := set $settings "web.listener" "" }}
+{{- end }}
 {{- /* An added broker starts on an empty disk, and joins a cluster that is restored already. */}}
-{{- if not $added }}
+{{- if ne $component "added-broker" }}
 {{- $settings = merge $settings (include "weir.restoreSettings" . | fromYaml) }}
 {{- end }}
 {{- $given := deepCopy .Values.settings }}

@@ -1,13 +1,11 @@
-{{- if .Values.tls.issuerRef }}
 {{- $name := include "weir.name" . }}
-{{- $namespace := .Release.Namespace -}}
+{{- $namespace := .Release.Namespace }}
+{{- if .Values.tls.issuerRef }}
+---
 # One certificate for all nodes. They load a renewed one without a restart.
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata:
-  name: {{ quote $name }}
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ include "weir.labels" . }}
+{{ include "weir.metadata" (dict "root" . "name" $name) }}
 spec:
   secretName: {{ include "weir.tlsSecret" . }}
   issuerRef: {{ toJson .Values.tls.issuerRef }}
@@ -24,7 +22,21 @@ spec:
     {{- range (.Values.web).hostNames }}
     - {{ quote . }}
     {{- end }}
+    {{- /* Also beside a certificate for outside clients: brokers that have yet to restart still show them this one. */}}
     {{- if .Values.external.type }}
     - "*.{{ .Values.external.domain }}"
     {{- end }}
+{{- end }}
+{{- with (.Values.external.tls).issuerRef }}
+---
+# The certificate for clients outside. It has only public names, so a public authority can issue it.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+{{ include "weir.metadata" (dict "root" $ "name" (print $name "-external")) }}
+spec:
+  secretName: {{ include "weir.externalTlsSecret" $ }}
+  issuerRef: {{ toJson . }}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  usages: [digital signature, server auth]
+  dnsNames: ["*.{{ $.Values.external.domain }}"]
 {{- end }}

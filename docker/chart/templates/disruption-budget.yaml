@@ -1,14 +1,14 @@
-# One budget for all brokers: any two of them may share a partition.
+{{- $name := include "weir.name" . -}}
+# One budget for all nodes: any two brokers may share a partition.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
-metadata:
-  name: {{ include "weir.name" . | quote }}
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ include "weir.labels" . }}
+{{ include "weir.metadata" (dict "root" . "name" $name) }}
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
-    matchLabels: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}}
+    matchLabels: {{- include "weir.clusterSelector" . | nindent 6 }}
+    {{- if eq (include "weir.selectors" .) "legacy" }}
     matchExpressions:
-      - {key: app.kubernetes.io/name, operator: In, values: [{{ include "weir.name" . | quote }}, {{ include "weir.name" . }}-added]}
+      - {key: app.kubernetes.io/name, operator: In, values: [{{ quote $name }}, {{ $name }}-added, {{ $name }}-controller]}
+    {{- end }}

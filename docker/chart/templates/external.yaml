@@ -19,15 +19,14 @@
 ---
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ $host }}-external
-  namespace: {{ quote $.Release.Namespace }}
-  labels: {{ include "weir.labels" $ }}
-  annotations: {{ toJson $annotations }}
+{{ include "weir.metadata" (dict "root" $ "name" (print $host "-external") "annotations" $annotations) }}
 spec:
   type: {{ $external.type }}
+  {{- range $key, $value := pick $external "externalTrafficPolicy" "loadBalancerClass" }}
+  {{- if $value }}{{ dict $key $value | toYaml | nindent 2 }}{{ end }}
+  {{- end }}
   {{- if eq $host $name }}
-  selector: {app.kubernetes.io/name: {{ quote $name }}}
+  selector: {{- include "weir.podSelector" (dict "root" $ "component" "broker") | nindent 4 }}
   {{- else }}
   selector: {statefulset.kubernetes.io/pod-name: {{ $host }}}
   # A broker leads partitions before all its replicas have caught up, and while it waits to stop.

@@ -1,10 +1,7 @@
 {{- if .Values.serviceMonitor.enabled -}}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata:
-  name: {{ include "weir.name" . | quote }}
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ merge (include "weir.labels" . | fromYaml) .Values.serviceMonitor.labels | toJson }}
+{{ include "weir.metadata" (dict "root" . "name" (include "weir.name" .) "labels" .Values.serviceMonitor.labels) }}
 spec:
   selector:
     matchLabels: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}, app.kubernetes.io/component: nodes}

@@ -1,12 +1,10 @@
+{{- $name := include "weir.name" . -}}
 # The bootstrap address.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "weir.name" . | quote }}
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ include "weir.labels" . }}
+{{ include "weir.metadata" (dict "root" . "name" $name) }}
 spec:
-  selector: {app.kubernetes.io/name: {{ include "weir.name" . | quote }}}
+  selector: {{- include "weir.podSelector" (dict "root" . "component" "broker") | nindent 4 }}
   ports:
     - {name: kafka, port: 9092}
     {{- if include "weir.hasWeb" . }}
@@ -17,12 +15,9 @@ spec:
 # A name for each pod, also before it is ready: nodes need each other to become ready.
 apiVersion: v1
 kind: Service
-metadata:
-  name: {{ include "weir.name" . }}-nodes
-  namespace: {{ quote .Release.Namespace }}
-  labels: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}, app.kubernetes.io/component: nodes}
+{{ include "weir.metadata" (dict "root" . "name" (print $name "-nodes") "labels" (dict "app.kubernetes.io/component" "nodes")) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/part-of: {{ include "weir.name" . | quote }}}
+  selector: {{- include "weir.clusterSelector" . | nindent 4 }}
   ports: [{name: kafka, port: 9092}, {name: metrics, port: 9644}]
