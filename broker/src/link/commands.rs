@@ -117,15 +117,15 @@ async fn create(
     check_new_link(&links.image(), &name).map_err(of_controller)?;
     Selection::new(&settings).map_err(refused)?;
     let Reached { source, cluster_id: source_cluster_id, access } = reach(links, &name, access, None).await?;
-    let link = Link { id: Uuid::new_v4(), source_cluster_id, access, settings, quotas: Vec::new(), is_promoted: false };
+    let link = Link::new(Uuid::new_v4(), source_cluster_id, access, settings);
     let name = LinkName { name: name.into(), id: link.id };
     let preview = driver::preview(links, &name, &link, source).await?;
     if dry_run {
         return Ok(LinkAnswer::Links(vec![preview]));
     }
     links.parts.node.finalize_at_first_use(LINK_VERSION_FEATURE, "links").await.map_err(refused)?;
-    let Link { source_cluster_id, access, settings, .. } = link;
-    links.change(&name, LinkChange::Create { source_cluster_id, access, settings }).await?;
+    let Link { source_cluster_id, access, settings, keeps_own_access, .. } = link;
+    links.change(&name, LinkChange::Create { source_cluster_id, access, settings, keeps_own_access }).await?;
     // The link exists, whether or not its driver answers now.
     let described = ask_driver(links, LinkRequest::Describe { name: name.name.to_string() }).await;
     Ok(described.unwrap_or(LinkAnswer::Links(vec![preview])))

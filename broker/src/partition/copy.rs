@@ -12,6 +12,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::log::{AppendOrigin, Log, StorageError};
 use weir_storage::producer_state::LAST_COORDINATOR_EPOCH;
+use weir_storage::retention_hold::RetentionHold;
 
 use super::decide::divergence;
 use super::follow::epoch_end;
@@ -76,6 +77,18 @@ impl Partition {
         log.open_transactions().ok()?.iter().map(|open| open.current_transaction_first_offset).min()
     }
 
+    /// Whether a transactional producer has written to it recently.
+    pub(crate) fn has_transactions(&self) -> bool {
+        let producers = self.opened_log().and_then(|log| log.active_producers().ok()).unwrap_or_default();
+        producers.iter().any(|it| it.coordinator_epoch >= 0 || it.current_transaction_first_offset != Offset::NONE)
+    }
+
+    /// The holds that keep its start from following the source's. A disk that is nearly full has none.
+    pub(crate) fn holds_of_copy(&self) -> Vec<RetentionHold> {
+        let log = self.opened_log().filter(|log| !log.context().is_tight());
+        log.map(|log| log.retention_holds()).unwrap_or_default()
+    }
+
     /// Whether its disk is too full for the next batch of a link.
     pub(crate) fn is_disk_full(&self) -> bool {
         self.opened_log().is_some_and(|log| log.context().is_full())
@@ -114,7 +127,7 @@ impl Partition {
     }
 
     /// Whether this is a copy that no longer continues a follower's log, which ends at `end` with `last_epoch`. A cut
-    /// keeps the leader's epoch, so it may fall between the check of a fetch and its read.
+    /// precedes the end of the leader's epoch, so it may fall between the check of a fetch and its read.
     pub(crate) fn is_cut_below(&self, end: Offset, last_epoch: LeaderEpoch) -> bool {
         let Some(log) = self.is_copy().then(|| self.opened_log()).flatten() else { return false };
         let own = epoch_end(&log, last_epoch).ok().flatten().filter(|_| end > log.log_start_offset());

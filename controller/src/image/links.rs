@@ -6,10 +6,13 @@ use imbl::OrdMap;
 use weir_protocol::ids::TopicId;
 
 use super::{MetadataImage, ReplayError, Topic};
-use crate::record::{Link, LinkRecord, MetadataRecord, TopicLink, TopicLinkRecord};
+use crate::record::{Link, LinkRecord, LinkStage, MetadataRecord, TopicLink, TopicLinkRecord};
 
 /// The feature whose level 1 allows the records of links. The first link finalizes it.
 pub const LINK_VERSION_FEATURE: &str = "weir.link.version";
+
+/// The most names in [`Link::deleted_topics`].
+const MAX_DELETED_TOPICS: usize = 100_000;
 
 /// All links. A topic's entry ends only with the topic.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -44,6 +47,17 @@ impl Links {
             Some(link) => self.links.insert(name.clone(), link.clone()),
             None => self.links.remove(name),
         };
+    }
+
+    /// Ends the entry of a deleted topic. Its link keeps the name if the copy had ended.
+    pub(super) fn remove_topic(&mut self, id: TopicId, name: &Arc<str>) {
+        let Some(origin) = self.topics.remove(&id).filter(|origin| origin.stage != LinkStage::Copying) else { return };
+        if let Some(link) = self.links.get_mut(&origin.link)
+            && link.id == origin.link_id
+            && link.deleted_topics.len() < MAX_DELETED_TOPICS
+        {
+            Arc::make_mut(link).deleted_topics.insert(name.clone());
+        }
     }
 
     /// The topics whose entry differs in `earlier`.

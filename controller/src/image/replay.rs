@@ -309,7 +309,7 @@ impl MetadataImage {
         self.topic_ids.remove(&topic.name);
         self.topics_fingerprint ^= topic_id.as_u128();
         self.configs.topics.remove(&topic.name);
-        self.links.topics.remove(&topic_id);
+        self.links.remove_topic(topic_id, &topic.name);
         self.bucket.origins.remove(topic_id);
         self.bucket.forget(topic_id);
         if has_collision_chars(&topic.name) {

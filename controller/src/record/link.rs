@@ -5,6 +5,7 @@
 //! TopicLink  topic id: uuid         link: compact bytes, the JSON of a TopicLink         tags
 //! ```
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
@@ -32,6 +33,38 @@ pub struct Link {
     pub quotas: Vec<CopiedQuota>,
     /// Whether it was promoted as a whole. It then copies only the offsets of groups.
     pub is_promoted: bool,
+    /// Whether ACLs and quotas have been this cluster's own since an earlier promotion, although the link copies topics.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_own_access: bool,
+    /// The promoted topics that were deleted here since. The link does not copy them again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub deleted_topics: BTreeSet<Arc<str>>,
+}
+
+impl Link {
+    /// A link that has copied nothing yet.
+    pub fn new(id: Uuid, source_cluster_id: String, access: SealedAccess, settings: LinkSettings) -> Self {
+        Self {
+            id,
+            source_cluster_id,
+            access,
+            settings,
+            quotas: Vec::new(),
+            is_promoted: false,
+            keeps_own_access: false,
+            deleted_topics: BTreeSet::new(),
+        }
+    }
+
+    /// Whether the rights here still follow the source's.
+    pub fn copies_access(&self) -> bool {
+        !self.is_promoted && !self.keeps_own_access
+    }
+
+    /// The link of a cluster that becomes its source's standby again, and so forgets its promotions.
+    pub fn following_again(self) -> Self {
+        Self { is_promoted: false, keeps_own_access: false, deleted_topics: BTreeSet::new(), ..self }
+    }
 }
 
 /// The addresses of a source, and the credentials for it.

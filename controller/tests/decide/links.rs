@@ -6,10 +6,10 @@ use weir_controller::decide::{
     LinkChange, LinkChangeRequest, NewPartitions, QuotaAlteration, SourceTopic, is_of_another_cluster,
 };
 use weir_controller::image::{LINK_VERSION_FEATURE, MetadataImage, SECURITY_VERSION_FEATURE};
-use weir_controller::record::{CopiedQuota, FeatureLevelRecord, LinkStage, SealedAccess};
+use weir_controller::record::{CopiedQuota, FeatureLevelRecord, LinkStage, RemoveTopicRecord, SealedAccess};
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerId};
 use weir_protocol::link::{LinkSettings, LinkSettingsChange};
 use weir_protocol::quota::QuotaEntity;
 
@@ -34,7 +34,8 @@ fn change(cluster: &mut Cluster, change: LinkChange) -> Outcome {
 
 fn creation() -> LinkChange {
     let access = SealedAccess { summary: "old:9092".into(), is_sealed: false, text: "{}".into() };
-    LinkChange::Create { source_cluster_id: "kafka".into(), access, settings: LinkSettings::default() }
+    let settings = LinkSettings::default();
+    LinkChange::Create { source_cluster_id: "kafka".into(), access, settings, keeps_own_access: false }
 }
 
 fn source(name: &str, partitions: i32, leader_epoch: i32) -> SourceTopic {
@@ -165,8 +166,57 @@ fn a_link_that_turns_round_takes_over_only_the_topic_that_was_copied() {
 }
 
 #[test]
-fn only_copied_acls_are_removed() {
-    let acl = |name: &str| Acl {
+fn a_truncation_ends_its_leader_epoch_once() {
+    let (mut cluster, copy) = linked();
+    let leader_epoch = LeaderEpoch(EPOCH_MARGIN + 7);
+    let end = |topic_id| LinkChange::EndEpoch { topic_id, partition: PartitionIndex(0), leader_epoch };
+    assert_eq!([copy, copy, ORDERS].map(|topic| change(&mut cluster, end(topic)).unwrap().0), [1, 0, 0]);
+    assert_eq!(cluster.leadership(copy, 0).2, EPOCH_MARGIN + 8);
+}
+
+#[test]
+fn a_deleted_topic_is_copied_again_unless_it_was_promoted() {
+    let (mut cluster, topic_id) = linked();
+    let copy = |cluster: &mut Cluster| {
+        follow(cluster, source("events", 1, 7));
+        cluster.image.topic_id("events")
+    };
+    cluster.apply(RemoveTopicRecord { topic_id });
+    let topic_id = copy(&mut cluster).unwrap();
+    promote(&mut cluster, topic_id, false);
+    cluster.apply(RemoveTopicRecord { topic_id });
+    assert_eq!(copy(&mut cluster), None);
+    change(&mut cluster, LinkChange::CopyAgain(vec!["events".into()])).unwrap();
+    assert!(copy(&mut cluster).is_some());
+}
+
+#[test]
+fn after_a_promotion_other_patterns_bring_topics_and_only_a_reversal_brings_acls() {
+    let (mut cluster, copy) = linked();
+    promote(&mut cluster, copy, true);
+    for pattern in ["late", "late.*"] {
+        alter(&mut cluster, LinkSettingsChange { topics: Some(vec![pattern.into()]), ..Default::default() });
+        assert_eq!(change(&mut cluster, LinkChange::Acls(vec![acl("revoked")])), Ok((0, vec![])));
+    }
+    assert_ne!(follow(&mut cluster, source("late", 1, 0)).0, 0);
+    alter(&mut cluster, LinkSettingsChange { reverse: Some(true), ..Default::default() });
+    assert_eq!(change(&mut cluster, LinkChange::Acls(vec![acl("granted")])), Ok((1, vec![])));
+}
+
+#[test]
+fn a_paused_link_changes_nothing() {
+    let (mut cluster, _) = linked();
+    alter(&mut cluster, LinkSettingsChange { paused: Some(true), ..Default::default() });
+    assert_eq!(follow(&mut cluster, source("late", 1, 0)), (0, vec![]));
+    assert_eq!(change(&mut cluster, LinkChange::Acls(vec![acl("late")])), Ok((0, vec![])));
+}
+
+fn alter(cluster: &mut Cluster, settings: LinkSettingsChange) {
+    change(cluster, LinkChange::Alter { access: None, settings }).unwrap();
+}
+
+fn acl(name: &str) -> Acl {
+    Acl {
         resource_type: ResourceType::Topic,
         pattern_type: PatternType::Literal,
         name: name.into(),
@@ -174,7 +224,11 @@ fn only_copied_acls_are_removed() {
         host: "*".into(),
         operation: Operation::Read,
         permission: Permission::Allow,
-    };
+    }
+}
+
+#[test]
+fn only_copied_acls_are_removed() {
     let (mut cluster, _) = linked();
     cluster.decide(CreateAclsRequest { acls: vec![acl("own")] });
     assert_eq!(change(&mut cluster, LinkChange::Acls(vec![acl("own"), acl("copied")])), Ok((1, vec![])));

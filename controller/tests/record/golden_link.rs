@@ -33,6 +33,8 @@ fn a_link_and_its_end() {
             value: 1024.0.into(),
         }],
         is_promoted: false,
+        keeps_own_access: false,
+        deleted_topics: [].into(),
     };
     let json = concat!(
         r#"{"id":"01020304-0506-0708-0000-000000000001","source_cluster_id":"kafka","#,
@@ -42,7 +44,10 @@ fn a_link_and_its_end() {
         r#""quotas":[{"entity":{"user":"bob"},"key":"producer_byte_rate","value":4652218415073722368}],"is_promoted":false}"#,
     );
     let record = |link| LinkRecord { name: "old".into(), link }.into();
-    is(&format!("01a69c0100046f6c64{}", last_field(json)), record(Some(Arc::new(link))));
+    is(&format!("01a69c0100046f6c64{}", last_field(json)), record(Some(Arc::new(link.clone()))));
+    let moved = Link { keeps_own_access: true, deleted_topics: ["ab".into()].into(), ..link };
+    let json = format!(r#"{},"keeps_own_access":true,"deleted_topics":["ab"]}}"#, &json[..json.len() - 1]);
+    is(&format!("01a69c0100046f6c64{}", last_field(&json)), record(Some(Arc::new(moved))));
     is("01a69c0100046f6c64056e756c6c00", record(None));
 }
 

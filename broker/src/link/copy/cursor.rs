@@ -7,12 +7,14 @@
 //! So nothing is appended after an error, a new connection or a new leader at the source, before the copy is known again to
 //! be a part of the source's log. A restore of the source ends its leader epoch, so a log start that rises between two
 //! comparisons is a trim.
+//!
+//! After a truncation, the cursor only has the controller end the leader epoch. The next epoch has a new cursor.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_controller::decide::EPOCH_MARGIN;
+use weir_controller::decide::{EPOCH_MARGIN, LinkChange};
 use weir_controller::image::StepBack;
 use weir_protocol::backoff::Backoff;
 use weir_protocol::clock::now_ms;
@@ -24,7 +26,7 @@ use super::decide::{CopyPosition, SourceLog, Verdict, compare, has_lost_all, is_
 use super::difference::{Comparison, Difference, Failure};
 use super::fetcher::Route;
 use super::progress::Starts;
-use super::{Copy, Halt};
+use super::{Copier, Copy, Halt};
 use crate::cluster::administration::Administration;
 use crate::durability::tiering::{Tiering, WholeLog};
 use crate::link::source::checked;
@@ -66,6 +68,8 @@ enum State {
         offset: Offset,
         /// Whether the copy starts over at that offset. It keeps its records until the source has answered.
         starts_over: bool,
+        /// Whether other records then get the offsets of those.
+        is_diverged: bool,
         /// The offset that the source's fetch session has.
         sent: Option<Offset>,
     },
@@ -109,6 +113,20 @@ impl Cursor {
         }
         self.state = State::Due(Instant::now() + self.backoff.next_pause());
         self.copy.halt(halt);
+    }
+
+    /// Has the controller end the leader epoch in which the copy was truncated. The cursor is not due when this returns.
+    pub(super) async fn end_epoch(&mut self, copier: &Copier) {
+        let (topic_id, partition) = self.copy.partition.key();
+        let change = LinkChange::EndEpoch { topic_id, partition, leader_epoch: self.copy.leader_epoch };
+        let outcome = copier.links.change(&copier.name, change).await;
+        self.state = State::Due(Instant::now() + MAX_BACKOFF);
+        match outcome {
+            Ok(_) => {}
+            // A controller of an earlier release cannot read the request.
+            Err(error) if error.code == ErrorCode::UnknownServerError => self.copy.forget_cut(),
+            Err(error) => self.copy.halt(Halt::Here(format!("its leader epoch cannot be raised: {}", error.message))),
+        }
     }
 
     pub(super) fn position(&self, tiering: Option<&Arc<Tiering>>) -> Result<CopyPosition, PartitionError> {
@@ -208,15 +226,18 @@ impl Cursor {
                 tracing::warn!(partition = %partition.topic_partition(), reason = ?halt, "records of a copy are dropped");
             }
             if keeps_older {
-                // It stays due, and is compared again at once.
-                return Ok(partition.cut_copy(self.copy.leader_epoch, at)?);
+                partition.cut_copy(self.copy.leader_epoch, at)?;
+                // It stays due.
+                self.copy.note_cut();
+                return Ok(());
             }
         }
         let starts_over = obstacle.is_some();
+        let is_diverged = matches!(obstacle, Some(Halt::Diverged { .. }));
         self.copy.note_compared(source.end, self.source_epoch, !starts_over);
         let offset = if starts_over { source.start } else { position.end };
         self.pending_start = None;
-        self.state = State::Fetching { position, offset, starts_over, sent: None };
+        self.state = State::Fetching { position, offset, starts_over, is_diverged, sent: None };
         Ok(())
     }
 
@@ -279,7 +300,7 @@ impl Cursor {
 
     /// Applies the source's answer. Returns the number of bytes that were appended.
     pub(super) async fn apply(&mut self, answer: &PartitionData, tiering: Option<&Tiering>) -> Result<usize, Halt> {
-        let State::Fetching { position, offset, starts_over, .. } = &mut self.state else { return Ok(0) };
+        let State::Fetching { position, offset, starts_over, is_diverged, .. } = &mut self.state else { return Ok(0) };
         checked(answer.error_code).map_err(Halt::of_code)?;
         let (copy, records) = (&self.copy, answer.records.as_deref().unwrap_or_default());
         let (partition, config) = (&copy.partition, copy.partition.topic().config.load_full());
@@ -303,7 +324,11 @@ impl Cursor {
             *position = CopyPosition { start, end: start, epoch: LeaderEpoch::NONE };
             *starts_over = false;
             self.first_start = *offset;
-            copy.note_started_over(self.source_epoch);
+            copy.note_started_over(self.source_epoch, start);
+            if *is_diverged {
+                copy.note_cut();
+                return Err(Halt::Here("it waits for its next leader epoch".to_owned()));
+            }
         }
         if taken.bytes > 0 {
             let batches = &records[..taken.bytes];
@@ -337,7 +362,7 @@ impl Cursor {
     }
 
     /// Moves the log start to the source's, as soon as the records up to there are replicated. While deletions are held,
-    /// only a full disk lets it move.
+    /// only a full disk lets it move. It stops at the records for which retention would wait, such as a delivery's.
     pub(super) async fn follow_start(
         &mut self,
         tiering: Option<&Arc<Tiering>>,
@@ -352,13 +377,18 @@ impl Cursor {
         if offsets.high_watermark < start || is_held && start > self.first_start && !partition.is_disk_full() {
             return Ok(());
         }
-        if offsets.start < start {
+        let mut holds = partition.holds_of_copy();
+        holds.retain(|hold| hold.from < start && start > self.first_start);
+        let held_ms = self.copy.note_held(!holds.is_empty()).as_millis() as i64;
+        let allowed = holds.iter().filter(|hold| held_ms < hold.extra_ms).map(|hold| hold.from).fold(start, Ord::min);
+        if offsets.start < allowed {
             if let Some(tiering) = tiering.filter(|_| partition.is_tiered()) {
-                tiering.commit_start(partition, start).await?;
+                tiering.commit_start(partition, allowed).await?;
             }
-            partition.delete_records(start)?;
+            partition.delete_records(allowed)?;
         }
-        (position.start, self.pending_start) = (start, None);
+        position.start = position.start.max(allowed);
+        self.pending_start = (allowed < start).then_some(start);
         Ok(())
     }
 

@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use ahash::AHashMap;
+use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 use weir_client::{Address, ClientError, Isolation, SerialConnection};
@@ -196,6 +197,10 @@ impl Fetcher {
         let links = self.copier.links.clone();
         let tiering = links.parts.tiering.as_ref();
         let now = Instant::now();
+        let is_cut = |cursor: &&mut Cursor| cursor.due().is_some_and(|at| at <= now) && cursor.copy.is_cut();
+        let copier = &*self.copier;
+        let cut = Vec::from_iter(self.cursors.iter_mut().filter(is_cut));
+        join_all(cut.into_iter().map(|cursor| cursor.end_epoch(copier))).await;
         let mut due = Vec::new();
         for (place, cursor) in
             self.cursors.iter_mut().enumerate().filter(|(_, it)| it.due().is_some_and(|at| at <= now))

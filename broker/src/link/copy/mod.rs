@@ -123,11 +123,17 @@ impl Copier {
                     is_complete = false;
                     continue;
                 };
-                let kept =
-                    earlier.remove(&partition.key()).filter(|copy| copy.is_of(&partition, registration.leader_epoch));
-                has_new |= kept.is_none();
-                let new = || Arc::new(Copy::new(partition, registration.leader_epoch, origin.source_topic_id));
-                let copy = kept.unwrap_or_else(new);
+                let copy = match earlier.remove(&partition.key()) {
+                    Some(kept) if kept.is_of(&partition, registration.leader_epoch) => kept,
+                    ended => {
+                        has_new = true;
+                        let copy = Copy::new(partition, registration.leader_epoch, origin.source_topic_id);
+                        if let Some(ended) = ended {
+                            copy.succeed(&ended);
+                        }
+                        Arc::new(copy)
+                    }
+                };
                 if origin.has_begun {
                     copy.note_begun();
                 }

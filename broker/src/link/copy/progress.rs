@@ -131,7 +131,7 @@ pub(in crate::link) struct Copy {
     progress: Mutex<Progress>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Progress {
     source_end: Option<Offset>,
     /// With the time since which the copy has not gone on.
@@ -148,6 +148,10 @@ struct Progress {
     seen_epoch: Option<LeaderEpoch>,
     /// The source's log start if it is below the copy's, with the time since which it is.
     earlier_start: Option<(Offset, Instant)>,
+    /// Whether records were dropped in this leader epoch, whose offsets other records will get.
+    is_cut: bool,
+    /// The time since which the source has deleted records that a reader here still needs.
+    held_since: Option<Instant>,
 }
 
 /// The part of a copy's state that its leader reports.
@@ -166,6 +170,38 @@ pub(in crate::link) struct Standing {
 impl Copy {
     pub(super) fn new(partition: Arc<Partition>, leader_epoch: LeaderEpoch, source_topic_id: TopicId) -> Self {
         Self { partition, leader_epoch, source_topic_id, progress: Mutex::default() }
+    }
+
+    /// Takes over from the copy of the `earlier` epoch, if a truncation has ended that. A resync may need further steps.
+    pub(super) fn succeed(&self, earlier: &Self) {
+        let progress = earlier.progress.lock();
+        if progress.is_cut {
+            *self.progress.lock() = Progress { is_cut: false, ..progress.clone() };
+        }
+    }
+
+    /// Notes that diverged records were dropped. Nothing is appended before the next leader epoch, at which consumers check
+    /// their positions (KIP-320).
+    pub(super) fn note_cut(&self) {
+        let mut progress = self.progress.lock();
+        progress.is_cut = true;
+        progress.is_verified = false;
+    }
+
+    pub(super) fn is_cut(&self) -> bool {
+        self.progress.lock().is_cut
+    }
+
+    /// Lets the copy continue in this leader epoch after all.
+    pub(super) fn forget_cut(&self) {
+        self.progress.lock().is_cut = false;
+    }
+
+    /// Notes whether a reader needs records that the source has deleted. Returns the time for which that has been so.
+    pub(super) fn note_held(&self, is_held: bool) -> Duration {
+        let mut progress = self.progress.lock();
+        progress.held_since = is_held.then(|| progress.held_since.unwrap_or_else(Instant::now));
+        progress.held_since.map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     pub(super) fn is_of(&self, partition: &Arc<Partition>, leader_epoch: LeaderEpoch) -> bool {
@@ -275,8 +311,10 @@ impl Copy {
     }
 
     /// Notes that the copy begins anew, and so meets the gaps of old compactions as a first copy does.
-    pub(super) fn note_started_over(&self, source_epoch: LeaderEpoch) {
+    pub(super) fn note_started_over(&self, source_epoch: LeaderEpoch, start: Offset) {
         let mut progress = self.progress.lock();
+        // It has no record left to lose.
+        progress.accepted_from = progress.accepted_from.map(|accepted| accepted.min(start));
         progress.source_epoch = Some(source_epoch);
         progress.behind_since_ms = Some(now_ms() + FIRST_COPY_GRACE_MS);
     }

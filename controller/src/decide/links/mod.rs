@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::acl::Acl;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerEpoch, BrokerId, Offset, ProducerId, TopicId};
-use weir_protocol::link::{LinkSettings, LinkSettingsChange};
+use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId};
+use weir_protocol::link::{Extra, LinkSettings, LinkSettingsChange};
 
 use super::{ApiError, Context, Decision};
 use crate::image::{LINK_VERSION_FEATURE, MetadataImage};
@@ -63,6 +63,9 @@ pub enum LinkChange {
         access: SealedAccess,
         /// Its settings.
         settings: LinkSettings,
+        /// See [`Link::keeps_own_access`].
+        #[serde(default)]
+        keeps_own_access: bool,
     },
     /// Changes its settings.
     Alter {
@@ -84,11 +87,23 @@ pub enum LinkChange {
     Quotas(Vec<CopiedQuota>),
     /// Notes [`TopicLink::has_begun`] of these topics.
     Begun(Vec<TopicId>),
+    /// Raises a partition's leader epoch after its leader has truncated the copy, so that consumers check their positions
+    /// (KIP-320).
+    EndEpoch {
+        /// The topic.
+        topic_id: TopicId,
+        /// The partition.
+        partition: PartitionIndex,
+        /// The epoch of the truncation. Nothing changes if it has ended already.
+        leader_epoch: LeaderEpoch,
+    },
+    /// Takes these names out of [`Link::deleted_topics`].
+    CopyAgain(Vec<String>),
     /// Ends the copy of these topics.
     Seal {
         /// The topics.
         topics: Vec<TopicId>,
-        /// Whether the link takes no further topics, ACLs and quotas, until it is given other topics.
+        /// Whether the link takes no further ACLs and quotas, and no further topics until it is given other patterns.
         is_last: bool,
     },
     /// Lets clients write to these sealed topics, whose copies end at these offsets.
@@ -128,26 +143,15 @@ fn changes(image: &MetadataImage, request: &LinkChangeRequest, context: &mut Con
     let link = link.ok_or_else(|| ApiError::new(ErrorCode::ResourceNotFound, format!("there is no link {name}")));
     match change {
         LinkChange::Create { .. } if link.is_ok() => Ok(Changes::default()),
-        LinkChange::Create { source_cluster_id, access, settings } => {
-            let (source_cluster_id, access, settings) = (source_cluster_id.clone(), access.clone(), settings.clone());
-            create(
-                image,
-                name,
-                Link { id: *id, source_cluster_id, access, settings, quotas: Vec::new(), is_promoted: false },
-                context.seed,
-            )
+        LinkChange::Create { source_cluster_id, access, settings, keeps_own_access } => {
+            let link = Link::new(*id, source_cluster_id.clone(), access.clone(), settings.clone());
+            create(image, name, Link { keeps_own_access: *keeps_own_access, ..link }, context.seed)
         }
         LinkChange::Alter { access, settings } => {
-            let link = link?;
-            let access = access.as_ref().unwrap_or(&link.access).clone();
-            let (turns_round, settings) = (settings.reverse == Some(true), settings.applied_to(&link.settings));
-            let choice = |it: &LinkSettings| (it.topics.clone(), it.exclude_topics.clone());
-            let is_promoted = link.is_promoted && !turns_round && choice(&settings) == choice(&link.settings);
-            Ok(Changes::from_iter([put(name, Link { access, settings, is_promoted, ..Link::clone(link) })]))
+            Ok(Changes::from_iter([put(name, altered(link?, access.as_ref(), settings))]))
         }
         LinkChange::Delete { with_topics } => delete(image, name, link?, *with_topics, context),
-        // The driver may have looked at the source before the promotion.
-        LinkChange::Topics(_) | LinkChange::Acls(_) | LinkChange::Quotas(_) if link.clone()?.is_promoted => {
+        LinkChange::Topics(_) | LinkChange::Acls(_) | LinkChange::Quotas(_) if is_outdated(link.clone()?, change) => {
             Ok(Changes::default())
         }
         LinkChange::Topics(wanted) => Ok(topics::follow(image, name, link?, wanted, context)),
@@ -161,6 +165,16 @@ fn changes(image: &MetadataImage, request: &LinkChangeRequest, context: &mut Con
                 Some(TopicLinkRecord { topic_id, link: Arc::new(after) }.into())
             };
             Ok(topics.iter().filter_map(begin).collect())
+        }
+        LinkChange::EndEpoch { topic_id, partition, leader_epoch } => {
+            Ok(topics::end_epoch(image, link?, *topic_id, *partition, *leader_epoch).into_iter().collect())
+        }
+        LinkChange::CopyAgain(topics) => {
+            let mut link = Link::clone(link?);
+            for topic in topics {
+                link.deleted_topics.remove(topic.as_str());
+            }
+            Ok(Changes::from_iter([put(name, link)]))
         }
         LinkChange::Seal { topics, is_last } => {
             let link = link?;
@@ -179,6 +193,33 @@ fn changes(image: &MetadataImage, request: &LinkChangeRequest, context: &mut Con
             Ok(topics.iter().filter_map(promote).collect())
         }
     }
+}
+
+/// Other patterns let a promoted link copy topics again. Only a reversal lets it copy ACLs and quotas again, because the
+/// source still has those that were revoked here.
+fn altered(link: &Link, access: Option<&SealedAccess>, change: &LinkSettingsChange) -> Link {
+    let access = access.unwrap_or(&link.access).clone();
+    let after = Link { access, settings: change.applied_to(&link.settings), ..link.clone() };
+    let has_other_topics =
+        after.settings.topics != link.settings.topics || after.settings.exclude_topics != link.settings.exclude_topics;
+    if change.reverse == Some(true) {
+        after.following_again()
+    } else if link.is_promoted && has_other_topics {
+        Link { is_promoted: false, keeps_own_access: true, ..after }
+    } else {
+        after
+    }
+}
+
+/// Whether the link no longer copies what `change` brings. Its driver may have read the source before a pause, a change of
+/// its settings or a promotion.
+fn is_outdated(link: &Link, change: &LinkChange) -> bool {
+    let is_copied = match change {
+        LinkChange::Acls(_) => link.copies_access() && link.settings.copies(Extra::Acls),
+        LinkChange::Quotas(_) => link.copies_access() && link.settings.copies(Extra::Quotas),
+        _ => !link.is_promoted,
+    };
+    link.settings.paused || !is_copied
 }
 
 fn put(name: &Arc<str>, link: Link) -> MetadataRecord {

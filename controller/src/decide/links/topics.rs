@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, PartitionEpoch, TopicId};
+use weir_protocol::ids::{LeaderEpoch, PartitionEpoch, PartitionIndex, TopicId};
 
 use super::{Changes, refused};
 use crate::decide::config_changes::{self, Existence};
@@ -16,7 +16,7 @@ use crate::decide::placement::ReplicaPlacer;
 use crate::decide::{
     ApiError, Context, MAX_PARTITIONS_PER_REQUEST, NewPartitions, NewTopic, create_partitions, create_topics,
 };
-use crate::image::{ConfigResource, MetadataImage, ResourceConfigs, Topic};
+use crate::image::{ConfigResource, MetadataImage, PartitionRegistration, ResourceConfigs, Topic};
 use crate::record::{Link, LinkStage, MetadataRecord, PartitionRecord, TopicLink, TopicLinkRecord};
 
 /// The distance between the leader epochs of a source and those of its copy.
@@ -60,7 +60,7 @@ pub(super) fn follow(
 ) -> Changes {
     let mut step = Step { image: image.clone(), placer: ReplicaPlacer::new(image, context.seed), name, link };
     let mut changes = Changes::default();
-    for source in wanted {
+    for source in wanted.iter().filter(|source| !link.deleted_topics.contains(&source.name)) {
         if changes.records.len() >= MAX_RECORDS {
             break;
         }
@@ -74,6 +74,29 @@ pub(super) fn follow(
         }
     }
     changes
+}
+
+/// The record that ends `leader_epoch` of a copied partition, unless that has ended. The leader stays.
+pub(super) fn end_epoch(
+    image: &MetadataImage,
+    link: &Link,
+    topic_id: TopicId,
+    index: PartitionIndex,
+    leader_epoch: LeaderEpoch,
+) -> Option<MetadataRecord> {
+    image.links().of_topic(topic_id).filter(|origin| origin.link_id == link.id)?;
+    let partition = image.partition(topic_id, index).filter(|it| it.leader_epoch == leader_epoch)?;
+    Some(raised(partition, topic_id, index, LeaderEpoch(leader_epoch.get().checked_add(1)?)))
+}
+
+fn raised(
+    partition: &PartitionRegistration,
+    topic_id: TopicId,
+    index: PartitionIndex,
+    leader_epoch: LeaderEpoch,
+) -> MetadataRecord {
+    let partition_epoch = PartitionEpoch(partition.partition_epoch.get().wrapping_add(1));
+    PartitionRecord { leader_epoch, partition_epoch, ..partition.to_record(topic_id, index) }.into()
 }
 
 struct Step<'a> {
@@ -112,10 +135,7 @@ impl Step<'_> {
             records.push(TopicLinkRecord { topic_id: topic.id, link: Arc::new(after) }.into());
         }
         for (index, partition) in topic.partitions().filter(|(_, it)| it.leader_epoch < epoch) {
-            let partition_epoch = PartitionEpoch(partition.partition_epoch.get().wrapping_add(1));
-            let raised =
-                PartitionRecord { leader_epoch: epoch, partition_epoch, ..partition.to_record(topic.id, index) };
-            records.push(raised.into());
+            records.push(raised(partition, topic.id, index, epoch));
         }
         if topic.partition_count() < source.partitions as usize {
             let more = NewPartitions { name: source.name.clone(), count: source.partitions, assignments: None };
