@@ -136,6 +136,8 @@ def test_reserved_names_need_a_pattern_that_begins_like_them(new_cluster):
     transaction(source, usual, [b"makes internal topics"]).commit_transaction(PATIENCE_S)
     link = Link(source, here).create()
     assert set(link.states()) == {usual}
+    left = [it["subject"] for it in link.until(is_stale=False)["left_behind"] if "reserved" in it["reason"]]
+    assert left == sorted(f"topic {topic}" for topic in reserved)
     link.command("alter", "--topics", "_.*")
     link.until(lambda it: {topic["name"] for topic in it["topics"]} == {usual, *reserved})
 
@@ -150,6 +152,34 @@ def test_a_deleted_copy_is_copied_anew_unless_it_is_excluded(weir, here):
     here.weir("topic", "delete", other, topic, "--yes")
     link.has_copied(topic)
     assert set(link.states()) == {topic} and other not in topic_names(here)
+
+
+def test_a_key_of_weir_that_the_source_drops_is_dropped_here(weir, here):
+    topic = weir.topic(settings={"schema.validation.value": "id"})
+    Link(weir, here, topic).create()
+    eventually(lambda: topic in topic_names(here) and "schema.validation.value" in settings_of(here, topic))
+    weir.weir("config", "unset", "topic", topic, "schema.validation.value")
+    eventually(lambda: "schema.validation.value" not in settings_of(here, topic))
+
+
+def test_a_copy_keeps_the_records_that_a_delivery_needs(weir, new_cluster, tmp_path):
+    here, topic = new_cluster(settings={"delivery.directories": tmp_path}), filled(weir)
+    link = Link(weir, here, topic).create()
+    link.has_copied(topic)
+
+    def delivered():
+        return sum(len(file.read_text().splitlines()) for file in tmp_path.rglob("*.jsonl"))
+
+    here.weir("delivery", "create", topic, "--files", "--to", tmp_path, "--interval", "1s")
+    eventually(lambda: delivered() == 3)
+    here.weir("delivery", "pause", topic)
+    write(weir, topic, 5)
+    link.has_copied(topic)
+    trim(weir, topic, 8)
+    assert eventually(lambda: wire.log(here, topic).start) == 3
+    here.weir("delivery", "resume", topic)
+    eventually(lambda: delivered() == 8)
+    assert link.has_copied(topic).start == 8
 
 
 def test_settings_follow_the_source_except_those_about_this_cluster(source, here):

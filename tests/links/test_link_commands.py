@@ -7,6 +7,7 @@ from harness import eventually, metric, scrape, unique
 from link import (
     Link,
     commit,
+    committed,
     filled,
     health,
     refusal,
@@ -14,6 +15,7 @@ from link import (
     wait_for_offset,
     write,
 )
+from proxy import Proxy
 
 
 def state_of(cluster):
@@ -61,6 +63,49 @@ def test_queues_and_deliveries_are_listed_as_left_behind(new_cluster, here):
     link.left_behind(f"share group {queue}", "weir group reset")
     link.left_behind("deliveries", "weir delivery create")
     assert here.json("delivery", "list") == []
+
+
+def test_a_pattern_that_matches_nothing_is_named_up_to_the_promotion(weir, here):
+    topic = filled(weir)
+    link = Link(weir, here, topic, "paymnts-[a-z]{2,3}")
+    created = link.command("create", *link.options(), "--exclude-topics", "scrtch", "--exclude-groups", "tsts")
+    assert all(f"pattern {it}:" in created for it in ("paymnts-[a-z]{2,3}", "scrtch", "tsts"))
+    eventually(lambda: f"link {link.name} has a pattern that matches no topic" in health(here)[1])
+    assert "pattern paymnts" in link.command("promote", "--quiet-for", "0s")
+
+
+def test_fewer_replicas_are_named_up_to_the_promotion(new_cluster, here):
+    source = new_cluster(nodes=2)
+    link = Link(source, here, topic := filled(source))
+    words = f"replicas of {topic}: the replication factor is 2 at the source and 1 here"
+    assert words in link.command("create", *link.options(), "--dry-run")
+    assert words in link.create().command("promote", "--quiet-for", "0s")
+    link.left_behind(words)
+
+
+def test_a_slow_round_is_called_stale_and_copies_nothing_after_a_pause(new_cluster, here):
+    source, group, list_offsets = new_cluster(), unique("group"), 2
+    node = source.nodes[1]
+    with Proxy(node) as proxy:
+        node.stop()
+        node.settings["advertised.listeners"] = f"PLAINTEXT://{proxy.address}"
+        node.start()
+        topic, source.bootstrap = filled(source), proxy.address
+        commit(source, group, topic, 1)
+        link = Link(source, here, topic).create()
+        wait_for_offset(here, group, topic, 1)
+        link.command("pause")
+        commit(source, group, topic, 2)
+        # A round reads the offsets of groups, asks three times for the ends of the logs, and then commits the offsets.
+        proxy.delays_s[list_offsets] = 2
+        link.command("resume")
+        assert "slow to answer, so this is the state of" in link.command("describe")
+        commit(source, group, topic, 3)
+        link.command("pause")
+        at_pause = committed(here, group, topic)
+        proxy.delays_s.clear()
+        link.until(is_stale=False)
+        assert committed(here, group, topic) == at_pause
 
 
 def test_lag_shows_in_list_describe_health_and_metrics(weir, here):

@@ -1,11 +1,13 @@
 """Promotion, and what producers and consumers find afterwards."""
 
+import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
 import pytest
 import wire
+from apache import Kafka
 from confluent_kafka import KafkaError
 from harness import PATIENCE_S, eventually, unique
 from link import (
@@ -34,7 +36,7 @@ def test_a_group_goes_on_at_the_next_record_and_new_batches_have_their_own_ids_a
         member.subscribe([topic])
         assert [eventually(lambda: member.poll(0.2)).value() for _ in range(5)] == values[:5]
         member.commit(asynchronous=False)
-    assert link.promote() == {"topics": [topic], "aborted_transactions": 0, "missing": {}, "remarks": []}
+    assert link.promote().items() >= {"topics": [topic], "aborted_transactions": 0, "missing": {}, "remarks": []}.items()
     assert committed(here, group, topic) == (5, "")
     assert send(here.producer(ONE_BATCH), topic, values[8:]) == [8, 9]
     with closing(here.consumer(group)) as member:
@@ -102,6 +104,7 @@ def test_topics_are_promoted_one_by_one_and_the_last_promotion_ends_the_choice(w
     late = filled(weir, stem=stem)
     link.until(state="promoted")
     assert late not in topic_names(here)
+    link.left_behind(f"topic {late}", "since its promotion")
     here.weir("topic", "alter", first, "--partitions", 2, "--set", "retention.ms=7200000")
     link.command("delete", "--yes")
     write(here, first, partitions=2)
@@ -152,6 +155,7 @@ def test_a_forced_promotion_says_what_a_lost_source_had_beyond_the_copy(new_sour
     assert marker.is_marker and promotion["aborted_transactions"] == 1
     assert promotion["missing"] == {f"{topic}-0": [copied[-1].last + 1, 2000]}
     assert "last answered" in promotion["remarks"][0]["reason"]
+    assert promotion["remarks"][1]["subject"] == f"transactions in {topic}"
     assert committed(here, group, topic)[0] <= marker.base
     assert write_error(here, topic) is None and b"open" not in read(here, topic)
     eventually(lambda: here.weir("health", check=False).returncode == 0)
@@ -233,4 +237,65 @@ def test_an_abort_at_the_source_is_no_late_write_but_a_commit_is(source, here):
     wait_for_offset(here, group, aborted, 2)
     assert link.until()["problems"] == []
     writers[1].commit_transaction(PATIENCE_S)
-    link.problem(lost)
+    problem = link.problem(f"{lost}-0 from 3 to 4 (before 4,")
+    assert ("--reverse" in problem) != isinstance(source, Kafka)
+
+
+def test_open_transactions_are_shown_before_they_are_aborted(weir, here):
+    topic = filled(weir)
+    writer, link = transaction(weir, topic, [b"open"]), Link(weir, here, topic)
+    open_ones = {f"{topic}-0": 3}
+    assert link.json("create", *link.options(), "--dry-run")["open_transactions"] == open_ones
+    link.create().until(open_transactions=open_ones)
+    assert f"would abort PARTITION FIRST-OFFSET {topic}-0 3" in " ".join(link.command("describe").split())
+    done = link.command("promote", "--quiet-for", "0s", "-o", "json", check=False)
+    assert f"{topic}-0: from offset 3" in done.stderr and json.loads(done.stdout)["aborted_from"] == open_ones
+    writer.abort_transaction(PATIENCE_S)
+
+
+def test_a_standby_that_was_restarted_without_its_source_tells_the_age_of_its_copy(new_cluster):
+    source, here = new_cluster(), new_cluster()
+    topic = filled(source)
+    link = Link(source, here, topic).create()
+    link.has_copied(topic)
+    source.nodes[1].kill()
+    here.nodes[1].stop()
+    here.nodes[1].start()
+    link.until(lambda it: it["state"] == "unreachable" and it["topics"][0]["partitions"][0]["end"] == 3)
+    assert "the last record was copied" in link.promote("--force")["remarks"][0]["reason"]
+
+
+def test_a_promoted_topic_that_is_deleted_stays_deleted_until_a_resync(new_cluster, weir):
+    here, moved, other = new_cluster(), filled(weir), filled(weir)
+    link = Link(weir, here, moved, other).create()
+    link.promote(moved)
+    here.weir("topic", "delete", moved, "--yes")
+    here.nodes[1].stop()
+    here.nodes[1].start()
+    link.left_behind(f"topic {moved}", "promoted, and then deleted", "weir link resync")
+    assert moved not in topic_names(here)
+    here.weir("topic", "create", moved, "--partitions", 1)
+    assert write(here, moved) == read(here, moved)
+    link.until(problems=[], is_stale=False)
+    here.weir("topic", "delete", moved, "--yes")
+    assert link.resync(moved) == [moved]
+    link.has_copied(moved)
+
+
+def test_a_revoked_acl_returns_neither_with_other_patterns_nor_with_a_second_link(new_cluster):
+    authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+    source, here = (new_cluster(settings={"authorizer.class.name": authorizer, "super.users": "User:ANONYMOUS"}) for _ in range(2))
+    topic, later = filled(source), filled(source)
+    source.weir("acl", "allow", "contractor", "--topic", topic, "--operation", "read")
+    link = Link(source, here, topic).create()
+    eventually(lambda: here.json("acl", "list", "contractor"))
+    link.promote()
+    here.weir("acl", "delete", "contractor", "--yes")
+    link.command("alter", "--topics", f"{topic},{later}")
+    link.has_copied(later)
+    link.left_behind("ACLs and quotas", "revoked")
+    link.command("delete", "--with-topics", "--yes")
+    again = Link(source, here, topic).create()
+    assert "weir topic delete" not in again.problem(f"topic {topic}", "promoted it")
+    again.left_behind("ACLs and quotas", "revoked")
+    assert here.json("acl", "list", "contractor") == []

@@ -37,8 +37,9 @@ pub(super) async fn answer(links: Arc<Links>, request: LinkRequest) -> Result<Li
                 None => None,
             };
             links.change(&name, LinkChange::Alter { access, settings }).await?;
-            // No fetcher appends after the answer to a pause.
+            // No fetcher appends after the answer to a pause, and the driver copies nothing.
             steps::spread_metadata(&links, &name).await;
+            steps::settle_driver(&links, &name).await;
             Ok(LinkAnswer::Done(Vec::new()))
         }
         LinkRequest::Delete { name, with_topics } => {
@@ -73,8 +74,7 @@ pub(super) async fn answer_as_driver(links: &Arc<Links>, request: LinkRequest) -
         }
         LinkRequest::Describe { name } => {
             let driver = driver_of(&name)?;
-            driver.look_again(DESCRIPTION_PATIENCE).await;
-            Ok(LinkAnswer::Links(Vec::from_iter(driver.describe(&links.image()))))
+            Ok(LinkAnswer::Links(Vec::from_iter(driver.describe_anew(DESCRIPTION_PATIENCE).await)))
         }
         LinkRequest::Promote(request) => driver_of(&request.name)?.promote(&request).await,
         LinkRequest::Resync { name, topics } => driver_of(&name)?.resync(topics).await.map(LinkAnswer::Done),
@@ -117,9 +117,9 @@ async fn create(
     check_new_link(&links.image(), &name).map_err(of_controller)?;
     Selection::new(&settings).map_err(refused)?;
     let Reached { source, cluster_id: source_cluster_id, access } = reach(links, &name, access, None).await?;
-    let link = Link::new(Uuid::new_v4(), source_cluster_id, access, settings);
+    let mut link = Link::new(Uuid::new_v4(), source_cluster_id, access, settings);
     let name = LinkName { name: name.into(), id: link.id };
-    let preview = driver::preview(links, &name, &link, source).await?;
+    let preview = driver::preview(links, &name, &mut link, source).await?;
     if dry_run {
         return Ok(LinkAnswer::Links(vec![preview]));
     }
@@ -127,6 +127,8 @@ async fn create(
     let Link { source_cluster_id, access, settings, keeps_own_access, .. } = link;
     links.change(&name, LinkChange::Create { source_cluster_id, access, settings, keeps_own_access }).await?;
     // The link exists, whether or not its driver answers now.
-    let described = ask_driver(links, LinkRequest::Describe { name: name.name.to_string() }).await;
-    Ok(described.unwrap_or(LinkAnswer::Links(vec![preview])))
+    Ok(match ask_driver(links, LinkRequest::Describe { name: name.name.to_string() }).await {
+        Ok(LinkAnswer::Links(described)) if described.iter().all(|it| !it.is_stale) => LinkAnswer::Links(described),
+        _ => LinkAnswer::Links(vec![preview]),
+    })
 }

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ahash::AHashMap;
-use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use weir_bucket::Signer;
 use weir_client::{
     Access, AwsKeySource, AwsKeys, Client, ClientConfig, ClientError, Isolation, Metadata, NodeCredentials,
 };
+use weir_controller::image::WEIR_METADATA_VERSION_FEATURE;
 use weir_controller::record::{Link, SealedAccess};
 use weir_private::numbers::PROVENANCE_TAG;
 use weir_protocol::error_code::ErrorCode;
@@ -19,6 +19,7 @@ use weir_protocol::link::Provenance;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use weir_protocol::messages::fetch_response::PartitionData;
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{
     DescribeConfigsRequest, FetchRequest, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName,
@@ -148,23 +149,17 @@ impl Source {
         answers.await.iter().flatten().flat_map(offsets_in).collect()
     }
 
-    /// The batches of a partition from `offset` on, if its leader gives them at once.
-    pub(super) async fn read(
-        &self,
-        metadata: &Metadata,
-        topic: &str,
-        index: PartitionIndex,
-        offset: Offset,
-        max_bytes: usize,
-    ) -> Option<Bytes> {
-        let known = metadata.topics.get(topic)?;
-        let partition = FetchPartition::default().with_partition(index.get()).with_fetch_offset(offset.get());
-        // The version decides which of the two names is sent.
-        let topic = FetchTopic::default().with_topic(topic_name(topic)).with_topic_id(known.id?);
-        let topic = topic.with_partitions(vec![partition.with_partition_max_bytes(max_bytes as i32)]);
-        let request = FetchRequest::default().with_topics(vec![topic]);
-        let mut response = self.client.ask_broker(known.partitions.get(&index)?.leader?, &request).await.ok()?;
-        response.responses.pop()?.partitions.pop()?.records
+    /// Whether it is a cluster of Weir; `None` if it does not tell now.
+    pub(super) async fn is_weir(&self, metadata: &Metadata) -> Option<bool> {
+        for broker in metadata.brokers.keys() {
+            let asked = async { self.client.connection(*broker).await?.negotiate().await };
+            if let Ok(answer) = asked.await {
+                return Some(
+                    answer.supported_features.iter().any(|it| it.name.as_str() == WEIR_METADATA_VERSION_FEATURE),
+                );
+            }
+        }
+        None
     }
 
     /// The settings of each topic, or the code of the source's refusal.
@@ -186,6 +181,26 @@ impl Source {
         }
         Ok(described)
     }
+}
+
+/// Fetches about `max_bytes` of a partition from `offset` on, if its leader gives them at once.
+pub(super) async fn read(
+    client: &Client,
+    metadata: &Metadata,
+    partition: &TopicPartition,
+    offset: Offset,
+    max_bytes: usize,
+    isolation: Isolation,
+) -> Option<PartitionData> {
+    let known = metadata.topics.get(&partition.topic)?;
+    let leader = known.partitions.get(&partition.partition)?.leader?;
+    let wanted = FetchPartition::default().with_partition(partition.partition.get()).with_fetch_offset(offset.get());
+    // The version decides which of the two names is sent.
+    let topic = FetchTopic::default().with_topic(topic_name(&partition.topic)).with_topic_id(known.id?);
+    let topic = topic.with_partitions(vec![wanted.with_partition_max_bytes(max_bytes as i32)]);
+    let request = FetchRequest::default().with_isolation_level(isolation as i8).with_topics(vec![topic]);
+    let mut response = client.ask_broker(leader, &request).await.ok()?;
+    response.responses.pop()?.partitions.pop().filter(|answer| answer.error_code == 0)
 }
 
 fn settings_in(result: &DescribeConfigsResult) -> Result<Described, ErrorCode> {

@@ -17,13 +17,15 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use weir_protocol::ordered::Ordered;
 
 use super::copy::Standing;
-use super::{LinkName, Links, commands, refused};
+use super::{LinkName, Links, commands, driving_broker, refused};
 use crate::durability::tiering::{WholeLog, on_disk};
 use crate::partition::{Isolation, Partition, PartitionKey, Reader};
 use crate::peers::Purpose;
 
 /// The time that a broker has for a step other than a command.
 const PATIENCE: Duration = Duration::from_secs(3);
+/// The time that a change of settings waits for the driver's round.
+const SETTLE_PATIENCE: Duration = Duration::from_secs(10);
 /// The time that a seal waits for followers.
 const SEAL_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -50,6 +52,8 @@ enum Step {
     Seal(String),
     /// Lets the stopped ones of these topics, or of all, go on with a loss.
     Resync(String, Vec<String>),
+    /// Waits until the driver no longer acts on earlier settings of this link.
+    Settle(String),
 }
 
 /// The answer to the step of the same name.
@@ -59,6 +63,7 @@ pub(crate) enum Done {
     Report(Vec<(PartitionKey, Report)>),
     Seal(Vec<(PartitionKey, Result<Seal, String>)>),
     Resync(Vec<PartitionKey>),
+    Settle,
 }
 
 /// A partition, as its leader tells it.
@@ -71,6 +76,10 @@ pub(crate) struct Report {
     pub(super) end: Option<Offset>,
     /// The first offset of the oldest open transaction.
     pub(super) oldest_open: Option<Offset>,
+    /// Whether a transactional producer has written to it recently.
+    pub(super) has_transactions: bool,
+    /// The time of the last append, while the copy is not being fetched.
+    pub(super) last_write_ms: Option<i64>,
     pub(super) standing: Standing,
 }
 
@@ -112,6 +121,13 @@ pub(super) async fn spread_metadata(links: &Arc<Links>, link: &LinkName) {
     let (image, step) = (links.image(), Step::Report(link.name.to_string()));
     let brokers = image.brokers().filter(|broker| broker.is_active());
     join_all(brokers.map(|broker| ask(links, broker.id, step.clone(), PATIENCE))).await;
+}
+
+/// Waits until the driver acts only on the link's present settings, or has had the time for that.
+pub(super) async fn settle_driver(links: &Arc<Links>, link: &LinkName) {
+    if let Some(driver) = driving_broker(&links.image()) {
+        let _ = ask(links, driver, Step::Settle(link.name.to_string()), SETTLE_PATIENCE).await;
+    }
 }
 
 async fn ask_leaders(links: &Arc<Links>, name: &LinkName, step: Step) -> Vec<Done> {
@@ -171,6 +187,14 @@ pub(super) async fn take(links: &Arc<Links>, Call { applied, step }: Call) -> Re
             led.retain(|it| it.copy.as_ref().is_some_and(|copy| copy.accept_loss()));
             Ok(Done::Resync(led.iter().map(|it| it.partition.key()).collect()))
         }
+        Step::Settle(name) => {
+            let (name, _) = LinkName::of(&image, &name)?;
+            let driver = links.drivers.lock().get(&name.id).cloned();
+            if let Some(driver) = driver {
+                driver.settle().await;
+            }
+            Ok(Done::Settle)
+        }
     }
 }
 
@@ -205,7 +229,10 @@ fn report(Led { partition, leader_epoch, .. }: &Led, standing: Option<Standing>)
     let end = partition.check_leadership(*leader_epoch).and_then(|_| partition.readable_end(reader)).ok();
     let start = end.and_then(|_| WholeLog::new(partition, None).offsets().ok()).map(|offsets| offsets.start);
     let oldest_open = partition.oldest_open_transaction();
-    (partition.key(), Report { start, end, oldest_open, standing: standing.unwrap_or_default() })
+    let has_transactions = partition.has_transactions();
+    let standing = standing.unwrap_or_default();
+    let last_write_ms = (!standing.is_verified).then(|| partition.last_write_ms()).flatten();
+    (partition.key(), Report { start, end, oldest_open, has_transactions, last_write_ms, standing })
 }
 
 async fn seal_here(led: Vec<Led>) -> Option<Vec<(PartitionKey, Result<Seal, String>)>> {

@@ -41,7 +41,8 @@ pub enum LinkRequest {
     },
     /// Takes the next step of a promotion. The caller repeats it until the answer is no longer [`LinkAnswer::Waiting`].
     Promote(Promote),
-    /// Lets stopped partitions go on: drops the records that the source lacks, and skips those that it has deleted.
+    /// Lets stopped partitions go on: drops the records that the source lacks, and skips those that it has deleted. A
+    /// named topic that was promoted and then deleted is copied again.
     Resync {
         /// The link.
         name: String,
@@ -77,7 +78,13 @@ pub struct Promote {
     pub quiet_ms: u64,
     /// The time since the answer to the first step. A record that the source has taken since ends the promotion.
     pub waited_ms: u64,
+    /// Whether a step that would abort transactions answers [`LinkAnswer::OpenTransactions`] instead.
+    #[serde(default)]
+    pub stops_at_transactions: bool,
 }
+
+/// The first offset of the oldest open transaction, by partition.
+pub type OpenTransactions = BTreeMap<String, i64>;
 
 impl Question for LinkRequest {
     const API: PrivateApi = PrivateApi::Links;
@@ -96,6 +103,8 @@ pub enum LinkAnswer {
         /// The reason, in words.
         reason: String,
     },
+    /// Nothing was changed: the next step of the promotion aborts these transactions.
+    OpenTransactions(OpenTransactions),
     /// The topics take writes.
     Promoted(Promotion),
     /// The change was made, to these topics or partitions.
@@ -118,6 +127,10 @@ pub struct LinkDescription {
     pub state: LinkState,
     /// The time since the source last answered; `None` if it has not since this broker began to drive the link.
     pub last_contact_ms: Option<u64>,
+    /// The age of these facts; `None` until this broker has ended its first look at the source.
+    pub age_ms: Option<u64>,
+    /// Whether the request's own look at the source has not ended in time, so that the facts are older than the request.
+    pub is_stale: bool,
     /// The offsets that are still to be copied, as far as they are known.
     pub lag: u64,
     /// Its topics, by name.
@@ -132,6 +145,8 @@ pub struct LinkDescription {
     pub problems: Vec<Remark>,
     /// The things that do not come along.
     pub left_behind: Vec<Remark>,
+    /// The transactions that a promotion would abort now.
+    pub open_transactions: OpenTransactions,
 }
 
 /// The state of a link.
@@ -261,4 +276,10 @@ pub struct Promotion {
     pub missing: BTreeMap<String, (i64, i64)>,
     /// Further things that may be missing, or that the operator should know.
     pub remarks: Vec<Remark>,
+    /// The transactions that were aborted.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub aborted_from: OpenTransactions,
+    /// The things that the link has not copied, as its description names them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_behind: Vec<Remark>,
 }

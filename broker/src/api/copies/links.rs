@@ -29,7 +29,9 @@ async fn answer(call: &PrivateCall, request: LinkRequest) -> Outcome<LinkRequest
         LinkRequest::Delete { name, .. } => Some(format!("deleted the link {name}")),
     };
     let answer = call.broker.links.get().ok_or(ErrorCode::BrokerNotAvailable)?.answer(request).await?;
-    if let Some(change) = change.filter(|_| !matches!(answer, LinkAnswer::Waiting { .. })) {
+    if let Some(change) =
+        change.filter(|_| !matches!(answer, LinkAnswer::Waiting { .. } | LinkAnswer::OpenTransactions(_)))
+    {
         call.access().note_change(|| change);
     }
     Ok(answer)

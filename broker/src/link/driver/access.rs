@@ -26,6 +26,13 @@ pub(super) struct Extras {
 pub(super) async fn copy(links: &Links, name: Option<&LinkName>, link: &Link, source: &Source) -> Extras {
     let mut copying = Copying { links, name, admin: Admin::new(source.client.clone()), extras: Extras::default() };
     copying.list_logins().await;
+    if !link.copies_access() {
+        let reason = "they have been this cluster's own since a promotion, so that revoked rights do not return";
+        let next =
+            "`weir acl allow` and `weir quota set` add new ones here; a standby follows its source with --reverse";
+        copying.leave("ACLs and quotas", reason, next);
+        return copying.extras;
+    }
     if link.settings.copies(Extra::Acls) {
         copying.copy_acls().await;
     }

@@ -12,13 +12,12 @@ use weir_private::links::{CopyState, LinkDescription, LinkState, LinkedPartition
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{Offset, PartitionIndex};
 
+use super::late_writes::{LateRange, MAX_RANGES};
 use super::view::{Pair, View};
 use crate::link::copy::Halt;
 
 /// The most remarks of a list. One more tells the number of the others.
 const MAX_REMARKS: usize = 1_000;
-/// The most partitions whose offsets a remark names.
-const MAX_RANGES: usize = 20;
 /// `weir health` mentions a lag that has lasted this long.
 const LASTING_LAG: Duration = Duration::from_secs(10);
 /// A source whose ends have stood still for this long has written the markers of all its decided transactions.
@@ -47,23 +46,36 @@ pub(super) fn link(image: &MetadataImage, name: &str, link: &Link, view: &View) 
             lacking.extend(older_records(topic, view));
         }
     }
-    problems.extend(view.written_after_promotion.iter().map(|(topic, lacking)| {
-        let ranges = lacking.iter().take(MAX_RANGES).map(|(index, from, end)| format!("{topic}-{index} from {from} to {}", *end + -1));
-        let reason = format!(
-            "the source has records that are not here, from after the promotion or before a forced one, so offsets of \
-             groups are no longer copied: {}{}",
-            Vec::from_iter(ranges).join(", "),
-            if lacking.len() > MAX_RANGES { ", and more" } else { "" }
-        );
-        let next = format!(
-            "stop its producers there, and move those records by hand; then run `weir link delete {name}`, or make the source \
-             a standby with --reverse"
-        );
-        Remark::new(format!("topic {topic}"), reason, next)
-    }));
+    problems.extend(view.written_after_promotion.iter().map(|(topic, ranges)| late_writes(name, topic, ranges, view)));
     let mut described = summary(name, link, view, topics, problems);
     described.left_behind.extend(limited(lacking.into_iter()));
+    let copies = image.topics_of(link).filter(|(_, origin)| origin.stage == LinkStage::Copying);
+    described.open_transactions = view.open_transactions(copies.map(|(topic, _)| topic));
     described
+}
+
+/// The problem of a promoted topic of which the source has further records.
+fn late_writes(link: &str, topic: &str, ranges: &[LateRange], view: &View) -> Remark {
+    let words = |LateRange { partition, offsets, aborted }: &LateRange| match aborted {
+        None => format!("{topic}-{partition} from {} to {}", offsets.start, offsets.end + -1),
+        Some(aborted) => format!(
+            "{topic}-{partition} from {} to {} (before {}, those of the transactions that the promotion aborted here)",
+            aborted.start,
+            offsets.end + -1,
+            aborted.end
+        ),
+    };
+    let reason = format!(
+        "the source has records that are not here, from after the promotion or before a forced one, so offsets of groups \
+         are no longer copied: {}{}",
+        Vec::from_iter(ranges.iter().take(MAX_RANGES).map(words)).join(", "),
+        if ranges.len() > MAX_RANGES { ", and more" } else { "" }
+    );
+    let reverse = if view.is_source_weir == Some(true) { ", or make the source a standby with --reverse" } else { "" };
+    let next = format!(
+        "stop its producers there, and move those records by hand; then run `weir link delete {link}`{reverse}"
+    );
+    Remark::new(format!("topic {topic}"), reason, next)
 }
 
 /// The remarks on records that the source has before the starts of a topic's copies.
@@ -125,7 +137,6 @@ fn summary(name: &str, link: &Link, view: &View, topics: Vec<LinkedTopic>, of_to
         _ if is_promoted => LinkState::Promoted,
         _ => LinkState::Copying,
     };
-    let left_behind = [&view.extras.left_behind, &view.left_behind, &view.groups.left_behind];
     LinkDescription {
         name: name.to_owned(),
         source: link.access.summary.clone(),
@@ -133,17 +144,25 @@ fn summary(name: &str, link: &Link, view: &View, topics: Vec<LinkedTopic>, of_to
         settings: link.settings.clone(),
         state,
         last_contact_ms: view.contact.map(|at| at.elapsed().as_millis() as u64),
+        age_ms: view.began.map(|at| at.elapsed().as_millis() as u64),
+        is_stale: false,
         lag: topics.iter().map(|topic| topic.lag).fold(0, u64::saturating_add),
         topics,
         groups: view.groups.copied,
         acls: view.extras.acls,
         quotas: view.extras.quotas,
         problems,
-        left_behind: limited(left_behind.into_iter().flatten().cloned()),
+        left_behind: limited(left_behind(view).chain(view.groups.left_behind.iter().cloned())),
+        open_transactions: view.open_at_source.clone(),
     }
 }
 
-fn limited(mut remarks: impl Iterator<Item = Remark>) -> Vec<Remark> {
+/// The things that are not copied, apart from groups.
+pub(super) fn left_behind(view: &View) -> impl Iterator<Item = Remark> {
+    view.extras.left_behind.iter().chain(&view.left_behind).cloned()
+}
+
+pub(super) fn limited(mut remarks: impl Iterator<Item = Remark>) -> Vec<Remark> {
     let mut first = Vec::from_iter(remarks.by_ref().take(MAX_REMARKS));
     match remarks.count() {
         0 => {}
@@ -342,6 +361,11 @@ pub(super) fn trouble(link: &LinkDescription, view: &View) -> Option<Trouble> {
             Severity::Note,
             "lacks older records that its source has".to_owned(),
             "A loss of the source would lose those records.",
+        ),
+        LinkState::Copying if view.has_idle_pattern => (
+            Severity::Note,
+            "has a pattern that matches no topic".to_owned(),
+            "If the pattern is mistyped, a topic is not copied.",
         ),
         LinkState::Copying | LinkState::Promoted => return None,
     };

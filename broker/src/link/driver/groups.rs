@@ -20,6 +20,7 @@ use weir_protocol::ordered::Ordered;
 
 use super::Selection;
 use super::describe::quoted;
+use super::left_behind::idle_pattern;
 use super::view::View;
 use crate::link::source::{Source, explain, topic_name};
 
@@ -49,6 +50,8 @@ pub(super) async fn read(source: &Source, selection: &Selection) -> Result<Sourc
     let unread = |error: &ClientError| Some(format!("the source does not report them: {}", explain(error)));
     let mut listed =
         admin.list_groups().await.map_err(|error| Groups { failure: unread(&error), ..Groups::default() })?;
+    let idle = selection.unmatched_groups(listed.keys().map(String::as_str));
+    outcome.left_behind.extend(idle.map(|pattern| idle_pattern(pattern, "--exclude-groups", "group")));
     listed.retain(|name, group| {
         let (is_chosen, is_share) = (selection.has_group(name), group.group_type.as_deref() == Some("share"));
         if is_chosen && is_share {

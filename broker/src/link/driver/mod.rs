@@ -3,8 +3,10 @@
 //! | file | owns |
 //! |---|---|
 //! | `round` | one look at the source, and the changes here that follow from it |
+//! | `gate` | keeps a round from acting on settings that have changed |
 //! | `selection` | the patterns that choose topics and groups |
 //! | `plan` | the topics that are to be here, and the reasons for those that cannot be |
+//! | `left_behind` | the remarks on topics, replicas and settings that are not copied |
 //! | `settings` | the settings of a copied topic |
 //! | `groups` | the offsets of groups |
 //! | `access` | ACLs and quotas, and the logins that cannot come along |
@@ -15,8 +17,10 @@
 
 mod access;
 mod describe;
+mod gate;
 mod groups;
 mod late_writes;
+mod left_behind;
 mod plan;
 mod promote;
 mod round;
@@ -31,6 +35,7 @@ use std::time::Duration;
 
 use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::{Instant, timeout};
+use weir_controller::decide::LinkChange;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::Link;
 use weir_private::Refused;
@@ -42,6 +47,7 @@ use super::copy::Halt;
 use super::source::Source;
 use super::{LinkName, Links, driving_broker, refused, steps};
 use crate::partition::PartitionKey;
+use gate::Gate;
 use round::Rounds;
 use view::View;
 
@@ -63,20 +69,21 @@ pub(super) struct Driver {
     must_read_all: AtomicBool,
     /// Held from the seal of topics to their promotion.
     promoting: Mutex<()>,
+    gate: Arc<Gate>,
 }
 
 impl Driver {
     /// Starts its task, which ends with the link, or when another broker drives it.
     pub(super) fn start(links: Arc<Links>, name: LinkName) -> Arc<Self> {
-        let (hurry, must_read_all, promoting) = Default::default();
-        let driver = Arc::new(Self { links, name, view: watch::Sender::default(), hurry, must_read_all, promoting });
+        let (view, hurry, must_read_all, promoting, gate) = Default::default();
+        let driver = Arc::new(Self { links, name, view, hurry, must_read_all, promoting, gate });
         tokio::spawn(driver.clone().run());
         driver
     }
 
     async fn run(self: Arc<Self>) {
         let _registered = Registered(&self);
-        let mut rounds = Rounds::new(self.links.clone(), self.name.clone());
+        let mut rounds = Rounds::new(self.links.clone(), self.name.clone(), self.gate.clone());
         loop {
             let image = self.links.image();
             let is_driver = driving_broker(&image) == Some(self.links.parts.node.id);
@@ -86,6 +93,10 @@ impl Driver {
                 let _ = self.finish_promotions().await;
             }
             let view = rounds.next(&link, self.must_read_all.swap(false, Ordering::Relaxed)).await;
+            if !self.gate.end_round(&self.links, &self.name, &link) {
+                self.must_read_all.store(true, Ordering::Relaxed);
+                continue;
+            }
             let took = view.began.filter(|_| view.unreached.is_none()).map_or(Duration::ZERO, |began| began.elapsed());
             self.view.send_replace(Arc::new(view));
             let _ = timeout((took * PAUSE_PER_ROUND).clamp(INTERVAL, MAX_INTERVAL), self.hurry.notified()).await;
@@ -100,10 +111,25 @@ impl Driver {
         timeout(patience, views.wait_for(|view| view.began >= Some(asked))).await.is_ok()
     }
 
-    /// Lets the stopped partitions of these topics, or of all, go on with a loss. Returns their names.
+    /// Waits until no round acts on earlier settings.
+    pub(super) async fn settle(&self) {
+        self.gate.until_free().await;
+    }
+
+    /// Lets the stopped partitions of these topics, or of all, go on with a loss, and has the named topics copied again
+    /// that were deleted after their promotion. Returns the names of both.
     pub(super) async fn resync(&self, topics: Vec<String>) -> Result<Vec<String>, Refused> {
         let image = self.links.image();
-        let chosen = promote::chosen_topics(&image, &self.name, &LinkName::of(&image, &self.name.name)?.1, &topics)?;
+        let (_, link) = LinkName::of(&image, &self.name.name)?;
+        let is_deleted = |name: &String| !link.is_promoted && link.deleted_topics.contains(name.as_str());
+        let (mut resumed, topics): (Vec<_>, Vec<_>) = topics.into_iter().partition(is_deleted);
+        let chosen = promote::chosen_topics(&image, &self.name, &link, &topics)?;
+        if !resumed.is_empty() {
+            self.links.change(&self.name, LinkChange::CopyAgain(resumed.clone())).await?;
+            if topics.is_empty() {
+                return Ok(resumed);
+            }
+        }
         let name_of = |(id, index): PartitionKey| {
             chosen.iter().find(|topic| topic.id == id).map(|topic| TopicPartition::new(topic.name.clone(), index.get()))
         };
@@ -119,7 +145,8 @@ impl Driver {
             groups::cut_back(&self.links.own_client(), &image, &cuts).await.map_err(failed)?;
         }
         let keys = steps::resync(&self.links, &self.name, topics).await;
-        Ok(keys.into_iter().filter_map(name_of).map(|partition| partition.to_string()).collect())
+        resumed.extend(keys.into_iter().filter_map(name_of).map(|partition| partition.to_string()));
+        Ok(resumed)
     }
 
     fn view(&self) -> Arc<View> {
@@ -129,6 +156,18 @@ impl Driver {
     /// The link as it was last seen, unless it has been deleted.
     pub(super) fn describe(&self, image: &MetadataImage) -> Option<LinkDescription> {
         Some(describe::link(image, &self.name.name, &*self.name.find(image)?, &self.view()))
+    }
+
+    /// The link after a new look at the source. If that outlasts `patience`, only the leaders' reports are new.
+    pub(super) async fn describe_anew(&self, patience: Duration) -> Option<LinkDescription> {
+        if self.look_again(patience).await {
+            return self.describe(&self.links.image());
+        }
+        let mut view = View::clone(&self.view());
+        view.copies.extend(steps::reports(&self.links, &self.name).await);
+        let image = self.links.image();
+        let described = describe::link(&image, &self.name.name, &*self.name.find(&image)?, &view);
+        Some(LinkDescription { is_stale: true, ..described })
     }
 
     /// The line of `weir health` for the link, if it needs one.
@@ -146,11 +185,12 @@ impl Drop for Registered<'_> {
     }
 }
 
-/// Describes a link that does not exist yet, and changes nothing. Refuses one that could only copy in a circle.
+/// Describes a link that does not exist yet, and changes nothing in the cluster. Refuses one that could only copy in a
+/// circle. Sets [`Link::keeps_own_access`] if it repeats a link that was promoted.
 pub(super) async fn preview(
     links: &Arc<Links>,
     name: &LinkName,
-    link: &Link,
+    link: &mut Link,
     source: Source,
 ) -> Result<LinkDescription, Refused> {
     let (view, plan) = Rounds::preview(links.clone(), name.clone(), link, source).await.map_err(refused)?;

@@ -15,6 +15,7 @@ use weir_protocol::link::Extra;
 
 use super::Selection;
 use super::describe::quoted;
+use super::left_behind::{self, Shortfalls};
 use super::settings::{self, Here};
 use crate::config::effective::NOTHING_SET;
 use crate::config::in_metadata::layers;
@@ -36,6 +37,8 @@ pub(super) struct Facts<'a> {
     pub(super) selection: &'a Selection,
     pub(super) source: &'a Metadata,
     pub(super) descriptions: &'a Descriptions,
+    pub(super) audit_topic: Option<&'a str>,
+    pub(super) is_source_weir: bool,
     pub(super) now_ms: i64,
 }
 
@@ -48,6 +51,15 @@ pub(in crate::link) struct Plan {
     /// The chosen topics that cannot be copied, or whose settings cannot be read.
     pub(super) problems: Vec<(Arc<str>, Remark)>,
     pub(super) left_behind: Vec<Remark>,
+    /// Whether a pattern of `--topics` matches no topic.
+    pub(super) has_idle_pattern: bool,
+    /// Whether an earlier link has copied a chosen topic from this source, and promoted it.
+    pub(super) repeats_promoted_link: bool,
+}
+
+/// Whether the source's brokers keep their own state in a topic.
+pub(super) fn is_of_brokers(name: &str, topic: &TopicMetadata, audit_topic: Option<&str>) -> bool {
+    topic.is_internal || weir_coordinator::is_internal(name) || audit_topic == Some(name)
 }
 
 /// The topics of the source that concern the link: the chosen ones, and those that it has copied.
@@ -59,8 +71,8 @@ pub(super) fn concerned(
     audit_topic: Option<&str>,
 ) -> Vec<Arc<str>> {
     let is_concerned = |name: &str, topic: &TopicMetadata| {
-        let is_of_brokers = topic.is_internal || weir_coordinator::is_internal(name) || audit_topic == Some(name);
-        let is_chosen = !link.is_promoted && !is_of_brokers && selection.has_topic(name);
+        let has_moved = link.is_promoted || link.deleted_topics.contains(name);
+        let is_chosen = !has_moved && !is_of_brokers(name, topic, audit_topic) && selection.has_topic(name);
         is_chosen || image.topic_link(name).is_some_and(|origin| origin.link_id == link.id)
     };
     let topics = source.topics.iter().filter(|(name, topic)| !topic.partitions.is_empty() && is_concerned(name, topic));
@@ -68,8 +80,9 @@ pub(super) fn concerned(
 }
 
 pub(super) fn plan(facts: &Facts<'_>, concerned: &[Arc<str>]) -> Plan {
-    let mut plan = Plan::default();
-    let mut left: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    let idle_patterns = left_behind::idle_patterns(facts);
+    let mut plan = Plan { has_idle_pattern: !idle_patterns.is_empty(), left_behind: idle_patterns, ..Plan::default() };
+    let mut shortfalls = Shortfalls::default();
     for name in concerned {
         let Some((topic, (_, described))) = facts.source.topics.get(name).zip(facts.descriptions.get(name)) else {
             continue;
@@ -81,8 +94,13 @@ pub(super) fn plan(facts: &Facts<'_>, concerned: &[Arc<str>]) -> Plan {
             is_turned && facts.link.settings.reverse && !facts.link.is_promoted
         };
         let own = own.filter(|own| !turns_round(own));
-        if own.is_some_and(|own| own.stage != LinkStage::Copying || own.source_topic_id != topic.id.unwrap_or_default())
-        {
+        if own.is_some_and(|own| own.source_topic_id != topic.id.unwrap_or_default()) {
+            continue;
+        }
+        let room = facts.here(name, here);
+        if own.is_some_and(|own| own.stage != LinkStage::Copying) {
+            let left = described.as_ref().map(|it| settings::changes(name, topic.partitions.len(), it, room).left);
+            shortfalls.note(name, topic, room.replicas, left.unwrap_or_default());
             continue;
         }
         let problem = |reason: String, next: String| (name.clone(), Remark::new(format!("topic {name}"), reason, next));
@@ -111,14 +129,17 @@ pub(super) fn plan(facts: &Facts<'_>, concerned: &[Arc<str>]) -> Plan {
         let is_original = here.zip(from_here).is_some_and(|(here, it)| it.source_topic_id == here.id);
         let takes_over = here.filter(|_| own.is_none() && is_original && facts.link.settings.reverse);
         if here.is_some() && own.is_none() && takes_over.is_none() {
-            match clash(facts, name, is_original) {
+            let is_promoted =
+                facts.image.topic_link(name).is_some_and(|it| it.is_promoted() && it.source_topic_id == id);
+            plan.repeats_promoted_link |= is_promoted && &**name != SCHEMAS_TOPIC;
+            match clash(facts, name, is_original, is_promoted) {
                 (reason, _) if &**name == SCHEMAS_TOPIC && !is_original => plan.left_behind.push(schemas(&reason)),
                 (reason, next) => plan.problems.push(problem(reason, next)),
             }
             continue;
         }
-        let changes = settings::changes(name, topic.partitions.len(), described, facts.here(name, here));
-        changes.left.into_iter().for_each(|setting| left.entry(setting).or_default().push(name));
+        let changes = settings::changes(name, topic.partitions.len(), described, room);
+        shortfalls.note(name, topic, room.replicas, changes.left);
         let upstream = described.provenance.iter().filter(|it| !it.is_promoted).flat_map(|it| &it.clusters);
         let wanted = SourceTopic {
             name: name.clone(),
@@ -135,14 +156,10 @@ pub(super) fn plan(facts: &Facts<'_>, concerned: &[Arc<str>]) -> Plan {
         });
         plan.topics.extend((!is_in_step).then_some(wanted));
     }
-    plan.left_behind.extend(left.into_iter().map(|((setting, reason), topics)| {
-        let others = if topics.len() > 1 { format!(" and {} more", topics.len() - 1) } else { String::new() };
-        let next = format!("`weir config set topic {} KEY=VALUE` after the promotion, if it needs another", topics[0]);
-        Remark::new(format!("setting {setting} of {}{others}", topics[0]), reason, next)
-    }));
-    if !facts.link.is_promoted {
-        plan.left_behind.extend(absences(facts));
-    }
+    plan.left_behind.extend(shortfalls.into_remarks());
+    plan.left_behind.extend(absences(facts));
+    plan.left_behind.extend(left_behind::idle_exclusions(facts));
+    plan.left_behind.extend(left_behind::topics(facts));
     plan
 }
 
@@ -166,12 +183,13 @@ impl Facts<'_> {
             set: self.image.topic_configs(name).map_or(&NOTHING_SET, |set| set),
             replicas: topic.map_or_else(usual, |topic| topic.replication_factor()),
             has_bucket: common_bucket(self.image).is_ok(),
+            is_source_weir: self.is_source_weir,
         }
     }
 }
 
-/// The reason and the remedy for a topic whose name is taken here.
-fn clash(facts: &Facts<'_>, name: &str, is_original: bool) -> (String, String) {
+/// The reason and the remedy for a topic whose name is taken here, by its original or by its promoted copy or by another.
+fn clash(facts: &Facts<'_>, name: &str, is_original: bool, is_promoted: bool) -> (String, String) {
     // The option replaces the link's list.
     let excluded =
         Vec::from_iter(facts.link.settings.exclude_topics.iter().map(String::as_str).chain([name])).join(",");
@@ -182,9 +200,13 @@ fn clash(facts: &Facts<'_>, name: &str, is_original: bool) -> (String, String) {
             "the source has a promoted copy of this cluster's topic".to_owned(),
             format!("`weir link alter {} --reverse` makes the topic here follow it", facts.name),
         ),
+        None if is_promoted => (
+            "an earlier link has copied and promoted it, and it may have records that exist only here".to_owned(),
+            format!("`weir link delete {}` if the move is complete; otherwise {exclude}", facts.name),
+        ),
         None => (
             "a topic of this name exists here, and stays as it is".to_owned(),
-            format!("`weir topic delete {name}` makes room for the copy; {exclude}"),
+            format!("{exclude}; `weir topic delete {name}` deletes all its records here, and makes room for the copy"),
         ),
     }
 }
@@ -196,10 +218,7 @@ fn schemas(reason: &str) -> Remark {
 /// The things that the operator may expect, and that are not among the topics.
 fn absences(facts: &Facts<'_>) -> Vec<Remark> {
     let topics = &facts.source.topics;
-    let mut remarks = Vec::from_iter(facts.selection.unmatched(topics.keys().map(|name| &**name)).map(|pattern| {
-        let reason = "it matches the whole name of no topic that the link's login may describe at the source";
-        Remark::new(format!("pattern {pattern}"), reason, "check its rights there, and the patterns of --topics")
-    }));
+    let mut remarks = Vec::new();
     if facts.link.settings.copies(Extra::Schemas) && !topics.contains_key(SCHEMAS_TOPIC) {
         remarks.push(schemas(
             "the source shows no topic _schemas: the link's login lacks Read and DescribeConfigs on it, or a registry, if \

@@ -9,6 +9,7 @@ use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage};
 use weir_private::Refused;
 use weir_private::links::{LinkAnswer, Promote, Promotion, Remark};
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::ordered::Ordered;
 
@@ -41,6 +42,10 @@ impl Driver {
                 return Ok(waiting);
             }
         }
+        let open = view.open_transactions(copying.iter());
+        if request.stops_at_transactions && !open.is_empty() {
+            return Ok(LinkAnswer::OpenTransactions(open));
+        }
         let topics = copying.iter().map(|topic| topic.id).collect();
         self.links.change(&self.name, LinkChange::Seal { topics, is_last: request.topics.is_empty() }).await?;
         let aborted_transactions = match self.finish_promotions().await {
@@ -49,7 +54,7 @@ impl Driver {
         };
         steps::spread_metadata(&self.links, &self.name).await;
         let promotion = outcome(&self.links.image(), request, &chosen, &view, is_current);
-        Ok(LinkAnswer::Promoted(Promotion { aborted_transactions, ..promotion }))
+        Ok(LinkAnswer::Promoted(Promotion { aborted_transactions, aborted_from: open, ..promotion }))
     }
 
     /// Promotes the sealed topics whose leaders have all ended their copies. Returns the number of aborted transactions,
@@ -191,15 +196,11 @@ fn outcome(
         }
     }
     let (link, remarks) = (&request.name, &mut promotion.remarks);
-    if view.unreached.is_some() || !is_current {
-        let last = view
-            .contact
-            .map(|at| format!("it last answered {} s ago, and any later records and", at.elapsed().as_secs()));
-        let reason =
-            last.unwrap_or_else(|| "this broker has never reached it, so an unknown number of records and".to_owned());
+    let is_lost = view.unreached.is_some() || !is_current;
+    if is_lost {
         let next =
             format!("if it comes back, keep its producers stopped: `weir link describe {link}` then shows what it has");
-        remarks.push(Remark::new("the source", format!("{reason} offsets of groups are missing"), next));
+        remarks.push(Remark::new("the source", silence(view), next));
     } else {
         let reads = |theirs: &[Arc<str>]| theirs.iter().any(|name| topics.iter().any(|topic| topic.name == *name));
         let active = view.groups.active.iter().filter(|(_, theirs)| reads(theirs)).map(|(name, _)| name.as_str());
@@ -222,6 +223,38 @@ fn outcome(
     if request.topics.is_empty() {
         remarks.extend(view.topic_problems.iter().map(|(_, remark)| remark.clone()));
     }
+    if request.force && (is_lost || !promotion.missing.is_empty() || topics.iter().any(|it| is_unseen(&it))) {
+        remarks.extend(torn_transactions(topics, view));
+    }
     remarks.extend(view.groups.left_behind.iter().cloned());
+    promotion.left_behind = describe::limited(describe::left_behind(view));
     promotion
+}
+
+/// The time from which the data of a source that does not answer are missing.
+fn silence(view: &View) -> String {
+    let missing = "any later records and offsets of groups are missing";
+    if let Some(at) = view.contact {
+        return format!("it last answered {} s ago, and {missing}", at.elapsed().as_secs());
+    }
+    let silent = "it has not answered since this broker began to drive the link";
+    match view.copies.values().filter_map(|copy| copy.last_write_ms).max() {
+        Some(ms) => {
+            format!("{silent}; the last record was copied {} s ago, and {missing}", (now_ms() - ms).max(0) / 1000)
+        }
+        None => format!("{silent}, so an unknown number of records and offsets of groups are missing"),
+    }
+}
+
+/// The warning for an incomplete copy of topics that have transactions. Only the source knows which of them are torn.
+fn torn_transactions(topics: &[Arc<Topic>], view: &View) -> Option<Remark> {
+    let has_transactions = |topic: &&Arc<Topic>| {
+        topic.partitions().any(|(index, _)| view.copies.get(&(topic.id, index)).is_some_and(|it| it.has_transactions))
+    };
+    let topics = some_names(topics.iter().filter(has_transactions).map(|topic| &*topic.name))?;
+    Some(Remark::new(
+        format!("transactions in {topics}"),
+        "each partition is copied on its own, so a transaction may be committed in one, and missing or aborted in another",
+        "check the last transactions of these topics against the other topics that their producers write",
+    ))
 }

@@ -16,8 +16,9 @@ use weir_protocol::clock::now_ms;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::link::{Extra, LinkSettings};
 
+use super::gate::Gate;
 use super::groups::{self, Groups, SourceGroups};
-use super::late_writes::LateWrites;
+use super::late_writes::{LateWrites, Sides};
 use super::plan::{self, Descriptions, Facts, Plan};
 use super::view::{Extent, SourceEnds, View};
 use super::{Selection, access};
@@ -33,6 +34,7 @@ const OFFSETS_MAX_AGE: Duration = Duration::from_secs(3600);
 pub(super) struct Rounds {
     links: Arc<Links>,
     name: LinkName,
+    gate: Arc<Gate>,
     here: Client,
     source: Option<(SealedAccess, Source)>,
     selection: Option<(LinkSettings, Arc<Selection>)>,
@@ -44,13 +46,14 @@ pub(super) struct Rounds {
 }
 
 impl Rounds {
-    pub(super) fn new(links: Arc<Links>, name: LinkName) -> Self {
+    pub(super) fn new(links: Arc<Links>, name: LinkName, gate: Arc<Gate>) -> Self {
         let (source, selection, descriptions, read_all_at, late_writes, view) = Default::default();
         Self {
             here: links.own_client(),
             offsets_renewed_at: Instant::now(),
             links,
             name,
+            gate,
             source,
             selection,
             descriptions,
@@ -64,17 +67,26 @@ impl Rounds {
     pub(super) async fn preview(
         links: Arc<Links>,
         name: LinkName,
-        link: &Link,
+        link: &mut Link,
         source: Source,
     ) -> Result<(View, Plan), String> {
-        let mut rounds = Self::new(links, name);
+        let mut rounds = Self::new(links, name, Arc::default());
         let (metadata, plan) = rounds.plan(link, &source).await?;
+        link.keeps_own_access = plan.repeats_promoted_link && !link.settings.reverse;
         let topics: Vec<_> = plan.topics.iter().map(|topic| topic.name.clone()).collect();
         rounds.view.groups = match rounds.source_groups(link, &source).await {
             Ok(groups) => groups.preview(&rounds.here, &topics).await,
             Err(failure) => failure,
         };
         rounds.look_at_ends(&source, &metadata, &topics).await;
+        // A last stable offset that is read after the end lies below it only if a transaction is open.
+        let stables = source.offsets(&metadata, &topics, LATEST, Isolation::ReadCommitted).await;
+        for (partition, stable) in stables {
+            let extent = rounds.view.extent(&partition.topic, partition.partition);
+            if let Some(stable) = stable.ok().filter(|stable| extent.is_some_and(|it| *stable < it.end)) {
+                rounds.view.open_at_source.insert(partition.to_string(), stable.get());
+            }
+        }
         rounds.view.extras = access::copy(&rounds.links, None, link, &source).await;
         Ok((rounds.view, plan))
     }
@@ -102,14 +114,19 @@ impl Rounds {
     async fn copy(&mut self, link: &Link, read_all: bool) -> Result<(), String> {
         let source = match &self.source {
             Some((access, source)) if *access == link.access => source.clone(),
-            _ => self.source.insert((link.access.clone(), self.links.source_of(&self.name, link)?)).1.clone(),
+            _ => {
+                self.view.is_source_weir = None;
+                self.source.insert((link.access.clone(), self.links.source_of(&self.name, link)?)).1.clone()
+            }
         };
         if read_all {
             self.descriptions.clear();
         }
         let (metadata, plan) = self.plan(link, &source).await?;
         let is_paused = link.settings.paused;
+        let gate = self.gate.clone();
         if !is_paused && !plan.topics.is_empty() {
+            let Some(_acting) = gate.enter(&self.links, &self.name, link).await else { return Ok(()) };
             self.follow(plan).await;
         }
         let paused = Groups { copied: self.view.groups.copied, ..Groups::default() };
@@ -121,8 +138,10 @@ impl Rounds {
         self.look_at_ends(&source, &metadata, &topics).await;
         self.view.copies = steps::reports(&self.links, &self.name).await.into_iter().collect();
         let topics = image.topics_of(link).collect();
-        self.late_writes.find(&source, &metadata, topics, &mut self.descriptions, &mut self.view).await;
+        let sides = Sides { source: &source.client, metadata: &metadata, here: &self.here };
+        self.late_writes.find(sides, topics, &mut self.descriptions, &mut self.view).await;
         self.note_begun(&image, link).await;
+        let Some(acting) = gate.enter(&self.links, &self.name, link).await else { return Ok(()) };
         let renews = self.offsets_renewed_at.elapsed() >= OFFSETS_MAX_AGE;
         if renews {
             self.offsets_renewed_at = Instant::now();
@@ -131,6 +150,8 @@ impl Rounds {
             Ok(groups) => groups.copy(&self.here, &image, link, &self.view, renews).await,
             Err(failure) => failure,
         };
+        drop(acting);
+        // The controller ignores these if the settings have changed.
         if read_all && !is_paused && !link.is_promoted {
             self.view.extras = access::copy(&self.links, Some(&self.name), link, &source).await;
         }
@@ -148,6 +169,9 @@ impl Rounds {
     async fn plan(&mut self, link: &Link, source: &Source) -> Result<(Arc<Metadata>, Plan), String> {
         let (selection, metadata) = (self.selection(link)?, source.metadata(None).await?);
         self.view.contact = Some(Instant::now());
+        if self.view.is_source_weir.is_none() {
+            self.view.is_source_weir = source.is_weir(&metadata).await;
+        }
         let node = &self.links.parts.node;
         let concerned = plan::concerned(&node.image(), link, &selection, &metadata, node.security.audit.topic());
         let id_of = |name: &str| metadata.topics.get(name).map(|topic| topic.id);
@@ -164,11 +188,14 @@ impl Rounds {
             selection: &selection,
             source: &metadata,
             descriptions: &self.descriptions,
+            audit_topic: node.security.audit.topic(),
+            is_source_weir: self.view.is_source_weir == Some(true),
             now_ms: now_ms(),
         };
         let mut plan = plan::plan(&facts, &concerned);
         self.view.topic_problems = std::mem::take(&mut plan.problems);
         self.view.left_behind = std::mem::take(&mut plan.left_behind);
+        self.view.has_idle_pattern = plan.has_idle_pattern;
         Ok((metadata, plan))
     }
 

@@ -32,7 +32,7 @@ impl Selection {
 
     /// A reserved name is chosen only by a pattern that begins like it.
     pub(super) fn has_topic(&self, name: &str) -> bool {
-        let is_reserved = RESERVED.iter().any(|start| name.starts_with(start));
+        let is_reserved = is_reserved(name);
         let chooses = |(text, regex): &(String, Regex)| {
             regex.is_match(name.as_bytes()) && (!is_reserved || text.starts_with('_'))
         };
@@ -44,6 +44,12 @@ impl Selection {
         is_chosen && !matches(&self.excluded_topics, name)
     }
 
+    /// Whether only its reserved name keeps a topic from being chosen.
+    pub(super) fn is_reserved_only(&self, name: &str) -> bool {
+        let is_covered = || self.topics.is_empty() || matches(&self.topics, name);
+        is_reserved(name) && is_covered() && !matches(&self.excluded_topics, name) && !self.has_topic(name)
+    }
+
     pub(super) fn has_group(&self, name: &str) -> bool {
         !name.starts_with("__") && !matches(&self.excluded_groups, name)
     }
@@ -53,10 +59,36 @@ impl Selection {
         &'a self,
         names: impl Iterator<Item = &'a str> + Clone,
     ) -> impl Iterator<Item = &'a str> {
-        let unmatched =
-            self.topics.iter().filter(move |(_, regex)| !names.clone().any(|it| regex.is_match(it.as_bytes())));
-        unmatched.map(|(text, _)| text.as_str())
+        unmatched(&self.topics, names)
     }
+
+    /// The patterns for excluded topics that match none of `names`.
+    pub(super) fn unmatched_exclusions<'a>(
+        &'a self,
+        names: impl Iterator<Item = &'a str> + Clone,
+    ) -> impl Iterator<Item = &'a str> {
+        unmatched(&self.excluded_topics, names)
+    }
+
+    /// The patterns for excluded groups that match none of `names`.
+    pub(super) fn unmatched_groups<'a>(
+        &'a self,
+        names: impl Iterator<Item = &'a str> + Clone,
+    ) -> impl Iterator<Item = &'a str> {
+        unmatched(&self.excluded_groups, names)
+    }
+}
+
+fn is_reserved(name: &str) -> bool {
+    RESERVED.iter().any(|start| name.starts_with(start))
+}
+
+fn unmatched<'a>(
+    patterns: &'a [(String, Regex)],
+    names: impl Iterator<Item = &'a str> + Clone,
+) -> impl Iterator<Item = &'a str> {
+    let unmatched = patterns.iter().filter(move |(_, regex)| !names.clone().any(|it| regex.is_match(it.as_bytes())));
+    unmatched.map(|(text, _)| text.as_str())
 }
 
 fn matches(patterns: &[(String, Regex)], name: &str) -> bool {

@@ -43,6 +43,8 @@ pub(super) struct Here<'a> {
     pub(super) set: &'a ResourceConfigs,
     pub(super) replicas: usize,
     pub(super) has_bucket: bool,
+    /// Whether the source knows Weir's own keys too.
+    pub(super) is_source_weir: bool,
 }
 
 /// The changes that make a topic like its source, and the settings that cannot come along.
@@ -83,10 +85,13 @@ pub(super) fn changes(topic: &str, partitions: usize, source: &Described, here: 
     let set =
         wanted.iter().filter(|(name, value)| here.set.get(*name).is_none_or(|now| now != *value && is_followed(name)));
     let set = set.map(|(name, value)| (name.clone(), Some(value.clone())));
-    // Weir's own keys stay: a Kafka cannot have them.
-    let is_of_kafka = |name: &str| TOPIC_KEYS.iter().any(|key| key.definition.name == name);
-    let gone = here.set.keys().filter(|name| is_followed(name) && is_of_kafka(name) && !wanted.contains_key(*name));
-    Changes { configs: set.chain(gone.map(|name| (name.clone(), None))).collect(), left }
+    // A key that the source cannot have was set here. A link never ends the backups of a topic.
+    let is_of_source = |name: &str| here.is_source_weir || TOPIC_KEYS.iter().any(|key| key.definition.name == name);
+    let stays = |name: &str, value: &str| {
+        !is_followed(name) || !is_of_source(name) || name == "backup.enable" && value.eq_ignore_ascii_case("true")
+    };
+    let gone = here.set.iter().filter(|(name, value)| !stays(name, value) && !wanted.contains_key(*name));
+    Changes { configs: set.chain(gone.map(|(name, _)| (name.clone(), None))).collect(), left }
 }
 
 fn is_own(name: &str) -> bool {
@@ -117,13 +122,23 @@ mod tests {
 
     /// The changes as `key=value` or `-key`, and the settings that are left.
     fn check(set: &[(&str, &str)], inherited: &[(&str, &str)], here: &[(&str, &str)]) -> (Vec<String>, Vec<String>) {
+        check_from(false, set, inherited, here)
+    }
+
+    fn check_from(
+        is_source_weir: bool,
+        set: &[(&str, &str)],
+        inherited: &[(&str, &str)],
+        here: &[(&str, &str)],
+    ) -> (Vec<String>, Vec<String>) {
         let owned = |pairs: &[(&str, &str)]| {
             pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
         };
         let source = Described { set: owned(set), inherited: owned(inherited), provenance: None };
         let (settings, set) =
             (Settings::default(), here.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect());
-        let here = Here { layers: Layers::of_settings(&settings), set: &set, replicas: 1, has_bucket: false };
+        let here =
+            Here { layers: Layers::of_settings(&settings), set: &set, replicas: 1, has_bucket: false, is_source_weir };
         let Changes { configs, left } = changes("t", 1, &source, here);
         let text =
             |(key, value): (_, Option<_>)| value.map_or_else(|| format!("-{key}"), |value| format!("{key}={value}"));
@@ -147,6 +162,12 @@ mod tests {
     fn settings_follow_the_source_except_those_about_this_cluster() {
         let here = [("segment.ms", "5"), ("retention.ms", "7"), ("flush.ms", "1"), ("schema.validation.value", "id")];
         assert_eq!(check(&[("retention.ms", "8"), ("flush.ms", "2")], &[], &here).0, ["retention.ms=8", "-segment.ms"]);
+    }
+
+    #[test]
+    fn a_key_of_weir_goes_when_weir_has_dropped_it_but_backups_stay() {
+        let here = [("backup.enable", "true"), ("schema.validation.value", "id")];
+        assert_eq!(check_from(true, &[], &[], &here).0, ["-schema.validation.value"]);
     }
 
     #[test]

@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use ahash::AHashMap;
 use tokio::time::Instant;
-use weir_private::links::Remark;
+use weir_controller::image::Topic;
+use weir_private::links::{OpenTransactions, Remark};
 use weir_protocol::ids::{Offset, PartitionIndex};
 
 use super::access::Extras;
 use super::groups::Groups;
+use super::late_writes::LateRange;
 use crate::link::steps::Report;
 use crate::partition::PartitionKey;
 
@@ -24,6 +26,8 @@ pub(super) struct View {
     pub(super) contact: Option<Instant>,
     /// The reason why the source gave none in this round.
     pub(super) unreached: Option<String>,
+    /// Whether the source is a cluster of Weir; `None` until it has told.
+    pub(super) is_source_weir: Option<bool>,
     /// The link's topics at the source.
     pub(super) topics: BTreeMap<Arc<str>, SourceEnds>,
     /// The partitions whose leaders here have answered, after the source has.
@@ -31,8 +35,12 @@ pub(super) struct View {
     /// The chosen topics that are not copied as they should be.
     pub(super) topic_problems: Vec<(Arc<str>, Remark)>,
     pub(super) left_behind: Vec<Remark>,
-    /// The promoted topics that the source has taken records for since, with the first and the end offset in partitions.
-    pub(super) written_after_promotion: BTreeMap<Arc<str>, Vec<(PartitionIndex, Offset, Offset)>>,
+    /// Whether a pattern of `--topics` matches no topic.
+    pub(super) has_idle_pattern: bool,
+    /// The source's open transactions. Only a preview has them, in place of the leaders' reports.
+    pub(super) open_at_source: OpenTransactions,
+    /// The promoted topics that the source has taken records for since.
+    pub(super) written_after_promotion: BTreeMap<Arc<str>, Vec<LateRange>>,
     /// Whether there may be such a topic. The offsets of groups may then stand for results that never came here.
     pub(super) has_grown_since_promotion: bool,
     pub(super) groups: Groups,
@@ -98,6 +106,19 @@ pub(super) struct Pair<'a> {
 impl View {
     pub(super) fn pair(&self, topic: &str, key: PartitionKey) -> Pair<'_> {
         Pair { source: self.extent(topic, key.1), copy: self.copies.get(&key) }
+    }
+
+    /// The transactions that are open in the copies of `topics`.
+    pub(super) fn open_transactions<'a>(&self, topics: impl Iterator<Item = &'a Arc<Topic>>) -> OpenTransactions {
+        let mut open = OpenTransactions::new();
+        for topic in topics {
+            for (index, _) in topic.partitions() {
+                if let Some(first) = self.copies.get(&(topic.id, index)).and_then(|copy| copy.oldest_open) {
+                    open.insert(format!("{}-{index}", topic.name), first.get());
+                }
+            }
+        }
+        open
     }
 
     pub(super) fn extent(&self, topic: &str, index: PartitionIndex) -> Option<Extent> {

@@ -52,13 +52,13 @@ pub(super) struct Alter {
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 struct Choices {
     /// Copy only the topics whose whole names match these regular expressions.
-    #[arg(long, alias = "topic", value_name = "PATTERNS", value_delimiter = ',')]
+    #[arg(long, alias = "topic", value_name = "PATTERNS")]
     topics: Option<Vec<String>>,
     /// Exclude the topics that match these regular expressions.
-    #[arg(long, alias = "exclude", value_name = "PATTERNS", value_delimiter = ',')]
+    #[arg(long, alias = "exclude", value_name = "PATTERNS")]
     exclude_topics: Option<Vec<String>>,
     /// Exclude the offsets of the groups that match these regular expressions.
-    #[arg(long, value_name = "PATTERNS", value_delimiter = ',')]
+    #[arg(long, value_name = "PATTERNS")]
     exclude_groups: Option<Vec<String>>,
     /// Do not copy these kinds of things.
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = extra())]
@@ -72,6 +72,21 @@ struct Choices {
     reverse: bool,
 }
 
+/// Splits a list at its commas, except those that are escaped or belong to a repetition such as `{2,3}`.
+fn split_patterns(list: &str) -> Vec<String> {
+    let mut is_escaped = false;
+    let mut is_in_braces = false;
+    let is_separator = |next: char| {
+        if std::mem::take(&mut is_escaped) {
+            return false;
+        }
+        is_escaped = next == '\\';
+        is_in_braces = next == '{' || is_in_braces && next != '}';
+        next == ',' && !is_in_braces
+    };
+    list.split(is_separator).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+}
+
 fn throttle(text: &str) -> Result<u64, String> {
     if text == NONE { Ok(0) } else { throttle_bytes(text) }
 }
@@ -83,8 +98,7 @@ fn extra() -> impl TypedValueParser<Value = Option<Extra>> {
 
 impl From<Choices> for LinkSettingsChange {
     fn from(choices: Choices) -> Self {
-        let patterns =
-            |given: Vec<String>| given.iter().map(|it| it.trim().to_owned()).filter(|it| !it.is_empty()).collect();
+        let patterns = |given: Vec<String>| given.iter().flat_map(|list| split_patterns(list)).collect();
         Self {
             topics: choices.topics.map(patterns),
             exclude_topics: choices.exclude_topics.map(patterns),
@@ -147,4 +161,14 @@ fn encoded(access: &Access) -> Result<Secret, CommandError> {
             "the source's TLS stores have over 150 kB: name a trust store with only its CA, or none".to_owned(),
         )
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comma_separates_patterns_unless_it_belongs_to_one() {
+        assert_eq!(split_patterns(r"a-[a-z]{2,3}, b\,c,,d\{,e"), ["a-[a-z]{2,3}", r"b\,c", r"d\{", "e"]);
+    }
 }

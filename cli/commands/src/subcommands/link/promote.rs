@@ -61,9 +61,10 @@ pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -
     let Arguments { link: Named { name }, topics, force, quiet_for, timeout, confirmation } = arguments;
     if force {
         confirmation
-            .ask(&format!("promote the copies of link {name} as they are, and lose the records that they lack?"))?;
+            .ask(&format!("promote the copies of link {name} as they are, and lose the records and parts of transactions that they lack?"))?;
     }
-    let mut step = Promote { name: name.clone(), topics, force, quiet_ms: quiet_for.as_millis() as u64, waited_ms: 0 };
+    let quiet_ms = quiet_for.as_millis() as u64;
+    let mut step = Promote { name: name.clone(), topics, force, quiet_ms, waited_ms: 0, stops_at_transactions: true };
     let (began, mut first_answer) = (Instant::now(), None::<Instant>);
     let (mut last_answer, mut next_remark) = (began, began + FIRST_REMARK);
     loop {
@@ -75,6 +76,14 @@ pub(super) async fn run(client: &Client, arguments: Arguments, format: Format) -
                 last_answer = Instant::now();
                 first_answer.get_or_insert(last_answer);
                 if lag == 0 { reason } else { format!("{reason}; {lag} offsets are left") }
+            }
+            Ok(LinkAnswer::OpenTransactions(open)) if step.stops_at_transactions => {
+                remark(&shown::before_abort(&open));
+                confirmation.ask("abort these transactions here, and promote?")?;
+                step.stops_at_transactions = false;
+                last_answer = Instant::now();
+                first_answer.get_or_insert(last_answer);
+                continue;
             }
             Ok(_) => return Err(failed(format!("promote link {name}"))(links::other_answer())),
             Err(error) => {

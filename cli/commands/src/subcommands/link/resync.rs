@@ -20,7 +20,7 @@ use crate::output::{self, Format};
 pub(super) struct Arguments {
     #[command(flatten)]
     link: Named,
-    /// Only these topics.
+    /// Only these topics. One that was promoted and then deleted here is copied again.
     #[arg(add = candidates::topics())]
     topics: Vec<String>,
     /// Only name the records that would be dropped.

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use weir_admin::finding::counted;
 use weir_admin::text::quantity::rough_duration;
-use weir_private::links::{CopyState, LinkDescription, LinkState, Promotion, Remark};
+use weir_private::links::{CopyState, LinkDescription, LinkState, OpenTransactions, Promotion, Remark};
 
 use crate::output::{numbers, or_dash, table, words};
 use crate::terminal::heading;
 
 const PROBLEMS: &str = "Problems";
 const LEFT_BEHIND: &str = "Not copied";
+const OPEN: &str = "Open transactions, which a promotion would abort";
 
 pub(super) fn list(links: &[LinkDescription]) -> String {
     let row = |link: &LinkDescription| {
@@ -39,6 +40,7 @@ pub(super) fn link(link: &LinkDescription, with_partitions: bool) -> String {
         ("link", link.name.clone()),
         ("source", format!("{}, cluster {}", link.source, link.source_cluster_id)),
         ("state", format!("{}{contact}", link.state.name())),
+        ("stale", staleness(link)),
         ("lag", link.lag.to_string()),
         ("copied", contents(link)),
         ("topics", settings.topics.join(", ")),
@@ -51,7 +53,18 @@ pub(super) fn link(link: &LinkDescription, with_partitions: bool) -> String {
     let width = facts.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
     let facts = Vec::from_iter(facts.iter().map(|(name, value)| format!("{name:width$}  {value}"))).join("\n");
     let rows = if with_partitions { partitions(link) } else { topics(link) };
-    sections([facts, rows, remarks(PROBLEMS, &link.problems), remarks(LEFT_BEHIND, &link.left_behind)])
+    let open = transactions(OPEN, &link.open_transactions);
+    sections([facts, rows, open, remarks(PROBLEMS, &link.problems), remarks(LEFT_BEHIND, &link.left_behind)])
+}
+
+/// The words for a description that is older than its request; none for a current one.
+fn staleness(link: &LinkDescription) -> String {
+    let slow = "the source or a broker is slow to answer";
+    match link.age_ms.map(Duration::from_millis) {
+        _ if !link.is_stale => String::new(),
+        Some(age) => format!("{slow}, so this is the state of {} ago", rough_duration(age)),
+        None => format!("{slow}, and the first look at the source has not ended"),
+    }
 }
 
 /// The outcome of `--dry-run`: first what will not come along.
@@ -59,20 +72,15 @@ pub(super) fn preview(link: &LinkDescription) -> String {
     let rows = link.topics.iter().map(|it| [it.name.clone(), it.partition_count.to_string(), it.lag.to_string()]);
     let rows = table([words("TOPIC"), numbers("PARTITIONS"), numbers("OFFSETS")], rows);
     let last = format!("would copy {} from {}; nothing was created", contents(link), link.source);
-    sections([remarks(PROBLEMS, &link.problems), remarks(LEFT_BEHIND, &link.left_behind), rows, last])
+    let open = transactions(OPEN, &link.open_transactions);
+    sections([remarks(PROBLEMS, &link.problems), remarks(LEFT_BEHIND, &link.left_behind), open, rows, last])
 }
 
 pub(super) fn created(link: &LinkDescription) -> String {
     let name = &link.name;
-    let left = match link.left_behind.len() {
-        0 => String::new(),
-        count => format!(", and {} that cannot be copied", counted(count, "thing")),
-    };
-    let first = format!(
-        "created link {name}: it copies {}\n`weir link describe {name}` shows the progress{left}",
-        contents(link)
-    );
-    sections([first, remarks(PROBLEMS, &link.problems)])
+    let first =
+        format!("created link {name}: it copies {}\n`weir link describe {name}` shows the progress", contents(link));
+    sections([first, remarks(PROBLEMS, &link.problems), remarks(LEFT_BEHIND, &link.left_behind)])
 }
 
 pub(super) fn promotion(name: &str, promotion: &Promotion) -> String {
@@ -91,7 +99,29 @@ pub(super) fn promotion(name: &str, promotion: &Promotion) -> String {
     let missing = table([words("PARTITION"), numbers("FIRST"), numbers("LAST")], rows);
     let missing =
         if promotion.missing.is_empty() { String::new() } else { format!("{}\n{missing}", heading("Missing offsets")) };
-    sections([first, missing, remarks("Note", &promotion.remarks)])
+    let aborted = transactions("Aborted transactions", &promotion.aborted_from);
+    sections([
+        first,
+        missing,
+        aborted,
+        remarks("Note", &promotion.remarks),
+        remarks(LEFT_BEHIND, &promotion.left_behind),
+    ])
+}
+
+/// The warning before a promotion aborts transactions.
+pub(super) fn before_abort(open: &OpenTransactions) -> String {
+    let mut text = "the promotion aborts open transactions, whose producers may still run at the source:\n".to_owned();
+    for (partition, first) in open {
+        text += &format!("  {partition}: from offset {first}\n");
+    }
+    text + "a commit at the source after the promotion does not reach this cluster"
+}
+
+fn transactions(title: &str, open: &OpenTransactions) -> String {
+    let rows = open.iter().map(|(partition, first)| [partition.clone(), first.to_string()]);
+    let rows = table([words("PARTITION"), numbers("FIRST-OFFSET")], rows);
+    if open.is_empty() { String::new() } else { format!("{}\n{rows}", heading(title)) }
 }
 
 fn contents(link: &LinkDescription) -> String {

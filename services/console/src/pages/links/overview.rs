@@ -34,9 +34,16 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             @let resume = Command::new("link resume").word(&link.name);
             (parts::notice(Tone::Warning, "The link is paused, so nothing is copied.", resume))
         }
+        @if link.is_stale {
+            @let age = link.age_ms.map(|ms| figures::span(i64::try_from(ms).unwrap_or(i64::MAX)));
+            (parts::notice(Tone::Warning, "The source or a broker is slow to answer, so this page is not current.", html! {
+                @if let Some(age) = age { p { "It shows the state of " (age) " ago." } }
+            }))
+        }
         (stats(link))
         (parts::section("Definition", definition(link)))
         (topics(visit, link))
+        @if !link.open_transactions.is_empty() { (open_transactions(visit, link)) }
         @if !link.left_behind.is_empty() {
             (parts::section("Not copied", remarks(visit, "remarks", &link.left_behind)))
         }
@@ -54,6 +61,15 @@ fn remarks(visit: &Visit, name: &'static str, remarks: &[Remark]) -> Markup {
         .column(Column::text("Reason", |it: &Remark| text::sentence(&it.reason)))
         .column(Column::text("Next", |it: &Remark| text::sentence(&it.next)));
     html! { (listing) }
+}
+
+fn open_transactions(visit: &Visit, link: &LinkDescription) -> Markup {
+    type Row<'a> = (&'a String, &'a i64);
+    let rows = Vec::from_iter(&link.open_transactions);
+    let listing = Listing::new(visit, "transactions", &rows)
+        .column(Column::text("Partition", |(partition, _): &Row<'_>| text::name(partition)))
+        .column(Column::number("First offset", |(_, first): &Row<'_>| figures::or_none(Some(**first))));
+    parts::section("Open transactions, which a promotion would abort", listing)
 }
 
 fn stats(link: &LinkDescription) -> Markup {

@@ -1,0 +1,38 @@
+"""Consumers of a copy that a resync truncates."""
+
+from contextlib import closing
+
+import pytest
+from harness import eventually, unique
+from link import Link, read, write
+
+
+@pytest.mark.parametrize("common", [3, 0], ids=["tail", "all"])
+def test_a_paused_consumer_gets_the_records_that_replace_the_dropped_ones(new_cluster, here, common):
+    first = new_cluster()
+    topic = first.topic()
+    kept = write(first, topic, common) if common else []
+    link = Link(first, here, topic).create()
+    link.has_copied(topic)
+    link.command("pause")
+    tail = write(first, topic, 2)
+    link.promote("--force")
+    own = [value for _ in range(4) for value in write(here, topic, 1)]
+    back = Link(here, first, topic).create("--reverse")
+    back.problem(topic, "weir link resync")
+    with closing(first.consumer(unique("group"))) as consumer:
+        seen = []
+
+        def has_seen(value):
+            seen.extend(record.value() for record in consumer.consume(100, 0.2) if not record.error())
+            return value in seen
+
+        consumer.subscribe([topic])
+        eventually(lambda: has_seen(tail[-1]))
+        consumer.pause(consumer.assignment())
+        back.resync()
+        back.has_copied(topic)
+        consumer.resume(consumer.assignment())
+        eventually(lambda: has_seen(own[-1]))
+    assert seen == kept + tail + own
+    assert read(first, topic) == kept + own
