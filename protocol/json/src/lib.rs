@@ -6,6 +6,7 @@
 //! | [`Json`] | as written | as written | a few members of a record, without allocation |
 //! | [`tokens()`] | as written | as written | a whole text in one pass, to print or convert it |
 
+pub mod surrogates;
 mod tokens;
 pub mod tree;
 mod view;

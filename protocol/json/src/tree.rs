@@ -10,6 +10,8 @@ use std::ops::Deref;
 use serde::de::{Deserialize, DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
+use crate::surrogates;
+
 /// The estimated memory of a value, with its share of its container's spare capacity.
 const VALUE_BYTES: usize = 96;
 /// The memory of the first node of an object's B-tree.
@@ -51,9 +53,10 @@ impl TreeReader {
         Self { max_depth, max_bytes, used_bytes: Cell::new(0) }
     }
 
-    /// The error is a sentence without its subject, and quotes nothing of `json`.
+    /// The error is a sentence without its subject, and quotes nothing of `json`. A lone surrogate is read as U+FFFD.
     pub fn read(&self, json: &[u8]) -> Result<Value, String> {
-        let mut input = serde_json::Deserializer::from_slice(json);
+        let json = surrogates::replaced(json);
+        let mut input = serde_json::Deserializer::from_slice(&json);
         Level { reader: self, depth: 0 }
             .deserialize(&mut input)
             .and_then(|value| input.end().map(|()| value))

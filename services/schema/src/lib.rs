@@ -11,6 +11,7 @@
 //! | `schema` | a schema of any format |
 //! | `references` | the versions that a registered schema refers to, and which of them a name means |
 //! | `walker` | its shapes, and the typed values of its payloads |
+//! | `reserved` | the names that its fields must not have |
 //!
 //! Every input may be hostile. Its size and depth are checked before a library sees it, and no reference is followed to a
 //! URL or a file.
@@ -23,6 +24,7 @@ mod logical;
 mod ordered_json;
 mod protobuf;
 mod references;
+mod reserved;
 mod schema;
 pub mod shape;
 mod terms;
@@ -30,6 +32,7 @@ mod walker;
 
 pub use logical::Logical;
 pub use references::{References, Target};
+pub use reserved::RESERVED_PROPERTY;
 pub use schema::Schema;
 pub use terms::{BadPayload, Format, Import, Incompatibility, InvalidSchema, JsonStyle, Origin, Policy};
 pub use walker::Walker;

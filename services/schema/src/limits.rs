@@ -12,5 +12,7 @@ pub const MAX_PAYLOAD_DEPTH: usize = 100;
 pub const MAX_JSON_BYTES: usize = 32 << 20;
 /// The most incompatibilities that one comparison names.
 pub const MAX_INCOMPATIBILITIES: usize = 20;
+/// The most warnings of one kind about a schema.
+pub const MAX_WARNINGS: usize = 20;
 /// The stack that a thread needs to call this crate with any input.
 pub const STACK_BYTES: usize = 16 << 20;

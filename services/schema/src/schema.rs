@@ -126,6 +126,16 @@ impl Schema {
         }
     }
 
+    /// What a user should know before registering it: its parts that validation skips, and the changes from the `old`
+    /// version that count as compatible although they alter values.
+    pub fn warnings(&self, old: Option<&Self>) -> Vec<String> {
+        match (&self.0, old.map(|old| &old.0)) {
+            (Parsed::Json(schema), _) => schema.unchecked_patterns(),
+            (Parsed::Avro(new), Some(Parsed::Avro(old))) => new.logical_changes(old),
+            _ => Vec::new(),
+        }
+    }
+
     /// Checks that `payload` is exactly one value of this schema.
     pub fn validate(&self, message: &[u32], payload: &[u8]) -> Result<(), BadPayload> {
         match &self.0 {
@@ -150,17 +160,17 @@ impl Schema {
         }
     }
 
-    /// Like [`Self::decode`] in the plain style, and alike for all formats: the fields of Protobuf have their declared
+    /// Like [`Self::decode`] in the bare style, and alike for all formats: the fields of Protobuf have their declared
     /// names, its defaults are written, and all its integers are numbers. An `Any` that the schema cannot decode is
     /// written as its `type_url` and its `value` in base64.
     pub fn decode_fields(&self, message: &[u32], payload: &[u8], json: &mut Vec<u8>) -> Result<(), BadPayload> {
         match &self.0 {
             Parsed::Protobuf(schema) => schema.decode_fields(message, payload, json),
-            _ => self.decode(message, payload, JsonStyle::Plain, json),
+            _ => self.decode(message, payload, JsonStyle::Bare, json),
         }
     }
 
-    /// Whether plain JSON may use `name` for the branch of a union, and not for a field.
+    /// Whether bare JSON may use `name` for the branch of a union, and not for a field.
     pub fn has_branch(&self, name: &str) -> bool {
         matches!(&self.0, Parsed::Avro(schema) if schema.has_branch(name))
     }

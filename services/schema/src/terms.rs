@@ -62,11 +62,13 @@ pub enum Policy {
     Lenient,
 }
 
-/// The JSON of an Avro payload. The other formats have only one.
+/// The JSON of an Avro payload. The other formats have only one style.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JsonStyle {
-    /// A decimal is a number. A union is its value, unless that is one of several records.
+    /// A decimal is a number. A union is its value, unless that is one of several records, or would be encoded as another branch.
     Plain,
+    /// Like `Plain`, but only one of several records gets a name. Filters and tables rely on each field keeping its path.
+    Bare,
     /// Avro's JSON encoding: a union is an object with the name of its branch.
     Tagged,
 }
@@ -80,6 +82,9 @@ pub struct InvalidSchema(pub String);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct BadPayload(pub String);
+
+/// The reason why Avro and Protobuf cannot encode a string that JSON allows.
+pub(crate) const LONE_SURROGATE: &str = "a string has half of a surrogate pair, which UTF-8 cannot hold: remove it";
 
 /// One reason why a reader cannot read what a writer wrote.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -18,9 +18,9 @@ use crate::limits::MAX_INCOMPATIBILITIES;
 use crate::terms::Incompatibility;
 
 /// The most pairs of types in one comparison.
-const MAX_PAIRS: usize = 250_000;
+pub(super) const MAX_PAIRS: usize = 250_000;
 /// The most names and types that one comparison looks at. Two unions take the product of their sizes.
-const MAX_STEPS: usize = 2_000_000;
+pub(super) const MAX_STEPS: usize = 2_000_000;
 
 struct State {
     /// The pairs that have this one inside, once for each place.

@@ -1,6 +1,8 @@
 //! The logical type `decimal`: an integer in two's complement, big endian, with a point that the schema places. Conversion
 //! to and from JSON numbers is exact, and never rounds.
 
+use std::fmt;
+
 use num_bigint::{BigInt, Sign};
 
 use super::fault::Problem;
@@ -12,10 +14,16 @@ const MAX_PRECISION: u16 = 1000;
 /// The longest value that is converted. Conversion takes quadratic time.
 const MAX_BYTES: usize = 512;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Decimal {
     precision: u16,
-    scale: u16,
+    pub(super) scale: u16,
+}
+
+impl fmt::Display for Decimal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "decimal({}, {})", self.precision, self.scale)
+    }
 }
 
 impl Decimal {

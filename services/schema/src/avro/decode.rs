@@ -7,14 +7,14 @@
 //! | bytes, fixed | a string with one character from U+0000 to U+00FF for each byte |
 //! | decimal | plain: a number with all its digits; tagged: its bytes |
 //! | other logical types | as their underlying types |
-//! | union | plain: the value; tagged: `null` or `{"branch":value}` |
+//! | union | plain: the value, unless it would be encoded as another branch; tagged: `null` or `{"branch":value}` |
 
 use serde::Serialize;
 
-use super::AvroSchema;
 use super::cursor::Cursor;
 use super::fault::{Fault, Problem, deeper};
 use super::types::{Kind, Record, Type, TypeId, Types};
+use super::{AvroSchema, encode};
 use crate::limits::MAX_JSON_BYTES;
 use crate::terms::JsonStyle;
 
@@ -27,7 +27,9 @@ pub(super) fn decode<'a>(
     style: JsonStyle,
     json: &mut Vec<u8>,
 ) -> Result<(), Fault<'a>> {
-    let mut decoder = Decoder { types: &schema.types, style, max_length: json.len() + MAX_JSON_BYTES, json };
+    let max_length = json.len() + MAX_JSON_BYTES;
+    let mut decoder =
+        Decoder { types: &schema.types, style, max_length, steps_left: encode::steps_for(payload.len()), json };
     if schema.is_raw() {
         decoder.bytes(&schema.types[schema.root], payload)?;
         return decoder.check_room(0);
@@ -37,7 +39,7 @@ pub(super) fn decode<'a>(
     cursor.finish()
 }
 
-/// Whether the plain style writes `name` around a record of some union.
+/// Whether the bare style writes `name` around a record of some union.
 pub(super) fn has_branch(types: &Types, name: &str) -> bool {
     let has_name = |id: TypeId| types[id].named.as_ref().is_some_and(|named| named.name.is(name));
     types.unions().any(|branches| branches.iter().any(|id| has_name(*id) && needs_name(types, branches, *id)))
@@ -50,14 +52,21 @@ fn needs_name(types: &Types, branches: &[TypeId], id: TypeId) -> bool {
         && (branches.len() > MAX_SEARCHED_BRANCHES || branches.iter().any(|other| *other != id && is_record(*other)))
 }
 
-/// Appends the next value of `cursor` in the plain style.
+/// Whether the first key of a written `object` is the tag of `branch`. A tag needs no escapes.
+fn begins_with_tag(object: &[u8], branch: &Type) -> bool {
+    let key = object.strip_prefix(b"{\"").and_then(|rest| rest.split(|byte| *byte == b'"').next());
+    key.and_then(|key| str::from_utf8(key).ok()).is_some_and(|key| branch.has_tag(key))
+}
+
+/// Appends the next value of `cursor` in the bare style.
 pub(super) fn part<'a>(
     types: &'a Types,
     id: TypeId,
     cursor: &mut Cursor<'a>,
     json: &mut Vec<u8>,
 ) -> Result<(), Fault<'a>> {
-    Decoder { types, style: JsonStyle::Plain, max_length: json.len() + MAX_JSON_BYTES, json }.value(id, cursor, 0)
+    Decoder { types, style: JsonStyle::Bare, max_length: json.len() + MAX_JSON_BYTES, steps_left: 0, json }
+        .value(id, cursor, 0)
 }
 
 struct Decoder<'a, 'j> {
@@ -65,6 +74,8 @@ struct Decoder<'a, 'j> {
     style: JsonStyle,
     json: &'j mut Vec<u8>,
     max_length: usize,
+    /// The work that is left for trying plain values on the encoder. Without it, a value in doubt gets its branch's name.
+    steps_left: usize,
 }
 
 impl<'a> Decoder<'a, '_> {
@@ -91,16 +102,51 @@ impl<'a> Decoder<'a, '_> {
 
     fn branch(&mut self, branches: &'a [TypeId], cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
         let id = *cursor.one_of(branches)?;
-        let needs_name = needs_name(self.types, branches, id);
-        if self.style == JsonStyle::Plain && !needs_name || matches!(self.types[id].kind, Kind::Null) {
+        let node = &self.types[id];
+        let start = self.json.len();
+        if matches!(node.kind, Kind::Null) {
             return self.value(id, cursor, depth);
         }
-        self.json.push(b'{');
-        self.write(format_args!("{}", self.types[id]));
-        self.json.push(b':');
-        self.value(id, cursor, depth)?;
+        if self.style == JsonStyle::Tagged || needs_name(self.types, branches, id) {
+            self.open_tag(node);
+            self.value(id, cursor, depth)?;
+        } else {
+            self.value(id, cursor, depth)?;
+            if self.style == JsonStyle::Bare || self.keeps_branch(branches, id, start) {
+                return Ok(());
+            }
+            let value = self.json.split_off(start);
+            self.open_tag(node);
+            self.json.extend(value);
+        }
         self.json.push(b'}');
         Ok(())
+    }
+
+    fn open_tag(&mut self, branch: &Type) {
+        self.json.push(b'{');
+        self.write(format_args!("{branch}"));
+        self.json.push(b':');
+    }
+
+    /// Whether the value from `start` on would be encoded as the branch `id` again. Most unions need no trial for that.
+    fn keeps_branch(&mut self, branches: &[TypeId], id: TypeId, start: usize) -> bool {
+        let json = &self.json[start..];
+        let is_rival = |other: &TypeId| match (json[0], &self.types[*other]) {
+            (b'{', other) if begins_with_tag(json, other) => true,
+            _ if *other == id => false,
+            (b'{', other) => matches!(other.kind, Kind::Record(_) | Kind::Map(_)),
+            (_, other) => {
+                !matches!(other.kind, Kind::Null | Kind::Boolean | Kind::Array(_) | Kind::Map(_) | Kind::Record(_))
+            }
+        };
+        if matches!(json[0], b'[' | b't' | b'f')
+            || (branches.len() <= MAX_SEARCHED_BRANCHES && !branches.iter().any(is_rival))
+        {
+            return true;
+        }
+        self.steps_left > 0
+            && encode::keeps_branch(self.types, branches, id, &String::from_utf8_lossy(json), &mut self.steps_left)
     }
 
     fn array(&mut self, item: TypeId, cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
@@ -144,7 +190,7 @@ impl<'a> Decoder<'a, '_> {
     }
 
     fn bytes(&mut self, node: &Type, bytes: &[u8]) -> Result<(), Fault<'a>> {
-        if self.style == JsonStyle::Plain
+        if self.style != JsonStyle::Tagged
             && let Some(number) = node.decimal.and_then(|decimal| decimal.to_number(bytes))
         {
             self.json.extend_from_slice(number.as_bytes());

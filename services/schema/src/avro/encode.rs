@@ -28,9 +28,31 @@ pub(super) fn encode<'a>(
     json_bytes: usize,
     out: &mut Vec<u8>,
 ) -> Result<(), Fault<'a>> {
-    let (steps_left, max_length) = (FREE_STEPS + MAX_STEPS_PER_BYTE * json_bytes, out.len() + MAX_JSON_BYTES);
-    Encoder { types, style, out, max_length, steps_left, in_default: false, outcomes: HashMap::new() }
-        .value(root, value, 0)
+    Encoder::new(types, style, steps_for(json_bytes), out).value(root, value, 0)
+}
+
+/// The steps that an input of this size may take.
+pub(super) fn steps_for(size_bytes: usize) -> usize {
+    FREE_STEPS + MAX_STEPS_PER_BYTE * size_bytes
+}
+
+/// Whether `json`, a plain value of the branch `own`, is certainly encoded as that branch. It spends from `steps_left`.
+pub(super) fn keeps_branch(
+    types: &Types,
+    branches: &[TypeId],
+    own: TypeId,
+    json: &str,
+    steps_left: &mut usize,
+) -> bool {
+    *steps_left = steps_left.saturating_sub(branches.len() + json.len());
+    let Some(Ok(value)) = (*steps_left > 0).then(|| Literal::parse(json)) else { return false };
+    let mut discarded = Vec::new();
+    let mut encoder = Encoder::new(types, JsonStyle::Plain, *steps_left, &mut discarded);
+    let readings = encoder.readings(branches, &value);
+    let Some(place) = readings.iter().position(|it| it.branch == own && it.rank != Rank::Tagged) else { return false };
+    let is_kept = encoder.first_fit(&readings[..place], 0).is_err_and(|fault| !fault.is_limit());
+    *steps_left = encoder.steps_left;
+    is_kept
 }
 
 struct Encoder<'a, 'o> {
@@ -64,7 +86,12 @@ enum Rank {
     Lossy,
 }
 
-impl<'a> Encoder<'a, '_> {
+impl<'a, 'o> Encoder<'a, 'o> {
+    fn new(types: &'a Types, style: JsonStyle, steps_left: usize, out: &'o mut Vec<u8>) -> Self {
+        let max_length = out.len() + MAX_JSON_BYTES;
+        Self { types, style, out, max_length, steps_left, in_default: false, outcomes: HashMap::new() }
+    }
+
     fn value(&mut self, id: TypeId, value: &'a Literal<'a>, depth: usize) -> Result<(), Fault<'a>> {
         self.spend(if let Literal::String(text) | Literal::Number(text) = value { 1 + text.len() } else { 1 })?;
         let node = &self.types[id];
@@ -84,7 +111,10 @@ impl<'a> Encoder<'a, '_> {
                 })?;
             }
             _ => {
-                scalar::check_quotes(node, value, if self.in_default { JsonStyle::Tagged } else { self.style })?;
+                // Registered schemas have defaults such as "" and "0.00", which Java takes as they are.
+                if !self.in_default {
+                    scalar::check_decimal(node, value, self.style)?;
+                }
                 scalar::write(node, value, self.out)?;
             }
         }

@@ -1,6 +1,7 @@
 //! The reasons why a value does not fit its type. A fault collects its path on the way out, so success costs nothing.
 
 use super::cursor::{FREE_VALUES, MAX_VALUES_PER_BYTE};
+use super::decimal::Decimal;
 use super::types::Type;
 use crate::limits::{MAX_JSON_BYTES, MAX_PAYLOAD_DEPTH};
 use crate::terms::BadPayload;
@@ -36,6 +37,8 @@ pub(super) enum Problem<'a> {
     Digits { whole: u16, scale: u16 },
     #[error("write a decimal without quotes, or its bytes as \\u00XX")]
     QuotedDecimal,
+    #[error("a string stands for bytes, and these are no value of {0}: write the number without quotes")]
+    BeyondPrecision(Decimal),
     #[error("the value fits no branch of the union")]
     NoBranch,
     #[error("the field is missing, and has no default")]

@@ -8,7 +8,7 @@ use weir_json::{tokens, unquote};
 use super::fault::Problem;
 use crate::limits::MAX_PAYLOAD_DEPTH;
 use crate::ordered_json::Json;
-use crate::terms::BadPayload;
+use crate::terms::{BadPayload, LONE_SURROGATE};
 
 /// The deepest JSON. The tag of a union can wrap each level of a value, and the scalar at the bottom.
 const MAX_DEPTH: usize = 2 * MAX_PAYLOAD_DEPTH + 1;
@@ -49,7 +49,7 @@ impl<'a> Literal<'a> {
             "{" => {
                 let mut members = Vec::new();
                 while let Some(name) = rest.next().filter(|token| *token != "}") {
-                    let name = unquote(name).map_err(not_json)?;
+                    let name = unquote(name).map_err(not_utf8)?;
                     members.push((name, Self::read(rest.next().unwrap_or_default(), rest, depth + 1)?));
                 }
                 Self::Object(members.into())
@@ -57,7 +57,7 @@ impl<'a> Literal<'a> {
             "null" => Self::Null,
             "true" => Self::Bool(true),
             "false" => Self::Bool(false),
-            string if string.starts_with('"') => Self::String(unquote(string).map_err(not_json)?),
+            string if string.starts_with('"') => Self::String(unquote(string).map_err(not_utf8)?),
             number => Self::Number(number.into()),
         })
     }
@@ -80,4 +80,9 @@ impl From<&Json> for Literal<'static> {
 
 fn not_json(error: serde_json::Error) -> BadPayload {
     BadPayload(format!("the value is not JSON: {error}"))
+}
+
+/// The only way in which a string of valid JSON can fail.
+fn not_utf8(_: serde_json::Error) -> BadPayload {
+    BadPayload(LONE_SURROGATE.to_owned())
 }

@@ -5,6 +5,7 @@
 //! | `name`, `types` | a schema as a graph of types |
 //! | `jackson`, `parse`, `defaults`, `print` | from a text to that graph, and back |
 //! | `rules`, `compatibility` | whether a reader can read a writer: one pair of types, and whole schemas |
+//! | `logical_changes` | the changes that are compatible, but alter values |
 //! | `fault`, `cursor`, `validate` | the binary encoding |
 //! | `decimal`, `decode`, `literal`, `scalar`, `encode` | from that encoding to JSON, and back |
 //! | `unfold`, `walk` | shapes, and typed values |
@@ -26,6 +27,7 @@ mod encode;
 mod fault;
 mod jackson;
 mod literal;
+mod logical_changes;
 mod name;
 mod parse;
 mod print;
@@ -107,6 +109,17 @@ impl AvroSchema {
         compatibility::compare(self, writer)
     }
 
+    pub(crate) fn logical_changes(&self, old: &Self) -> Vec<String> {
+        logical_changes::describe(self, old)
+    }
+
+    pub(crate) fn top_level_fields(&self) -> Vec<&str> {
+        match &self.types[self.root].kind {
+            Kind::Record(record) => record.fields.iter().map(|field| &*field.name).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     pub(crate) fn validate(&self, payload: &[u8]) -> Result<(), BadPayload> {
         if self.is_raw() {
             return Ok(());
@@ -125,7 +138,7 @@ impl AvroSchema {
     pub(crate) fn encode(&self, json: &str, style: JsonStyle, payload: &mut Vec<u8>) -> Result<(), BadPayload> {
         let (value, start) = (Literal::parse(json)?, payload.len());
         if self.is_raw() {
-            scalar::check_quotes(&self.types[self.root], &value, style)?;
+            scalar::check_decimal(&self.types[self.root], &value, style)?;
             payload.extend(scalar::bytes(&self.types[self.root], &value)?);
             return Ok(());
         }

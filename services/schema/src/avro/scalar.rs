@@ -51,12 +51,15 @@ pub(super) fn bytes<'a>(node: &Type, value: &Literal<'_>) -> Result<Vec<u8>, Fau
 
 /// Refuses a decimal in quotes: Avro's JSON encoding takes "12.50" for five bytes, and so for quite another amount. A
 /// writer of that encoding leaves printable bytes unescaped, so there only a fraction is taken for a mistake.
-pub(super) fn check_quotes<'a>(node: &Type, value: &Literal<'_>, style: JsonStyle) -> Result<(), Fault<'a>> {
-    match (value, node.decimal) {
-        (Literal::String(Cow::Borrowed(text)), Some(_)) if style == JsonStyle::Plain || is_fraction(text) => {
-            Err(Problem::QuotedDecimal.into())
-        }
-        _ => Ok(()),
+/// Bytes beyond the precision are no value of the type. They are usually a whole number in quotes, or base64.
+pub(super) fn check_decimal<'a>(node: &Type, value: &Literal<'_>, style: JsonStyle) -> Result<(), Fault<'a>> {
+    let (Literal::String(text), Some(decimal)) = (value, node.decimal) else { return Ok(()) };
+    if matches!(text, Cow::Borrowed(_)) && (style != JsonStyle::Tagged || is_fraction(text)) {
+        return Err(Problem::QuotedDecimal.into());
+    }
+    match decimal.to_number(&bytes(node, value)?) {
+        Some(_) => Ok(()),
+        None => Err(Problem::BeyondPrecision(decimal).into()),
     }
 }
 

@@ -43,7 +43,7 @@ impl<'a, S: Sink> Walk<'a, S> {
             Wanted::Nothing => Ok(()),
             Wanted::Typed if self.shapes[ROOT].form != Form::Json => self.bytes(ROOT, payload),
             _ => {
-                decode::decode(schema, payload, JsonStyle::Plain, &mut self.json)?;
+                decode::decode(schema, payload, JsonStyle::Bare, &mut self.json)?;
                 self.give_json(ROOT)
             }
         }

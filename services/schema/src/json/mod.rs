@@ -3,7 +3,7 @@
 //! | file | owns |
 //! |---|---|
 //! | `text`, `order`, `weight` | JSON as text; the order of values, and the cost of reading them |
-//! | `graph`, `types`, `assertions`, `multiple`, `pattern` | a schema in one form for all drafts |
+//! | `graph`, `types`, `assertions`, `multiple`, `pattern`, `dialect` | a schema in one form for all drafts |
 //! | `documents`, `parse`, `chains` | the way from texts to that form |
 //! | `validate`, `refusal` | the check of a payload, and its error |
 //! | `compatibility` | the comparison of two schemas |
@@ -18,6 +18,7 @@
 mod assertions;
 mod chains;
 mod compatibility;
+mod dialect;
 mod documents;
 mod graph;
 mod multiple;
@@ -79,6 +80,17 @@ impl JsonSchema {
 
     pub(crate) fn record_name(&self) -> Option<String> {
         self.title.clone()
+    }
+
+    pub(crate) fn top_level_fields(&self) -> Vec<&str> {
+        let root = self.graph.unaliased(self.graph.root);
+        let objects = self.graph[root].parts().chain([root]).filter_map(|id| self.graph[id].object.as_ref());
+        objects.flat_map(|it| it.properties.keys()).map(String::as_str).collect()
+    }
+
+    pub(crate) fn unchecked_patterns(&self) -> Vec<String> {
+        let of_names = self.graph.nodes.iter().flat_map(|it| &it.object).flat_map(|it| &it.patterns).map(|it| &it.0);
+        pattern::warnings(self.graph.nodes.iter().flat_map(|it| &it.pattern).chain(of_names))
     }
 
     pub(crate) fn incompatibilities(&self, writer: &Self, policy: Policy) -> Vec<Incompatibility> {

@@ -1,14 +1,18 @@
 //! `multipleOf`, without rounding.
 //!
-//! With a fraction as the divisor, both numbers are the decimals that they print as, so 0.3 is a multiple of 0.1. With a
-//! whole divisor, both are their exact binary values.
+//! Both numbers are the decimals that they print as, so 0.3 is a multiple of 0.1, and 1e23 is one of 10. With a whole
+//! divisor, their exact binary values count too: 2^70 is a multiple of 1024, but loses digits when it is printed.
 
 use serde_json::{Number, Value};
 
 /// Whether `value` is a multiple of `divisor`, which is above 0, or is no number.
 pub(super) fn is_multiple(value: &Value, divisor: &Value) -> bool {
     let (Value::Number(value), Value::Number(divisor)) = (value, divisor) else { return true };
-    let base = if divisor.as_f64().is_some_and(|it| it.fract() == 0.0) { 2 } else { 10 };
+    let is_whole = divisor.as_f64().is_some_and(|it| it.fract() == 0.0);
+    (is_whole && divides(divisor, value, 2)) || divides(divisor, value, 10)
+}
+
+fn divides(divisor: &Number, value: &Number, base: u64) -> bool {
     let [value, divisor] = [value, divisor].map(|number| Magnitude::of(number, base));
     // Neither ends in a zero, so a value with the lower exponent is no multiple, unless it is 0.
     let Ok(shift) = u32::try_from(value.exponent - divisor.exponent) else { return value.digits == 0 };

@@ -1,13 +1,18 @@
 //! Regular expressions, matched in linear time and bounded memory.
 //!
-//! A pattern that the linear engine cannot run (look-around, back references, syntax of Java alone, or too large) is
-//! *unchecked*. Its schema registers, it is compared by its text, and it is never the reason why a payload is refused.
+//! A pattern that the linear engine cannot run even in another [spelling](super::dialect) is *unchecked*: it has back
+//! references, look-around other than look-aheads at its start, or syntax of Java alone, or it is too large. Its schema
+//! registers with a warning, it is compared by its text, and it is never the reason why a payload is refused.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use jsonschema_regex::{PatternAnalysis, RepeatedClass, Search};
 use regex::{Regex, RegexBuilder};
+
+use super::dialect;
+use super::text::quoted;
+use crate::limits::MAX_WARNINGS;
 
 /// The longest pattern that is checked.
 const MAX_PATTERN_BYTES: usize = 4096;
@@ -22,30 +27,38 @@ const MAX_COMPILED_BYTES: usize = 64 << 20;
 #[derive(Debug)]
 pub(super) struct Pattern {
     pub(super) source: String,
-    matcher: Option<Matcher>,
+    /// Its parts, each with whether it must match. An unchecked pattern has none.
+    parts: Vec<(Matcher, bool)>,
     automaton_bytes: usize,
 }
 
 impl Pattern {
     pub(super) fn unchecked(source: &str) -> Self {
-        Self { source: source.to_owned(), matcher: None, automaton_bytes: 0 }
+        Self { source: source.to_owned(), parts: Vec::new(), automaton_bytes: 0 }
     }
 
     /// Returns `None` if the pattern is unchecked.
     pub(super) fn matches(&self, text: &str) -> Option<bool> {
-        Some(match self.matcher.as_ref()? {
-            Matcher::Prefix(prefix) => text.starts_with(prefix),
-            Matcher::OneOf(texts) => texts.iter().any(|it| it == text),
-            Matcher::NoWhitespace => !jsonschema_regex::contains_ecma_whitespace(text),
-            Matcher::Repeated(class) => class.is_match(text),
-            Matcher::Automaton(regex) => regex.is_match(text),
-        })
+        (!self.parts.is_empty()).then(|| self.parts.iter().all(|(part, must_match)| part.matches(text) == *must_match))
     }
 
     /// The worst case of a match, in which every byte of `text` visits the whole automaton.
     pub(super) fn work(&self, text: &str) -> u64 {
         self.automaton_bytes as u64 * text.len() as u64
     }
+}
+
+/// One sentence for each of `patterns` that is unchecked.
+pub(super) fn warnings<'a>(patterns: impl Iterator<Item = &'a Arc<Pattern>>) -> Vec<String> {
+    let unchecked: BTreeSet<_> = patterns.filter(|it| it.parts.is_empty()).map(|it| &it.source).collect();
+    let remedy = "write it without back references, look-around, large counts and syntax that only Java has";
+    let describe =
+        |source| format!("the pattern {} is not checked, so every string passes it: {remedy}", quoted(source));
+    let mut warnings: Vec<_> = unchecked.iter().take(MAX_WARNINGS).map(|it| describe(it)).collect();
+    if unchecked.len() > MAX_WARNINGS {
+        warnings.push(format!("{} more patterns are not checked", unchecked.len() - MAX_WARNINGS));
+    }
+    warnings
 }
 
 impl PartialEq for Pattern {
@@ -75,13 +88,25 @@ impl Matcher {
                 PatternAnalysis::NoWhitespace => Self::NoWhitespace,
             });
         }
-        let translated = jsonschema_regex::to_rust_regex(source).ok()?;
+        let strict = dialect::to_strict(source);
+        let translate = |source| Some((source, jsonschema_regex::to_rust_regex(source).ok()?));
+        let (source, translated) = translate(source).or_else(|| translate(&strict))?;
         let mut builder = match jsonschema_regex::search_form(source, &translated) {
             Some(Search::RepeatedClass(class)) => return Some(Self::Repeated(class)),
             Some(Search::Collapsed(shorter)) => RegexBuilder::new(&shorter),
             None => RegexBuilder::new(&translated),
         };
         builder.size_limit(max_bytes).dfa_size_limit(max_bytes + CACHE_BYTES).build().ok().map(Self::Automaton)
+    }
+
+    fn matches(&self, text: &str) -> bool {
+        match self {
+            Self::Prefix(prefix) => text.starts_with(prefix),
+            Self::OneOf(texts) => texts.iter().any(|it| it == text),
+            Self::NoWhitespace => !jsonschema_regex::contains_ecma_whitespace(text),
+            Self::Repeated(class) => class.is_match(text),
+            Self::Automaton(regex) => regex.is_match(text),
+        }
     }
 }
 
@@ -103,25 +128,34 @@ impl<'a> Patterns<'a> {
                 "takes the schema's patterns beyond {MAX_COMPILED_BYTES} bytes: use fewer or simpler ones"
             ));
         }
-        let mut pattern = Pattern::unchecked(source);
-        let looks_around = ["(?=", "(?!", "(?<=", "(?<!"].iter().any(|opening| source.contains(opening));
-        let limits = if looks_around { &AUTOMATON_BYTES[..1] } else { &AUTOMATON_BYTES };
-        if source.len() <= MAX_PATTERN_BYTES {
-            self.compiled_bytes += CACHE_BYTES;
-            for &bytes in limits {
-                // An attempt that fails counts too: it has taken the time.
-                self.compiled_bytes += bytes;
-                if let Some(matcher) = Matcher::new(source, bytes) {
-                    pattern.matcher = Some(matcher);
-                    pattern.automaton_bytes = bytes;
-                    break;
-                }
-            }
-        }
-        if pattern.matcher.is_none() && is_malformed(source) {
-            return Err(format!("has {}, which is no regular expression", super::text::quoted(source)));
+        let pattern = self.build(source).unwrap_or_else(|| Pattern::unchecked(source));
+        if pattern.parts.is_empty() && is_malformed(source) {
+            return Err(format!("has {}, which is no regular expression", quoted(source)));
         }
         Ok(self.known.entry(source).or_insert(Arc::new(pattern)).clone())
+    }
+
+    fn build(&mut self, source: &str) -> Option<Pattern> {
+        if source.len() > MAX_PATTERN_BYTES {
+            return None;
+        }
+        let mut pattern = Pattern::unchecked(source);
+        for (part, must_match) in dialect::split_lookaheads(source).unwrap_or_else(|| vec![(source.to_owned(), true)]) {
+            if self.compiled_bytes > MAX_COMPILED_BYTES {
+                return None;
+            }
+            let looks_around = ["(?=", "(?!", "(?<=", "(?<!"].iter().any(|opening| part.contains(opening));
+            let limits = if looks_around { &AUTOMATON_BYTES[..1] } else { &AUTOMATON_BYTES };
+            self.compiled_bytes += CACHE_BYTES;
+            let (matcher, bytes) = limits.iter().find_map(|&bytes| {
+                // An attempt that fails counts too: it has taken the time.
+                self.compiled_bytes += bytes;
+                Some((Matcher::new(&part, bytes)?, bytes))
+            })?;
+            pattern.parts.push((matcher, must_match));
+            pattern.automaton_bytes += bytes;
+        }
+        Some(pattern)
     }
 }
 

@@ -3,16 +3,24 @@
 use prost_reflect::prost_types::FileDescriptorProto;
 use protox::file::{FileResolver, GoogleFileResolver};
 
+use super::editions::declarations;
+
+/// The path of the file that declares the standard options.
+pub(super) const DESCRIPTOR: &str = "google/protobuf/descriptor.proto";
 /// The path of the file that declares Confluent's options.
 pub(super) const META: &str = "confluent/meta.proto";
 
 /// A file of `google/protobuf`. No reference replaces it, since options and the JSON mapping rely on its content.
 pub(super) fn well_known(path: &str) -> Option<FileDescriptorProto> {
     let file = path.starts_with("google/protobuf/").then(|| GoogleFileResolver::new().open_file(path))?.ok()?;
-    Some(FileDescriptorProto { source_code_info: None, ..file.into() })
+    let mut file = FileDescriptorProto { source_code_info: None, ..file.into() };
+    if path == DESCRIPTOR {
+        declarations::complete(&mut file);
+    }
+    Some(file)
 }
 
-/// The text of a file of `google/type` or `confluent`.
+/// The text of a file of `google/type` or `confluent`, or of one with the features of a language.
 pub(super) fn text(path: &str) -> Option<String> {
     let (folder, name) = path.strip_suffix(".proto")?.rsplit_once('/')?;
     let declarations = match (folder, name) {
@@ -22,7 +30,7 @@ pub(super) fn text(path: &str) -> Option<String> {
         // Older Python clients know the decimal under this path.
         ("confluent/types", "decimal") => "import public 'confluent/type/decimal.proto';",
         ("google/type", _) => GOOGLE_TYPES.iter().find(|(file, _)| *file == name)?.1,
-        _ => return None,
+        _ => return declarations::language_file(path),
     };
     Some(format!("syntax = 'proto3'; package {}; {declarations}", folder.replace('/', ".")))
 }

@@ -1,17 +1,22 @@
 //! Whether a reader can read a writer's messages. Messages are matched by name, and fields by number.
 //!
-//! All messages of the writer's own file are compared, and those of its imports that a shared field leads to.
+//! All messages of the writer's own file are compared, and those of its imports that a shared field leads to. Such a
+//! message may move to another package, as from `geo.v1` to `geo.v2`.
 //! `bytes` and `string` count as one type, as in other registries, although only UTF-8 can be read as a string.
 
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
 use prost_reflect::prost_types::FieldDescriptorProto;
-use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
+use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::{FileDescriptor, Kind, MessageDescriptor, Syntax};
 
 use super::tree;
 use crate::limits::MAX_INCOMPATIBILITIES;
 use crate::terms::Incompatibility;
+
+/// The most fields that are compared in messages that have moved. Many packages can have a message of one name, and any two
+/// of those can meet.
+const MAX_MOVED_FIELDS: usize = 500_000;
 
 /// The rules that `reader` breaks.
 pub(super) fn compare(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<Incompatibility> {
@@ -53,18 +58,20 @@ struct Field {
 type Fields = BTreeMap<i32, Field>;
 
 fn fields_of(message: &MessageDescriptor) -> Fields {
-    let field = |declared: &FieldDescriptorProto, kind, packed, file: FileDescriptor| {
+    let field = |declared: &FieldDescriptorProto, kind, packed, group, file: FileDescriptor| {
         let oneof =
             tree::oneof_of(declared).map(|index| message.descriptor_proto().oneof_decl[index].name().to_owned());
         let says_optional = declared.proto3_optional() || (file.syntax() == Syntax::Proto2 && oneof.is_none());
         let label = Some(declared.label()).filter(|it| *it != Label::Optional || says_optional);
         let path = tree::join(message.full_name(), declared.name());
-        (declared.number(), Field { path, kind, label, packed, group: declared.r#type() == Type::Group, oneof })
+        (declared.number(), Field { path, kind, label, packed, group, oneof })
     };
-    let own =
-        message.fields().map(|it| field(it.field_descriptor_proto(), it.kind(), it.is_packed(), it.parent_file()));
-    let added =
-        message.extensions().map(|it| field(it.field_descriptor_proto(), it.kind(), it.is_packed(), it.parent_file()));
+    let own = message
+        .fields()
+        .map(|it| field(it.field_descriptor_proto(), it.kind(), it.is_packed(), it.is_group(), it.parent_file()));
+    let added = message
+        .extensions()
+        .map(|it| field(it.field_descriptor_proto(), it.kind(), it.is_packed(), it.is_group(), it.parent_file()));
     own.chain(added).collect()
 }
 
@@ -97,7 +104,8 @@ impl Field {
 struct Comparison {
     /// Pairs of a reader's and a writer's message. A chain of messages can be too long for recursion.
     waiting: VecDeque<(MessageDescriptor, MessageDescriptor)>,
-    seen: HashSet<String>,
+    seen: HashSet<(String, String)>,
+    moved_fields: usize,
     found: Vec<Incompatibility>,
 }
 
@@ -140,7 +148,7 @@ impl Comparison {
 
     fn change_of_type(&mut self, read: &Kind, written: &Kind) -> Option<&'static str> {
         match (read.as_message(), written.as_message()) {
-            (Some(read), Some(written)) if read.full_name() == written.full_name() => {
+            (Some(read), Some(written)) if self.is_same_message(read, written) => {
                 self.enqueue(read, written);
                 None
             }
@@ -148,6 +156,11 @@ impl Comparison {
             (None, None) => (class_of(read) != class_of(written)).then_some("FIELD_SCALAR_KIND_CHANGED"),
             _ => Some("FIELD_KIND_CHANGED"),
         }
+    }
+
+    fn is_same_message(&self, read: &MessageDescriptor, written: &MessageDescriptor) -> bool {
+        read.full_name() == written.full_name()
+            || (name_in_package(read) == name_in_package(written) && self.moved_fields < MAX_MOVED_FIELDS)
     }
 
     fn oneofs(&mut self, reader: &Fields, writer: &Fields) {
@@ -179,7 +192,11 @@ impl Comparison {
     }
 
     fn enqueue(&mut self, read: &MessageDescriptor, written: &MessageDescriptor) {
-        if self.seen.insert(written.full_name().to_owned()) {
+        if self.seen.insert((read.full_name().to_owned(), written.full_name().to_owned())) {
+            if read.full_name() != written.full_name() {
+                self.moved_fields +=
+                    [read, written].iter().map(|it| it.fields().len() + it.extensions().len()).sum::<usize>();
+            }
             self.waiting.push_back((read.clone(), written.clone()));
         }
     }
@@ -189,6 +206,10 @@ impl Comparison {
             self.found.push(Incompatibility { rule, path: path.to_owned(), description: description.to_owned() });
         }
     }
+}
+
+fn name_in_package(message: &MessageDescriptor) -> &str {
+    message.full_name()[message.package_name().len()..].trim_start_matches('.')
 }
 
 /// Whether a number changes between `repeated` and another label, or a packed list meets a reader of one number.

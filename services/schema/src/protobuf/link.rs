@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
 use prost_reflect::{DescriptorPool, FileDescriptor};
 
+use super::editions::{self, Edition};
 use super::limits::{MAX_IMPORT_DEPTH, MAX_ITEMS, MAX_MEMBERS, at_most};
 use super::source::Source;
 use super::{builtin, check, tree};
@@ -48,6 +49,15 @@ impl Linker<'_> {
     fn add(&mut self, path: &str, mut file: FileDescriptorProto) -> Result<(), String> {
         at_most(MAX_IMPORT_DEPTH, self.chain.len(), "the schema", "levels of imports")?;
         self.count(check::declarations(&file))?;
+        if editions::is_since_2024(&file) {
+            // Clients send no references for the files that only options need.
+            let mut paths = editions::descriptor::take_option_imports(&mut file);
+            paths.retain(|path| self.texts.contains_key(&**path) || builtin::text(path).is_some());
+            file.dependency.extend(paths);
+        }
+        if Edition::of(&file).is_some() {
+            editions::features::apply(&mut file).map_err(|reason| within(path, reason))?;
+        }
         strip(&mut file);
         // `prost-reflect` misses public imports of the second level, so each file gets a flat list.
         let public: HashSet<_> = file.public_dependency.drain(..).collect();

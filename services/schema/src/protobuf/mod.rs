@@ -1,23 +1,26 @@
-//! Protocol Buffers, in the syntaxes proto2 and proto3.
+//! Protocol Buffers, in the syntaxes proto2 and proto3, and in editions.
 //!
 //! | room | owns |
 //! |---|---|
 //! | `limits`, `tokens`, `check` | the bounds of a schema, and the checks that come before the libraries |
 //! | `source`, `tree` | one file as it was written, from text or from a descriptor in base64; the walks over it |
 //! | `builtin`, `link` | the files that need no reference; the resolution of imports and names |
+//! | `editions` | the translation of an edition for libraries that lack editions |
 //! | `literal`, `options` | the values of options as text; their binary form |
 //! | `print`, `normalize` | the texts that a registry stores and compares |
 //! | `compatibility` | the rules for a reader and a writer |
-//! | `tables`, `validate`, `json` | payloads |
+//! | `tables`, `validate`, `json`, `any` | payloads |
 //! | `unfold`, `wire`, `walk` | shapes, and typed values |
 //!
 //! A descriptor is printed and then read as text. So `prost-reflect`, which trusts its descriptors, gets only what `protox`
 //! has parsed, and a stored text means the same as the request that brought it.
 
+mod any;
 mod builtin;
 mod check;
 mod compatibility;
 mod connect;
+mod editions;
 mod json;
 mod limits;
 mod link;
@@ -40,6 +43,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::FileDescriptor;
 use prost_reflect::prost_types::FileDescriptorProto;
 
+use self::editions::{Edition, features};
 use self::limits::shorten;
 use self::options::Options;
 use self::source::Source;
@@ -96,8 +100,11 @@ impl ProtobufSchema {
 
     /// The `FileDescriptorProto` in base64.
     pub(crate) fn serialized(&self) -> String {
-        let file = normalize::resolved(&self.written, &self.linked);
-        BASE64_STANDARD.encode(Options::new(Some(self.linked.parent_pool())).encode_file(&file))
+        let mut file = normalize::resolved(&self.written, &self.linked);
+        if Edition::of(&file).is_some() {
+            features::copy_to_entries(&mut file);
+        }
+        BASE64_STANDARD.encode(Options::new(Some(self.linked.parent_pool())).encode_file(file))
     }
 
     pub(crate) fn record_name(&self, message: &[u32]) -> Option<String> {
@@ -109,6 +116,10 @@ impl ProtobufSchema {
         // In a descriptor's path, a field number precedes each index.
         let indexes = message.path().iter().skip(1).step_by(2).map(|index| *index as u32);
         (message.parent_file() == self.linked && !message.is_map_entry()).then(|| indexes.collect())
+    }
+
+    pub(crate) fn top_level_fields(&self) -> Vec<&str> {
+        self.written.message_type.iter().flat_map(|it| &it.field).map(|it| it.name()).collect()
     }
 
     pub(crate) fn incompatibilities(&self, writer: &Self) -> Vec<Incompatibility> {

@@ -6,17 +6,25 @@ use prost_reflect::FileDescriptor;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::{FieldDescriptorProto, FileDescriptorProto};
 
+use super::editions::{Edition, features};
 use super::options::Options;
 use super::{literal, tree};
 
 /// `written` with the full names of all types.
 pub(super) fn resolved(written: &FileDescriptorProto, linked: &FileDescriptor) -> FileDescriptorProto {
+    let pool = linked.parent_pool();
+    let has_groups = Edition::of(written).is_none();
     let (mut file, linked) = (written.clone(), linked.file_descriptor_proto());
     let in_messages = tree::messages(linked).flat_map(|(_, it)| it.field.iter().chain(&it.extension));
     let mut fields = linked.extension.iter().chain(in_messages);
     tree::edit_fields(&mut file, |field| {
         if let Some(linked) = fields.next() {
-            field.r#type = linked.r#type;
+            field.set_type(match linked.r#type() {
+                // In an edition, only the features tell a delimited message from another.
+                Type::Group if !has_groups && pool.get_enum_by_name(linked.type_name()).is_some() => Type::Enum,
+                Type::Group if !has_groups => Type::Message,
+                other => other,
+            });
             field.type_name.clone_from(&linked.type_name);
             field.extendee.clone_from(&linked.extendee);
         }
@@ -58,9 +66,13 @@ pub(super) fn normalized(written: &FileDescriptorProto, linked: &FileDescriptor)
 
 /// The normalized file, whatever the places of its maps among the nested messages are.
 /// Other registries and Go's serializer print all fields first, and a look-up must find their texts.
+/// It also lacks the features that a client's descriptor cannot have.
 pub(super) fn identity(written: &FileDescriptorProto, linked: &FileDescriptor) -> FileDescriptorProto {
     let mut file = normalized(written, linked);
     tree::edit_messages(&mut file, |_, message| message.nested_type.sort_by_key(|it| !tree::is_entry(it)));
+    if Edition::of(&file).is_some() {
+        tree::edit_options(&mut file, |_, _, options| options.retain(|it| !features::is_source_only(it)));
+    }
     file
 }
 
@@ -71,7 +83,14 @@ pub(super) fn drop_implied(file: &mut FileDescriptorProto) {
             field.json_name = None;
         }
     });
+    let has_features = Edition::of(file).is_some();
     tree::edit_messages(file, |_, message| {
+        if has_features && tree::is_entry(message) {
+            // These are copies of the map's own features.
+            for field in &mut message.field {
+                field.options.take_if(|it| it.uninterpreted_option.iter().all(features::is_feature));
+            }
+        }
         if tree::is_entry(message) && message.field.iter().all(|it| it.options.is_none()) {
             message.options.get_or_insert_default().map_entry = Some(true);
         }

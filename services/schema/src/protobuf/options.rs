@@ -11,6 +11,9 @@ use prost_reflect::prost_types::uninterpreted_option::NamePart;
 use prost_reflect::prost_types::{FileDescriptorProto, OneofOptions, UninterpretedOption};
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value};
 
+use super::editions::declarations::LANGUAGE_FILES;
+use super::editions::descriptor;
+use super::editions::features::FEATURES;
 use super::limits::{MAX_ITEMS, MAX_OPTION_DEPTH};
 use super::literal::{bracket, float, quote};
 use super::{builtin, link, tokens, tree};
@@ -18,7 +21,8 @@ use crate::limits::MAX_SCHEMA_BYTES;
 
 /// The declarations of the standard options and of Confluent's.
 static STANDARD: LazyLock<DescriptorPool> = LazyLock::new(|| {
-    let file = FileDescriptorProto { dependency: vec![builtin::META.to_owned()], ..Default::default() };
+    let paths = LANGUAGE_FILES.iter().map(|(path, _)| *path).chain([builtin::META]);
+    let file = FileDescriptorProto { dependency: paths.map(str::to_owned).collect(), ..Default::default() };
     link::link(&file, &[]).ok().and_then(|it| without_maps(it.parent_pool())).expect("the built-in files are valid")
 });
 
@@ -43,8 +47,9 @@ impl<'a> Options<'a> {
     }
 
     /// Reads a descriptor, and turns its options into text.
-    pub(super) fn decode_file(&self, bytes: &[u8]) -> Option<FileDescriptorProto> {
-        let mut file = DynamicMessage::decode(self.message("FileDescriptorProto"), bytes).ok()?;
+    pub(super) fn decode_file(&self, bytes: &[u8]) -> Result<FileDescriptorProto, String> {
+        const UNREADABLE: &str = "the options of the descriptor are damaged, too large or nested too deeply";
+        let mut file = DynamicMessage::decode(self.message("FileDescriptorProto"), bytes).map_err(|_| UNREADABLE)?;
         let mut complete = true;
         edit_options(&mut file, "", &mut |_, options| {
             let written = self.spell(options);
@@ -54,13 +59,13 @@ impl<'a> Options<'a> {
             options.clear();
             complete &= options.transcode_from(&holder).is_ok();
         });
-        file.transcode_to().ok().filter(|_| complete)
+        if complete { descriptor::read(file) } else { Err(UNREADABLE.to_owned()) }
     }
 
     /// Encodes a descriptor, with its options in binary form.
-    pub(super) fn encode_file(&self, file: &FileDescriptorProto) -> Vec<u8> {
+    pub(super) fn encode_file(&self, file: FileDescriptorProto) -> Vec<u8> {
         let mut dynamic = DynamicMessage::new(self.message("FileDescriptorProto"));
-        dynamic.transcode_from(file).expect("the nesting of the file is limited");
+        descriptor::write(file, &mut dynamic);
         edit_options(&mut dynamic, "", &mut |scope, options| {
             let Some(Value::List(written)) = options.take_field_by_name("uninterpreted_option") else { return };
             for option in written.iter().filter_map(|it| it.as_message()?.transcode_to().ok()) {
@@ -80,14 +85,21 @@ impl<'a> Options<'a> {
         }
     }
 
+    /// Options of a `kind` such as `FieldOptions` that hold only `option`; `None` unless it is declared and its value fits.
+    pub(super) fn parse(&self, kind: &str, option: &UninterpretedOption) -> Option<DynamicMessage> {
+        let mut options = DynamicMessage::new(self.message(kind));
+        self.set(&mut options, "", option).map(|()| options)
+    }
+
     fn pool(&self) -> &DescriptorPool {
         self.declarations.get_or_init(|| {
-            let extensible = self.schema.filter(|it| it.get_file_by_name("google/protobuf/descriptor.proto").is_some());
+            let extensible = self.schema.filter(|it| it.get_file_by_name(builtin::DESCRIPTOR).is_some());
             extensible.and_then(without_maps).map_or_else(|| STANDARD.clone(), |own| with_meta(&own).unwrap_or(own))
         })
     }
 
-    fn message(&self, name: &str) -> MessageDescriptor {
+    /// A message of `descriptor.proto`.
+    pub(super) fn message(&self, name: &str) -> MessageDescriptor {
         self.pool().get_message_by_name(&format!("google.protobuf.{name}")).expect("descriptor.proto is built in")
     }
 
@@ -114,11 +126,20 @@ impl<'a> Options<'a> {
     /// The text of `options`; `None` if it exceeds a limit.
     fn spell(&self, options: &DynamicMessage) -> Option<Vec<UninterpretedOption>> {
         let mut written = Vec::new();
-        for (name, kind, value) in members(options) {
+        let mut add = |name: Vec<NamePart>, kind: &Kind, value: &Value| {
             for item in value.as_list().unwrap_or(std::slice::from_ref(value)) {
-                self.spend(&name.name_part)?;
-                let aggregate_value = Some(self.value(&kind, item, 0)?);
-                written.push(UninterpretedOption { name: vec![name.clone()], aggregate_value, ..Default::default() });
+                self.spend(&name.last()?.name_part)?;
+                let aggregate_value = Some(self.value(kind, item, 0)?);
+                written.push(UninterpretedOption { name: name.clone(), aggregate_value, ..Default::default() });
+            }
+            Some(())
+        };
+        for (name, kind, value) in members(options) {
+            match value {
+                // Each feature is an option of its own, as users write them.
+                Value::Message(features) if !name.is_extension && name.name_part == FEATURES => members(features)
+                    .try_for_each(|(feature, kind, value)| add(vec![name.clone(), feature], &kind, value))?,
+                _ => add(vec![name], &kind, value)?,
             }
         }
         Some(written)
@@ -169,7 +190,11 @@ impl<'a> Options<'a> {
 fn members(message: &DynamicMessage) -> impl Iterator<Item = (NamePart, Kind, &Value)> {
     let part = |name: &str, is_extension| NamePart { name_part: name.to_owned(), is_extension };
     let fields = message.fields().map(move |(field, value)| match field.kind() {
-        Kind::Message(group) if field.is_group() => (part(group.name(), false), field.kind(), value),
+        Kind::Message(group)
+            if field.is_group() && group.name().eq_ignore_ascii_case(link::written_name(field.name())) =>
+        {
+            (part(group.name(), false), field.kind(), value)
+        }
         kind => (part(link::written_name(field.name()), false), kind, value),
     });
     fields.chain(message.extensions().map(move |(it, value)| (part(it.full_name(), true), it.kind(), value)))

@@ -12,6 +12,7 @@ use prost_reflect::prost_types::{
     UninterpretedOption,
 };
 
+use super::editions::{self, Edition};
 use super::literal::{self, bracket, indent, quote};
 use super::tree::{self, options_of};
 
@@ -19,12 +20,14 @@ const MAX_FIELD_NUMBER: i32 = (1 << 29) - 1;
 
 /// The text of a file that has passed [`super::check::file`].
 pub(super) fn file(file: &FileDescriptorProto) -> String {
-    let proto3 = file.syntax() == "proto3";
-    let mut head = format!("syntax = \"proto{}\";\n", if proto3 { 3 } else { 2 });
+    let mut head = match Edition::of(file) {
+        Some(edition) => format!("edition = \"{}\";\n", edition.year()),
+        None => format!("syntax = \"proto{}\";\n", if file.syntax() == "proto3" { 3 } else { 2 }),
+    };
     if !file.package().is_empty() {
         head += &format!("package {};\n", file.package());
     }
-    let mut body = Body::new(file.package().to_owned(), proto3, &file.message_type);
+    let mut body = Body::new(file, file.package().to_owned(), &file.message_type);
     body.add(Section::Imports, imports(file));
     body.add(Section::Options, statements(options_of!(file)));
     body.add(Section::Services, file.service.iter().map(service).collect());
@@ -55,8 +58,8 @@ struct Item {
 
 /// The content of a file or a message.
 struct Body<'a> {
+    file: &'a FileDescriptorProto,
     scope: String,
-    proto3: bool,
     /// The messages that are not printed yet, with their ranks. Neighbouring map entries share a rank.
     messages: Vec<Option<(usize, &'a DescriptorProto)>>,
     indexes: HashMap<&'a str, usize>,
@@ -64,16 +67,10 @@ struct Body<'a> {
 }
 
 impl<'a> Body<'a> {
-    fn new(scope: String, proto3: bool, nested: &'a [DescriptorProto]) -> Self {
+    fn new(file: &'a FileDescriptorProto, scope: String, nested: &'a [DescriptorProto]) -> Self {
         let runs = nested.chunk_by(|a, b| tree::is_entry(a) && tree::is_entry(b)).enumerate();
         let messages = runs.flat_map(|(rank, run)| run.iter().map(move |it| Some((rank, it)))).collect();
-        Self {
-            scope,
-            proto3,
-            messages,
-            indexes: nested.iter().map(|it| it.name()).zip(0..).collect(),
-            items: Vec::new(),
-        }
+        Self { file, scope, messages, indexes: nested.iter().map(|it| it.name()).zip(0..).collect(), items: Vec::new() }
     }
 
     fn add(&mut self, section: Section, text: String) {
@@ -81,11 +78,12 @@ impl<'a> Body<'a> {
     }
 
     fn message(&self, head: &str, message: &DescriptorProto) -> String {
-        let mut body = Body::new(tree::join(&self.scope, message.name()), self.proto3, &message.nested_type);
+        let mut body = Body::new(self.file, tree::join(&self.scope, message.name()), &message.nested_type);
+        let (visibility, options) = split_visibility(self.file, options_of!(message));
         let ranges =
             message.reserved_range.iter().map(|it| range(it.start(), it.end().saturating_sub(1), MAX_FIELD_NUMBER));
-        body.add(Section::Reserved, reserved(ranges, &message.reserved_name));
-        body.add(Section::Options, statements(options_of!(message)));
+        body.add(Section::Reserved, reserved(self.file, ranges, &message.reserved_name));
+        body.add(Section::Options, statements(&options));
         let mut oneofs = vec![Vec::new(); message.oneof_decl.len()];
         for field in &message.field {
             let item = body.field(field);
@@ -107,13 +105,14 @@ impl<'a> Body<'a> {
             body.add(Section::Ranges, format!("extensions {numbers}{options};\n"));
         }
         let text = body.finish(&message.extension, &message.enum_type);
-        block(head, &text)
+        block(&format!("{visibility}{head}"), &text)
     }
 
     fn field(&mut self, field: &FieldDescriptorProto) -> Item {
         let label = match field.label() {
             _ if tree::oneof_of(field).is_some() => "",
-            Label::Optional if self.proto3 && !field.proto3_optional() => "",
+            Label::Optional if Edition::of(self.file).is_some() => "",
+            Label::Optional if self.file.syntax() == "proto3" && !field.proto3_optional() => "",
             Label::Optional => "optional ",
             Label::Required => "required ",
             Label::Repeated => "repeated ",
@@ -162,7 +161,7 @@ impl<'a> Body<'a> {
             let text = self.message(&format!("message {}", message.name()), message);
             self.items.push(Item { section: Section::Types, rank: Some(*rank), text });
         }
-        self.add(Section::Types, enums.iter().map(enumeration).collect());
+        self.add(Section::Types, enums.iter().map(|it| enumeration(self.file, it)).collect());
         self.items.retain(|it| !it.text.is_empty());
         self.items.sort_by_key(|it| it.section);
         let ordered = by_rank(&self.items);
@@ -197,23 +196,35 @@ fn block(head: &str, sections: &str) -> String {
 }
 
 fn imports(file: &FileDescriptorProto) -> String {
+    let weak = if editions::is_since_2024(file) { "option " } else { "weak " };
     let kinds = file.public_dependency.iter().map(|it| (*it, "public "));
-    let kinds: HashMap<_, _> = kinds.chain(file.weak_dependency.iter().map(|it| (*it, "weak "))).collect();
+    let kinds: HashMap<_, _> = kinds.chain(file.weak_dependency.iter().map(|it| (*it, weak))).collect();
     let mut imports: Vec<_> =
         (0..).zip(&file.dependency).map(|(index, path)| (*kinds.get(&index).unwrap_or(&""), path)).collect();
     let mut seen = HashSet::new();
     imports.retain(|it| seen.insert(*it));
-    imports.sort_by_key(|(kind, _)| *kind);
+    // Compilers want the imports for options last.
+    imports.sort_by_key(|(kind, _)| (*kind == weak, *kind));
     imports.iter().map(|(kind, path)| format!("import {kind}{};\n", quote(path.as_bytes()))).collect()
 }
 
-fn enumeration(declaration: &EnumDescriptorProto) -> String {
+/// The keyword before a message or an enum, with its blank, and the other options.
+fn split_visibility(file: &FileDescriptorProto, options: &[UninterpretedOption]) -> (String, Vec<UninterpretedOption>) {
+    let mut options = options.to_vec();
+    let index = editions::find_visibility(&options).filter(|_| editions::is_since_2024(file));
+    let keyword = index.map(|index| format!("{} ", options.remove(index).aggregate_value()));
+    (keyword.unwrap_or_default(), options)
+}
+
+fn enumeration(file: &FileDescriptorProto, declaration: &EnumDescriptorProto) -> String {
     let ranges = declaration.reserved_range.iter().map(|it| range(it.start(), it.end(), i32::MAX));
-    let mut values = statements(options_of!(declaration));
+    let (visibility, options) = split_visibility(file, options_of!(declaration));
+    let mut values = statements(&options);
     for value in &declaration.value {
         values += &format!("{} = {}{};\n", value.name(), value.number(), list(options_of!(value).iter().map(option)));
     }
-    block(&format!("enum {}", declaration.name()), &sections([reserved(ranges, &declaration.reserved_name), values]))
+    let body = sections([reserved(file, ranges, &declaration.reserved_name), values]);
+    block(&format!("{visibility}enum {}", declaration.name()), &body)
 }
 
 fn service(service: &ServiceDescriptorProto) -> String {
@@ -246,8 +257,10 @@ fn range(first: i32, last: i32, max: i32) -> String {
     }
 }
 
-fn reserved(ranges: impl Iterator<Item = String>, names: &[String]) -> String {
-    let lists: [Vec<_>; 2] = [ranges.collect(), names.iter().map(|it| quote(it.as_bytes())).collect()];
+fn reserved(file: &FileDescriptorProto, ranges: impl Iterator<Item = String>, names: &[String]) -> String {
+    let is_bare = |name| Edition::of(file).is_some() && editions::text::is_identifier(name);
+    let names = names.iter().map(|it| if is_bare(it) { it.clone() } else { quote(it.as_bytes()) });
+    let lists: [Vec<_>; 2] = [ranges.collect(), names.collect()];
     lists.iter().filter(|it| !it.is_empty()).map(|it| format!("reserved {};\n", it.join(", "))).collect()
 }
 
@@ -255,10 +268,17 @@ fn field_options(field: &FieldDescriptorProto) -> String {
     let default = field.default_value.as_ref().map(|value| match field.r#type() {
         Type::String => format!("default = {}", quote(value.as_bytes())),
         Type::Bytes => format!("default = {}", quote(&literal::unescape(value))),
+        // `protox` spells out all digits of a large number, and reads those only as an integer of 64 bits.
+        Type::Float | Type::Double if let Some(number) = beyond_integers(value) => format!("default = {number:e}"),
         _ => format!("default = {value}"),
     });
     let json_name = field.json_name.as_ref().map(|name| format!("json_name = {}", quote(name.as_bytes())));
     list(default.into_iter().chain(json_name).chain(options_of!(field).iter().map(option)))
+}
+
+fn beyond_integers(number: &str) -> Option<f64> {
+    let digits = number.trim_start_matches('-');
+    number.parse().ok().filter(|_| digits.bytes().all(|it| it.is_ascii_digit()) && digits.parse::<u64>().is_err())
 }
 
 fn option(option: &UninterpretedOption) -> String {

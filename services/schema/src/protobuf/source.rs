@@ -7,7 +7,7 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use protox::file::File;
 
 use super::options::Options;
-use super::{check, literal, normalize, print, tokens, tree};
+use super::{check, editions, literal, normalize, print, tokens, tree};
 
 /// The name of a file in a registry's descriptors. Clients replace it with the name of the reference.
 const FILE_NAME: &str = "default";
@@ -40,15 +40,27 @@ impl<'a> Source<'a> {
 }
 
 fn parse(text: &str) -> Result<FileDescriptorProto, String> {
-    let parsed = File::from_source(FILE_NAME, &tokens::screen(text)?).map_err(|error| {
+    let screened = tokens::screen(text)?;
+    let (edition, text) = match editions::text::to_proto2(&screened)? {
+        Some((edition, proto2)) => (Some(edition), proto2),
+        None => (None, screened),
+    };
+    let parsed = File::from_source(FILE_NAME, &text).map_err(|error| {
         // Only `Debug` has the position, as `file:line:column: reason`.
         match format!("{error:?}").strip_prefix(FILE_NAME).and_then(|rest| rest.strip_prefix(':')) {
-            Some(rest) if rest.starts_with(|it: char| it.is_ascii_digit()) => format!("line {rest}"),
+            Some(rest) if rest.starts_with(|it: char| it.is_ascii_digit()) => match rest.split_once(':') {
+                // The translation of an edition moves the columns.
+                Some((line, _)) if edition.is_some() => format!("line {line}: {error}"),
+                _ => format!("line {rest}"),
+            },
             _ => error.to_string(),
         }
     })?;
     // The linker would search all positions once for each error.
     let mut file = FileDescriptorProto { source_code_info: None, ..parsed.into() };
+    if let Some(edition) = edition {
+        file.syntax = Some(edition.year().to_owned());
+    }
     let mut outcome = Ok(());
     tree::edit_options(&mut file, |_, _, options| {
         if outcome.is_ok() {
@@ -64,13 +76,10 @@ fn to_text(bytes: &[u8], pool: Option<&DescriptorPool>) -> Result<String, String
     let sent = FileDescriptorProto::decode(bytes)
         .map_err(|_| "it is neither the text of a .proto file nor a FileDescriptorProto in base64")?;
     match sent.syntax() {
-        "" | "proto2" | "proto3" => check::file(&sent)?,
-        "editions" => return Err(tokens::NO_EDITIONS.to_owned()),
+        "" | "proto2" | "proto3" | editions::descriptor::SYNTAX => check::file(&sent)?,
         other => return Err(format!("the syntax {other:?} is unknown")),
     }
-    let mut file = Options::new(pool)
-        .decode_file(bytes)
-        .ok_or("the options of the descriptor are damaged, too large or nested too deeply")?;
+    let mut file = Options::new(pool).decode_file(bytes)?;
     normalize::drop_implied(&mut file);
     Ok(print::file(&file))
 }

@@ -2,7 +2,10 @@
 
 use std::collections::HashMap;
 
+use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::{Cardinality, FileDescriptor, Kind, MessageDescriptor};
+
+use super::editions::features;
 
 /// The tables of a file and of its imports.
 #[derive(Debug)]
@@ -46,6 +49,8 @@ pub(super) enum Content {
     Fixed64,
     Bytes,
     String,
+    /// A string of an edition with `utf8_validation = NONE`.
+    UnverifiedString,
     Message(u32),
     Group(u32),
 }
@@ -88,20 +93,25 @@ impl Tables {
 impl Table {
     fn new(message: MessageDescriptor, by_name: &HashMap<String, usize>) -> Self {
         let index = |message: MessageDescriptor| by_name[message.full_name()];
-        let fields = message.fields().map(|it| (it.number(), it.kind(), it.cardinality(), it.is_group()));
-        let extensions = message.extensions().map(|it| (it.number(), it.kind(), it.cardinality(), it.is_group()));
+        let content = |kind, is_group, declared: &FieldDescriptorProto| match kind {
+            Kind::Float | Kind::Fixed32 | Kind::Sfixed32 => Content::Fixed32,
+            Kind::Double | Kind::Fixed64 | Kind::Sfixed64 => Content::Fixed64,
+            Kind::Bytes => Content::Bytes,
+            Kind::String if features::verifies_utf8(declared) => Content::String,
+            Kind::String => Content::UnverifiedString,
+            Kind::Message(group) if is_group => Content::Group(index(group) as u32),
+            Kind::Message(message) => Content::Message(index(message) as u32),
+            _ => Content::Varint,
+        };
+        let fields = message
+            .fields()
+            .map(|it| (it.number(), content(it.kind(), it.is_group(), it.field_descriptor_proto()), it.cardinality()));
+        let extensions = message
+            .extensions()
+            .map(|it| (it.number(), content(it.kind(), it.is_group(), it.field_descriptor_proto()), it.cardinality()));
         // The spare room is for the gaps that removed fields leave.
         let (mut low, mut high, mut required) = (vec![None; 2 * fields.len() + 1], Vec::new(), Vec::new());
-        for (number, kind, cardinality, is_group) in fields.chain(extensions) {
-            let content = match kind {
-                Kind::Float | Kind::Fixed32 | Kind::Sfixed32 => Content::Fixed32,
-                Kind::Double | Kind::Fixed64 | Kind::Sfixed64 => Content::Fixed64,
-                Kind::Bytes => Content::Bytes,
-                Kind::String => Content::String,
-                Kind::Message(group) if is_group => Content::Group(index(group) as u32),
-                Kind::Message(message) => Content::Message(index(message) as u32),
-                _ => Content::Varint,
-            };
+        for (number, content, cardinality) in fields.chain(extensions) {
             let mut field = Field { content, repeated: cardinality == Cardinality::Repeated, required: None };
             if cardinality == Cardinality::Required {
                 field.required = Some(required.len() as u16);

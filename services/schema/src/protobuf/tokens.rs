@@ -3,9 +3,6 @@
 use super::limits::{MAX_ITEMS, MAX_NAME_BYTES, at_most};
 use crate::limits::MAX_SCHEMA_BYTES;
 
-/// The refusal of a file that names an edition.
-pub(super) const NO_EDITIONS: &str = r#"editions are not supported: use syntax = "proto3" or "proto2""#;
-
 /// Splits all of `text` into words (with their dots), strings, comments and single characters.
 pub(super) fn split(mut text: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
@@ -47,10 +44,8 @@ pub(super) fn screen(text: &str) -> Result<String, String> {
     }
     at_most(MAX_SCHEMA_BYTES, bare.len(), "the file", "bytes: split it with references")?;
     let tokens: Vec<_> = split(&bare).filter(|token| !token.starts_with(char::is_whitespace)).collect();
-    match tokens.first() {
-        None => return Err("the file is empty".to_owned()),
-        Some(&"edition") => return Err(NO_EDITIONS.to_owned()),
-        Some(_) => {}
+    if tokens.is_empty() {
+        return Err("the file is empty".to_owned());
     }
     check_brackets(&tokens)?;
     let items = tokens.iter().filter(|token| matches!(**token, "=" | "," | ":" | "{" | "<")).count();

@@ -2,7 +2,8 @@
 //!
 //! A field that the schema lacks passes if it is well-formed, and so does an unknown value of an enum: every reader accepts
 //! both, and programs pass them on. A known field with another wire type is refused, since readers would lose its value.
-//! The content of an `Any` counts as bytes.
+//! The content of an `Any` counts as bytes. A string that its edition does not verify may hold any bytes, until it is
+//! converted to JSON or to a row.
 
 use super::limits::MAX_MEMBERS;
 use super::tables::{Content, Field, Table, Tables};
@@ -17,18 +18,24 @@ pub(super) const GROUP_START: u32 = 3;
 pub(super) const GROUP_END: u32 = 4;
 pub(super) const FIXED32: u32 = 5;
 
-/// Checks that `payload` is a message of `table`, and returns the number of its values. A record's message has `depth` 1.
+/// Checks that `payload` is a message of `table` that can be converted, and returns the number of its values. A record's message has `depth` 1.
 pub(super) fn count_values(tables: &Tables, table: &Table, payload: &[u8], depth: usize) -> Result<usize, BadPayload> {
-    walk(tables, table, payload, depth).map(|walk| walk.values)
+    walk(tables, table, payload, depth, true).map(|walk| walk.values)
 }
 
-/// The same for a record's message, and the number of the fields that the schema lacks.
+/// Checks that `payload` is a valid record of `table`, and returns the number of the fields that the schema lacks.
 pub(super) fn count_unknown(tables: &Tables, table: &Table, payload: &[u8]) -> Result<usize, BadPayload> {
-    walk(tables, table, payload, 1).map(|walk| walk.unknown)
+    walk(tables, table, payload, 1, false).map(|walk| walk.unknown)
 }
 
-fn walk<'a>(tables: &'a Tables, table: &'a Table, mut payload: &[u8], depth: usize) -> Result<Walk<'a>, BadPayload> {
-    let mut walk = Walk { tables, values: 0, unknown: 0, place: None };
+fn walk<'a>(
+    tables: &'a Tables,
+    table: &'a Table,
+    mut payload: &[u8],
+    depth: usize,
+    needs_text: bool,
+) -> Result<Walk<'a>, BadPayload> {
+    let mut walk = Walk { tables, needs_text, values: 0, unknown: 0, place: None };
     match walk.message(table, &mut payload, None, depth) {
         Ok(()) => Ok(walk),
         Err(fault) => Err(refusal(table, walk.place, fault)),
@@ -55,6 +62,8 @@ pub(super) enum Fault {
 
 struct Walk<'a> {
     tables: &'a Tables,
+    /// Whether every string must be UTF-8, whatever its features say.
+    needs_text: bool,
     values: usize,
     unknown: usize,
     /// The innermost message and field number around a fault.
@@ -105,7 +114,8 @@ impl<'a> Walk<'a> {
             (Content::Fixed32, FIXED32) => take(rest, 4).map(drop),
             (Content::Fixed64, FIXED64) => take(rest, 8).map(drop),
             (Content::Bytes, DELIMITED) => delimited(rest).map(drop),
-            (Content::String, DELIMITED) => {
+            (Content::UnverifiedString, DELIMITED) if !self.needs_text => delimited(rest).map(drop),
+            (Content::String | Content::UnverifiedString, DELIMITED) => {
                 let text = delimited(rest)?;
                 if text.is_ascii() || str::from_utf8(text).is_ok() { Ok(()) } else { Err(Fault::Utf8) }
             }

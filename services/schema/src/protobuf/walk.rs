@@ -22,7 +22,7 @@ pub(crate) fn walk(
     sink: &mut impl Sink,
 ) -> Result<(), BadPayload> {
     let tables = &schema.tables;
-    validate::count_unknown(tables, tables.get(steps[ROOT].table), payload)?;
+    validate::count_values(tables, tables.get(steps[ROOT].table), payload, 1)?;
     Walk { tables, shapes, steps, sink, visits: 0 }.shape(ROOT, Raw { bits: 0, content: Some(payload) })
 }
 

@@ -95,3 +95,34 @@ fn a_failed_branch_leaves_no_conclusion_behind() {
     let writer = record("R", &[("first", &owner("B")), ("second", "'Link'")]);
     check(&reader, &writer, &["MISSING_UNION_BRANCH /second/back"]);
 }
+
+#[test]
+fn a_changed_logical_type_is_compatible_with_a_warning() {
+    let decimal = |precision, scale| {
+        format!("{{'type':'bytes','logicalType':'decimal','precision':{precision},'scale':{scale}}}")
+    };
+    let time = |unit| format!("{{'type':'long','logicalType':'timestamp-{unit}'}}");
+    let bill = |kind: &str| {
+        let line = record("Line", &[("next", "['null','Line']"), ("amount", &format!("['null',{kind}]"))]);
+        schema(&record("Bill", &[("lines", &format!("{{'type':'array','items':{line}}}"))]))
+    };
+    for (old, new, expected) in [
+        (
+            decimal(10, 2),
+            decimal(10, 4),
+            "at /lines/amount, decimal(10, 2) becomes decimal(10, 4), so a reader may move",
+        ),
+        (
+            decimal(10, 2),
+            decimal(8, 2),
+            "at /lines/amount, decimal(10, 2) becomes decimal(8, 2), so a reader may reject",
+        ),
+        (time("millis"), time("micros"), "at /lines/amount, timestamp-millis becomes timestamp-micros"),
+    ] {
+        let [old, new] = [&old, &new].map(|it| bill(it));
+        assert_eq!(new.incompatibilities(&old), []);
+        let warnings = new.logical_changes(&old);
+        assert!(matches!(&warnings[..], [one] if one.starts_with(expected)), "{warnings:?}");
+        assert!(new.logical_changes(&new).is_empty());
+    }
+}

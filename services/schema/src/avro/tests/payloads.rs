@@ -51,9 +51,34 @@ fn a_plain_value_takes_the_branch_that_keeps_it() {
 }
 
 #[test]
+fn a_plain_value_names_its_branch_if_it_would_be_encoded_as_another() {
+    let (map, one_int) = ("{'type':'map','values':'int'}", record("R", &[("n", "'int'")]));
+    for (text, payload, json, bare) in [
+        ("['bytes','null','string']", &b"\0\x04\x1f\x8b"[..], r"{'bytes':'\u001f\u008b'}", r"'\u001f\u008b'"),
+        ("['string',{'type':'enum','name':'E','symbols':['A']}]", b"\x02\0", "{'E':'A'}", "'A'"),
+        ("[{'type':'enum','name':'E','symbols':['A']},'string']", b"\x02\x02A", "{'string':'A'}", "'A'"),
+        ("['int','long']", b"\x02\x02", "{'long':1}", "1"),
+        ("['float','double']", b"\0\0\0\0\x3f", "{'float':0.5}", "0.5"),
+        ("['string','double']", b"\x02\0\0\0\0\0\0\xf0\x7f", "{'double':'Infinity'}", "'Infinity'"),
+        (&format!("['long',{map}]"), b"\x02\x02\x08long\x02\0", "{'map':{'long':1}}", "{'long':1}"),
+        (&format!("[{one_int},{map}]"), b"\x02\x02\x02n\x02\0", "{'map':{'n':1}}", "{'n':1}"),
+    ] {
+        check(text, payload, json, json);
+        assert_eq!(decode(&schema(text), payload, JsonStyle::Bare).unwrap(), quoted(bare));
+    }
+    check("['bytes','null','string']", b"\x04\x02a", "'a'", "{'string':'a'}");
+    check(&format!("[{one_int},{map}]"), b"\x02\x02\x02m\x02\0", "{'m':1}", "{'map':{'m':1}}");
+}
+
+#[test]
 fn decimals_are_exact() {
     check(MONEY, b"\xff\xff\xfb", "-0.05", r"'\u00ff\u00ff\u00fb'");
-    check(MONEY, b"1.5", r"'\u0031\u002e\u0035'", r"'\u0031\u002e\u0035'");
+    let roomy = MONEY.replace("'precision':6", "'precision':7");
+    check(&roomy, b"1.5", "32230.93", r"'\u0031\u002e\u0035'");
+    assert_eq!(decode(&schema(MONEY), b"1.5", JsonStyle::Plain).unwrap(), quoted(r"'\u0031\u002e\u0035'"));
+    for beyond in ["'100'", "'AeJA'", r"'\u0031\u002e\u0035'", "''"] {
+        assert_refused(encode(&schema(MONEY), beyond), "no value of decimal(6, 2)");
+    }
     for spelling in ["12.5", "12.5000", "1.25e1", "125E-1"] {
         assert_eq!(encode(&schema(MONEY), spelling).unwrap(), b"\0\x04\xe2");
     }
@@ -62,7 +87,7 @@ fn decimals_are_exact() {
     }
     assert_refused(encode(&schema(MONEY), "'1.5'"), "without quotes");
     for text in ["'100'", "'N/A'"] {
-        assert!(encode(&schema(MONEY), text).is_ok(), "these are three bytes in Avro's own JSON");
+        assert!(encode(&schema(&roomy), text).is_ok(), "these are three bytes in Avro's own JSON");
         assert_refused(schema(MONEY).encode(&quoted(text), JsonStyle::Plain, &mut Vec::new()), "without quotes");
     }
     let wide = schema("['null',{'type':'bytes','logicalType':'decimal','precision':64,'scale':9}]");
@@ -93,6 +118,7 @@ fn bad_json_is_refused_with_its_field_and_without_its_value() {
     ] {
         assert_eq!(encode(&outer, json).unwrap_err().0, reason);
     }
+    assert_refused(encode(&schema("'string'"), r"'\ud83d'"), "half of a surrogate pair");
     assert_refused(encode(&schema("'float'"), "1e39"), "the type float");
     assert_refused(encode(&schema("'bytes'"), "'€'"), "U+00FF");
     assert_refused(encode(&schema(MONEY), "'ab'"), "expected 3 bytes");

@@ -5,6 +5,7 @@ use jsonschema::{PatternOptions, uri};
 use serde_json::{Value, json};
 
 use super::JsonSchema;
+use crate::json::dialect::to_strict;
 use crate::json::documents::join;
 use crate::json::pattern::{AUTOMATON_BYTES, CACHE_BYTES, Patterns};
 use crate::terms::Origin;
@@ -75,7 +76,13 @@ fn compare(document: &Value, values: impl IntoIterator<Item = Value>) -> usize {
     let judge = jsonschema::draft201909::options().build(document).unwrap();
     let is_accepted = |value: &Value| {
         let outcome = ours.validate(value.to_string().as_bytes());
-        assert_eq!(outcome.is_ok(), judge.is_valid(value), "{document} on {value}: {outcome:?}");
+        // The judge divides only the binary values of whole numbers, so it denies that 10 divides 1e23.
+        let is_inexact = |it: &Value| it.is_f64() && it.as_f64().is_some_and(|it| it.abs() > 2_f64.powi(53));
+        let divisor = &document["multipleOf"];
+        let may_differ = outcome.is_ok()
+            && divisor.as_f64().is_some_and(|it| it.fract() == 0.0)
+            && (is_inexact(value) || is_inexact(divisor));
+        assert!(may_differ || outcome.is_ok() == judge.is_valid(value), "{document} on {value}: {outcome:?}");
         let Err(reason) = outcome else { return true };
         assert!(judge.iter_errors(value).any(|it| reason.0.contains(it.kind().keyword())), "{document} on {value}");
         false
@@ -151,6 +158,14 @@ fn the_same_patterns_are_checked_and_match_the_same_texts() {
         let looks_around = ["(?=", "(?!", "(?<=", "(?<!"].iter().any(|opening| source.contains(opening));
         let judge = judge.filter(|(_, bytes)| !looks_around || *bytes == AUTOMATON_BYTES[0] as u64);
         let ours = Patterns::default().compile(source).ok();
+        if let Some(rewritten) = ours.as_ref().filter(|it| judge.is_none() && it.matches("").is_some()) {
+            // The judge needs its backtracking engine for look-aheads, and knows only the strict syntax.
+            let judge = jsonschema::draft201909::new(&json!({ "pattern": to_strict(source) })).unwrap();
+            for text in (0..40).map(|_| text(&mut rng)) {
+                assert_eq!(rewritten.matches(&text), Some(judge.is_valid(&json!(text))), "{source} on {text:?}");
+            }
+            continue;
+        }
         assert_eq!(ours.as_ref().map_or(0, |it| it.work("a")), judge.as_ref().map_or(0, |it| it.1), "{source}");
         for text in (0..40).map(|_| text(&mut rng)).chain([long.clone()]) {
             let expected = judge.as_ref().map(|(judge, _)| judge.is_valid(&json!(text)));

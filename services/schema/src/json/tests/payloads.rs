@@ -22,19 +22,59 @@ fn a_refusal_names_the_place_and_the_rule_but_no_value() {
 }
 
 #[test]
-fn formats_and_unchecked_patterns_refuse_nothing() {
+fn formats_and_unchecked_patterns_refuse_nothing_and_the_patterns_are_named() {
     for text in [
-        "{'format':'email'}",
-        "{'pattern':'^(?!a)'}",
+        "{'pattern':'(?<!a)$'}",
         r"{'pattern':'(b)\\1'}",
-        "{'not':{'type':'string','pattern':'^(?!a)'}}",
-        "{'oneOf':[{'pattern':'^(?=a)'},{'type':'string'}]}",
-        "{'if':{'type':'string','pattern':'^(?!a)'},'then':false}",
-        "{@closed,'patternProperties':{'^(?=a)':{'type':'null'}}}",
+        "{'pattern':'^(?=b)b|c'}",
+        "{'not':{'type':'string','pattern':'(?!a)'}}",
+        "{'oneOf':[{'pattern':'(?=a)'},{'type':'string'}]}",
+        "{'if':{'type':'string','pattern':'(?!a)'},'then':false}",
+        "{@closed,'patternProperties':{'(?=a)':{'type':'null'}}}",
     ] {
         assert_eq!(refusal(&schema(text), "'a'") + &refusal(&schema(text), "{'a':1}"), "", "{text}");
+        assert!(matches!(&schema(text).unchecked_patterns()[..], [one] if one.contains("is not checked")), "{text}");
     }
+    assert_eq!(refusal(&schema("{'format':'email'}"), "'a'"), "");
     assert_eq!(refusal(&schema("{'pattern':'(?=a)','minLength':2}"), "'a'"), "the payload breaks minLength: 2");
+}
+
+#[test]
+fn the_loose_syntax_of_javascript_and_leading_lookaheads_are_checked() {
+    for (pattern, good, bad) in [
+        (r"^[\w-.]+@[\w-.]+$", "a-b@c.d", "a,b@c"),
+        (r"^[^.-\d]$", "/", "-"),
+        (r"^[\w-.-z]$", "-", "@"),
+        (r"^[\s-\u0041a-c]+$", "A-b", "@"),
+        (r"^{[a-z]+}\é{2}$", "{a}éé", "{a}é"),
+        (r"^(?=.*[A-Z])(?=.*[\d)]).{4,}$", "abC1", "abcD"),
+        (r"^(?!\.)(?!.*\.\.)[\w-.]+$", "a.b", "a..b"),
+        (r"^(?!a|b)(c|.)", "ca", "bc"),
+    ] {
+        let schema = schema(&serde_json::json!({ "pattern": pattern }).to_string());
+        assert_eq!(refusal(&schema, &format!("'{good}'")), "", "{pattern}");
+        assert!(refusal(&schema, &format!("'{bad}'")).contains("does not match"), "{pattern}");
+        assert!(schema.unchecked_patterns().is_empty());
+    }
+}
+
+#[test]
+fn a_large_number_is_a_multiple_as_it_is_written() {
+    for (divisor, value, is_multiple) in
+        [("10", "1e23", true), ("1e22", "3e30", true), ("1024", "1180591620717411303424", true), ("7", "1e22", false)]
+    {
+        assert_eq!(refusal(&schema(&format!("{{'multipleOf':{divisor}}}")), value).is_empty(), is_multiple, "{value}");
+    }
+}
+
+#[test]
+fn half_a_surrogate_pair_is_one_character_and_is_kept() {
+    let (schema, text) = (schema("{'additionalProperties':{'maxLength':2}}"), r#"{"\ude00":"a\ud83d"}"#);
+    let mut out = Vec::new();
+    schema.encode(text, &mut out).unwrap();
+    JsonSchema::decode(text.as_bytes(), &mut out).unwrap();
+    assert_eq!(out, text.repeat(2).as_bytes());
+    assert!(refusal(&schema, r"{'a':'ab\ud83d'}").contains("maxLength"));
 }
 
 #[test]

@@ -78,6 +78,20 @@ fn a_change_in_an_import_counts_if_a_field_leads_to_it() {
     );
 }
 
+#[test]
+fn an_imported_message_may_move_to_another_package_and_is_compared_by_its_fields() {
+    let trip = |version, name, kind| {
+        let import =
+            format!("syntax = 'proto3'; package geo.{version}; message {name} {{ {kind} x = 1; {name} next = 2; }}");
+        parse_with(&proto3(&format!("import 'i'; message M {{ geo.{version}.{name} a = 1; }}")), &[("i", &import)])
+            .unwrap()
+    };
+    let writer = trip("v1", "Point", "double");
+    assert_eq!(findings(&trip("v2", "Point", "double"), &writer), "");
+    assert_eq!(findings(&trip("v2", "Point", "float"), &writer), "FIELD_SCALAR_KIND_CHANGED geo.v2.Point.x");
+    assert_eq!(findings(&trip("v2", "Place", "double"), &writer), "FIELD_NAMED_TYPE_CHANGED p.M.a");
+}
+
 /// A schema with a value that sets as many fields as it can. Each number is 1, and each text is "x".
 fn generate(random: &mut Rng) -> (ProtobufSchema, Value) {
     let syntax = random.u8(2..=3);

@@ -36,7 +36,7 @@ fn damaged_texts_are_refused_or_survive_printing() {
         r#"" ' /* // # \ é '\xé' '\777' 0 -0 1e999 -1e999 0x7fffffff 99999999999999999999 nan map_entry x . M bytes"#;
     let foreign: Vec<_> = foreign.split(' ').collect();
     let mut random = Rng::with_seed(1);
-    for (text, json) in [(PROTO2, PROTO2_JSON), (PROTO3, PROTO3_JSON)] {
+    for (text, json) in [(PROTO2, PROTO2_JSON), (PROTO3, PROTO3_JSON), (editions::TEXT_2023, editions::RECORDS[1].0)] {
         let (payload, words) = (encode(&parse(text), json).unwrap(), text.split_whitespace().collect::<Vec<_>>());
         let texts = (0..200).map(|_| damage(&mut random, &words, |it| it.choice(&foreign).unwrap()).join(" "));
         assert!(texts.filter(|it| exercise(it, &payload)).count() > 0);
@@ -46,7 +46,8 @@ fn damaged_texts_are_refused_or_survive_printing() {
 #[test]
 fn damaged_descriptors_are_refused_or_survive_printing() {
     let mut random = Rng::with_seed(2);
-    for (schema, json) in [(parse(PROTO2), PROTO2_JSON), (parse(PROTO3), PROTO3_JSON)] {
+    for (text, json) in [(PROTO2, PROTO2_JSON), (PROTO3, PROTO3_JSON), (editions::TEXT_2023, editions::RECORDS[1].0)] {
+        let schema = parse(text);
         let (payload, bytes) = (encode(&schema, json).unwrap(), BASE64_STANDARD.decode(schema.serialized()).unwrap());
         let texts = (0..200).map(|_| BASE64_STANDARD.encode(damage(&mut random, &bytes, |it| it.u8(..) >> it.u8(..8))));
         assert!(texts.filter(|it| exercise(it, &payload)).count() > 0);

@@ -90,10 +90,11 @@ fn any_does_not_escape_the_limits_even_if_its_type_and_value_arrive_apart() {
         |inner: Vec<u8>, _| [delimited(8, &delimited(2, &inner)), delimited(8, &delimited(1, b"x/p.M"))].concat();
     let deepen = |inner| (0..60).fold(inner, |inner: Vec<u8>, _| delimited(3, &inner));
     with_stack(STACK_BYTES, || {
-        assert!(decode(&schema, &(0..MAX_ANY_DEPTH).fold(Vec::new(), wrap)).is_ok());
-        assert_refused(decode(&schema, &(0..1000).fold(Vec::new(), wrap)), "levels of Any");
-        assert_refused(decode(&schema, &deepen(wrap(deepen(Vec::new()), 0))), "nested more than");
-        assert_refused(decode(&schema, &wrap(delimited(13, &vec![0; MAX_JSON_VALUES]), 0)), "too many for JSON");
+        let is_opaque = |payload: Vec<u8>| decode(&schema, &payload).unwrap().contains("@base64");
+        assert!(!is_opaque((0..MAX_ANY_DEPTH).fold(Vec::new(), wrap)));
+        assert!(is_opaque((0..1000).fold(Vec::new(), wrap)));
+        assert!(is_opaque(deepen(wrap(deepen(Vec::new()), 0))));
+        assert!(is_opaque(wrap(delimited(13, &vec![0; MAX_JSON_VALUES]), 0)));
     });
 }
 

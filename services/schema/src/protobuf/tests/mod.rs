@@ -1,6 +1,7 @@
 //! The schemas and shorthands that the tests of Protobuf share.
 
 mod compatibility;
+mod editions;
 mod fuzz;
 mod limits;
 mod payloads;

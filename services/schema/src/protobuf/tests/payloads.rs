@@ -73,7 +73,40 @@ fn bad_json_is_refused_with_its_field_and_without_its_value() {
         assert!(refusal.starts_with(reason) && !refusal.contains("secret"), "{refusal}");
     }
     assert_refused(encode(&parse(PROTO2), "{}"), "p.q.M.raw: the required");
-    assert_refused(decode(&schema, &delimited(8, &delimited(1, b"x/Other"))), "p.M.any: the schema does not import");
+    assert_refused(encode(&schema, r#"{"fullName":"\ud83d"}"#), "half of a surrogate pair");
+}
+
+#[test]
+fn an_any_that_cannot_be_decoded_keeps_its_bytes_and_hides_no_other_field() {
+    let schema = parse(&proto3(
+        "import 'google/protobuf/any.proto'; import 'google/protobuf/struct.proto';
+         message M { string id = 1; google.protobuf.Any one = 2; repeated M list = 3;
+                     map<string, google.protobuf.Any> map = 4; google.protobuf.Struct free = 5; }",
+    ));
+    let any = |url: &[u8], content: &[u8]| delimited(2, &[delimited(1, url), delimited(2, content)].concat());
+    let unknown = any(b"x/shop.Order", b"\n\x03tea");
+    for (payload, json) in [
+        (
+            [delimited(1, b"e1"), unknown.clone()].concat(),
+            r#"{"id":"e1","one":{"@type":"x/shop.Order","@base64":"CgN0ZWE="}}"#,
+        ),
+        (any(b"x/p.M", b"\n\x01a"), r#"{"one":{"@type":"x/p.M","id":"a"}}"#),
+        (any(b"x/p.M", b"\xff"), r#"{"one":{"@type":"x/p.M","@base64":"/w=="}}"#),
+        (any(b"x/p.M", &delimited(2, b"")), r#"{"one":{"@type":"x/p.M","@base64":"EgA="}}"#),
+        (delimited(2, b""), r#"{"one":{"@type":"","@base64":""}}"#),
+        (
+            [delimited(3, &unknown), delimited(4, &[delimited(1, b"k"), any(b"y", b"z")].concat())].concat(),
+            r#"{"list":[{"one":{"@type":"x/shop.Order","@base64":"CgN0ZWE="}}],"map":{"k":{"@type":"y","@base64":"eg=="}}}"#,
+        ),
+    ] {
+        assert_eq!(decode(&schema, &payload).unwrap(), json);
+        assert_eq!(encode(&schema, json).unwrap(), payload);
+    }
+    let no_any = r#"{"free":{"@base64":"?"}}"#;
+    assert_eq!(decode(&schema, &encode(&schema, no_any).unwrap()).unwrap(), no_any);
+    assert_refused(encode(&schema, r#"{"one":{"@type":"x","@base64":"?"}}"#), "p.M.one: expected only @type");
+    assert_refused(encode(&schema, r#"{"one":{"@type":"x/Other","a":1}}"#), "give its encoded content as @base64");
+    assert_refused(encode(&schema, r#"{"one":{"@type":"x","@base64":""},"id":1}"#), "p.M.id: expected");
 }
 
 #[test]

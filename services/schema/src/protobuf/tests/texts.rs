@@ -120,8 +120,6 @@ fn a_refusal_names_its_cause() {
     for (text, cause) in [
         (" ", "empty"),
         ("nonsense", "neither"),
-        ("/* New. */ edition = '2023';", "editions are not supported"),
-        (&BASE64_STANDARD.encode(delimited(12, b"editions")), "editions are not supported"),
         (&BASE64_STANDARD.encode(delimited(4, &delimited(1, b"A {} message B"))), "not a valid name"),
         ("/*\n*/ message M { optional int32 a; }", "line 2:32"),
         ("message M { optional int32 a = 1; optional int32 a = 2; }", "M.a"),
@@ -134,4 +132,15 @@ fn a_refusal_names_its_cause() {
         assert_refused(parse_with(text, &[]), cause);
     }
     assert!(parse("message M { reserved 1; optional int32 a = 1; }").text().contains("reserved 1;"));
+}
+
+#[test]
+fn a_default_of_any_size_survives_printing() {
+    for (written, printed) in
+        [("6.02e23", "6.02e23"), ("-1e300", "-1e300"), ("-1e19", "-10000000000000000000"), ("1e3", "1000")]
+    {
+        let schema = parse_with(&format!("message M {{ optional double d = 1 [default = {written}]; }}"), &[]).unwrap();
+        assert!(schema.text().contains(&format!("[default = {printed}]")), "{}", schema.text());
+        assert_eq!(parse_with(&schema.serialized(), &[]).unwrap().text(), schema.text());
+    }
 }
