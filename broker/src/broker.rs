@@ -94,7 +94,7 @@ pub struct Broker {
     /// Set before the first request.
     pub(crate) links: OnceLock<Arc<Links>>,
     /// Set when the services start. An earlier request waits for it.
-    pub(crate) deliveries: SetOnce<Deliveries>,
+    pub(crate) deliveries: Arc<SetOnce<Deliveries>>,
 }
 
 impl std::fmt::Debug for Broker {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ids::TopicId;
 
@@ -17,6 +17,7 @@ pub struct LinkSettings {
     /// The same for groups whose offsets are left out.
     pub exclude_groups: Vec<String>,
     /// The kinds of things that are not copied.
+    #[serde(flatten, with = "without")]
     pub without: BTreeSet<Extra>,
     /// The most bytes per second that all brokers together fetch.
     pub throttle: Option<u64>,
@@ -44,6 +45,7 @@ pub struct LinkSettingsChange {
     /// See [`LinkSettings::exclude_groups`].
     pub exclude_groups: Option<Vec<String>>,
     /// See [`LinkSettings::without`].
+    #[serde(flatten, with = "without::change")]
     pub without: Option<BTreeSet<Extra>>,
     /// See [`LinkSettings::throttle`]; 0 removes the limit.
     pub throttle: Option<u64>,
@@ -81,11 +83,18 @@ pub enum Extra {
     Quotas,
     /// The topic of the schema registry.
     Schemas,
+    /// Users with their passwords.
+    Users,
+    /// Share groups with their settings and progress.
+    Queues,
+    /// Deliveries.
+    Deliveries,
 }
 
 impl Extra {
     /// Every kind.
-    pub const ALL: [Self; 4] = [Self::Groups, Self::Acls, Self::Quotas, Self::Schemas];
+    pub const ALL: [Self; 7] =
+        [Self::Groups, Self::Acls, Self::Quotas, Self::Schemas, Self::Users, Self::Queues, Self::Deliveries];
 
     /// The word for it on the command line.
     pub fn name(self) -> &'static str {
@@ -94,6 +103,50 @@ impl Extra {
             Self::Acls => "acls",
             Self::Quotas => "quotas",
             Self::Schemas => "schemas",
+            Self::Users => "users",
+            Self::Queues => "queues",
+            Self::Deliveries => "deliveries",
+        }
+    }
+}
+
+/// A set of kinds as two fields of JSON. Earlier releases stop at a kind that they do not know, and skip such a field.
+mod without {
+    use super::*;
+
+    #[derive(Default, Serialize, Deserialize)]
+    #[serde(default)]
+    struct Fields {
+        without: Option<BTreeSet<Extra>>,
+        #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+        also_without: BTreeSet<Extra>,
+    }
+
+    pub(super) fn serialize<S: Serializer>(kinds: &BTreeSet<Extra>, to: S) -> Result<S::Ok, S::Error> {
+        change::serialize(&Some(kinds.clone()), to)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeSet<Extra>, D::Error> {
+        change::deserialize(from).map(Option::unwrap_or_default)
+    }
+
+    pub(super) mod change {
+        use super::*;
+
+        pub(in crate::link) fn serialize<S: Serializer>(
+            kinds: &Option<BTreeSet<Extra>>,
+            to: S,
+        ) -> Result<S::Ok, S::Error> {
+            let mut without = kinds.clone();
+            let also_without = without.as_mut().map(|kinds| kinds.split_off(&Extra::Users)).unwrap_or_default();
+            Fields { without, also_without }.serialize(to)
+        }
+
+        pub(in crate::link) fn deserialize<'de, D: Deserializer<'de>>(
+            from: D,
+        ) -> Result<Option<BTreeSet<Extra>>, D::Error> {
+            let Fields { without, also_without } = Fields::deserialize(from)?;
+            Ok(without.map(|kinds| &kinds | &also_without))
         }
     }
 }

@@ -8,6 +8,9 @@ from procedures import PROCEDURES
 STEPS_PER_SEED = 3
 SHARE_OF_MISTAKES = 0.75
 SHARE_OF_ENCRYPTION = 0.25
+# A failover drill must leave no trace, so it is added between the steps of some plans.
+DRILL = "failover_drill"
+SHARE_OF_DRILLS = 0.2
 
 
 @dataclass(frozen=True)
@@ -41,11 +44,14 @@ def from_seed(seed):
         return Plan(shape, (Step("lost_disk", None),), is_unshared=True, seed=seed)
     is_encrypted = random.random() < SHARE_OF_ENCRYPTION
     names = [name for name, it in PROCEDURES.items() if shape in it.shapes and it.encryption in (None, is_encrypted)]
+    names.remove(DRILL)
     # A procedure with many ways to go wrong comes more often.
     weights = [1 + len(PROCEDURES[name].mistakes) for name in names]
     steps = []
     for name in random.choices(names, weights, k=STEPS_PER_SEED):
         steps.append(Step(name, random.choice(PROCEDURES[name].mistakes) if random.random() < SHARE_OF_MISTAKES else None))
+    if random.random() < SHARE_OF_DRILLS:
+        steps.insert(random.randrange(STEPS_PER_SEED), Step(DRILL, random.choice([None, *PROCEDURES[DRILL].mistakes])))
     return Plan(shape, tuple(steps), is_encrypted, seed=seed)
 
 

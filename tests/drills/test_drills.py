@@ -23,7 +23,7 @@ NAMED = {
 }
 # With the named drills, these run every procedure that takes the cluster back in time.
 SEEDS = [12, 494, 658]
-FIXED = NAMED | {f"seed_{seed}": str(seed) for seed in SEEDS}
+FIXED = NAMED | {"failover_drill": "single: failover_drill+wrong_order"} | {f"seed_{seed}": str(seed) for seed in SEEDS}
 DRILLS = {"chosen": os.environ["DRILL"]} if os.environ.get("DRILL") else FIXED
 LONG_RUN_S = 60 * float(os.environ.get("DRILL_MINUTES", "60"))
 

@@ -53,16 +53,18 @@ def test_a_dry_run_changes_nothing_and_a_link_nothing_at_the_source(new_cluster)
     assert state_of(source) == before[0]
 
 
-def test_queues_and_deliveries_are_listed_as_left_behind(new_cluster, here):
+def test_queues_and_deliveries_stay_behind_on_request(new_cluster, here):
     source, queue = new_cluster(), unique("queue")
     source.weir("queue", "create", queue)
     write(source, queue)
     source.weir("consume", "--queue", queue, "--max", 1)
     source.weir("delivery", "create", queue, "--table", "--wait", "0s")
-    link = Link(source, here).create()
-    link.left_behind(f"share group {queue}", "weir group reset")
-    link.left_behind("deliveries", "weir delivery create")
-    assert here.json("delivery", "list") == []
+    link = Link(source, here)
+    preview = link.json("create", *link.options(), "--dry-run")
+    assert (preview["queues"], preview["deliveries"]) == (1, 1)
+    link.create("--without", "queues,deliveries").has_copied(queue)
+    link.until(queues=0, deliveries=0)
+    assert here.json("delivery", "list") == [] and queue not in here.weir("group", "list")
 
 
 def test_a_pattern_that_matches_nothing_is_named_up_to_the_promotion(weir, here):

@@ -23,7 +23,8 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
         let is_sealed = origin.stage == LinkStage::Sealing;
         let is_repartition = is_repartition(topic) && config.log.retention_ms < 0;
         if !origin.is_promoted() {
-            config.link = Some(CopiedBy { name: origin.link.clone(), is_sealed, is_repartition });
+            config.link =
+                Some(CopiedBy { name: origin.link.clone(), is_sealed, is_repartition, drill: origin.drill.clone() });
             // Its start follows the source's. With other segments, its own retention could run ahead of that.
             (config.log.retention_ms, config.log.retention_bytes) = (-1, -1);
         }

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use weir_controller::image::ResourceConfigs;
+use weir_controller::record::Drill;
 use weir_protocol::compression::Codec;
 use weir_protocol::ids::LeaderEpoch;
 use weir_storage::config::{CleanupPolicy, CompressionType, LocalRetention, LogConfig, TimestampType};
@@ -42,6 +43,8 @@ pub struct CopiedBy {
     pub is_sealed: bool,
     /// Whether it is a repartition topic of Kafka Streams, which deletes records as soon as it has processed them.
     pub is_repartition: bool,
+    /// The last promotion that was rewound.
+    pub drill: Option<Drill>,
 }
 
 /// The time and the size for which the upload of a segment waits (KIP-1241). Either is enough; -1 is never reached.

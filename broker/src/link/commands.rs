@@ -78,6 +78,9 @@ pub(super) async fn answer_as_driver(links: &Arc<Links>, request: LinkRequest) -
         }
         LinkRequest::Promote(request) => driver_of(&request.name)?.promote(&request).await,
         LinkRequest::Resync { name, topics } => driver_of(&name)?.resync(topics).await.map(LinkAnswer::Done),
+        LinkRequest::Rewind { name, topics, accepted } => {
+            driver_of(&name)?.rewind(&topics, accepted).await.map(LinkAnswer::Rewind)
+        }
         LinkRequest::Create { .. } | LinkRequest::Alter { .. } | LinkRequest::Delete { .. } => {
             Err(refused("this request is not for the driver"))
         }

@@ -18,6 +18,7 @@
 //! 4. A promotion waits until the source is quiet and nothing lags. The controller then seals the topic: the leaders stop
 //!    copying, abort the open transactions, and report their ends once all is replicated.
 //! 5. The controller records those ends, and the topic takes writes.
+//! 6. After a drill, a rewind makes it a copy again, and its leaders drop the records beyond those ends.
 //!
 //! The definition and the stages are in the metadata, and each position is the end of a log. Nothing else is stored, so
 //! a new leader or driver goes on by looking again, and finds a stopped partition stopped for the same reason.
@@ -40,6 +41,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
+use tokio::sync::SetOnce;
 use uuid::Uuid;
 use weir_client::{Client, ClientConfig, NodeCredentials};
 use weir_controller::decide::{ApiError, ControllerResponse, LinkChange, LinkChangeRequest};
@@ -53,6 +55,7 @@ use weir_protocol::ids::BrokerId;
 
 use crate::cluster::administration::Administration;
 use crate::cluster::stored_secrets::StoredSecrets;
+use crate::deliveries::Deliveries;
 use crate::durability::tiering::Tiering;
 use crate::partition::PartitionTable;
 use crate::peers::{Peers, other_metadata_than};
@@ -78,6 +81,7 @@ pub(crate) struct LinkParts {
     pub(crate) peers: Arc<Peers>,
     pub(crate) tiering: Option<Arc<Tiering>>,
     pub(crate) secrets: Arc<StoredSecrets>,
+    pub(crate) deliveries: Arc<SetOnce<Deliveries>>,
     /// The settings of a client of this cluster that has every right.
     pub(crate) client: ClientConfig,
     /// Runs everything but the fetchers.

@@ -134,6 +134,14 @@ impl Partition {
         matches!(divergence(last_epoch, end, own), Ok(Some(_)))
     }
 
+    /// The offset at which a failover drill began, if `epoch` is one of its own. The copy has other records from there on, which
+    /// a consumer of the drill would skip.
+    pub(super) fn end_before_drill(&self, epoch: LeaderEpoch) -> Option<Offset> {
+        let config = self.topic.config.load();
+        let drill = config.link.as_ref()?.drill.as_ref()?;
+        (drill.first_epoch..config.log.first_own_epoch).contains(&epoch).then(|| drill.end_of(self.index()))
+    }
+
     /// Whether compaction may have removed records because of those from `at` on.
     pub(crate) fn has_compacted_from(&self, at: Offset) -> bool {
         self.opened_log().is_some_and(|log| at < log.compacted_to())

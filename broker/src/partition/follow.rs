@@ -199,7 +199,12 @@ impl Partition {
                 // Happens only after an unclean election, or a power cut that took unflushed records.
                 tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are truncated here too");
             }
-            self.local.logs.truncate(log, to)?;
+            if self.is_copy() && to < log.compacted_to() {
+                // The dropped records may have replaced earlier ones, which the leader has, or copies again.
+                self.local.logs.start_over(log, to.min(log.log_start_offset()))?;
+            } else {
+                self.local.logs.truncate(log, to)?;
+            }
             self.compare_with_bucket(Role::Follower, log);
             Ok(())
         })

@@ -187,6 +187,9 @@ impl Partition {
             self.refuse_if_cut_off()?;
         }
         let (log, _) = self.log_as_leader(believed)?;
+        if let Some(end) = self.end_before_drill(asked).filter(|_| !is_follower) {
+            return Ok((asked, end.min(log.log_end_offset())));
+        }
         // A copy has no record of this leader's epoch, nor of later epochs of the source.
         if self.is_copy() && asked != LeaderEpoch::NONE && log.latest_epoch() < Some(asked) {
             return Ok((log.latest_epoch().unwrap_or(asked), log.log_end_offset()));

@@ -42,6 +42,10 @@ impl Authoriser for AclAuthoriser {
             None => decide(),
         }
     }
+
+    fn has_super_user(&self, name: &str) -> bool {
+        self.super_users.contains(&format!("User:{name}"))
+    }
 }
 
 impl AclAuthoriser {

@@ -23,4 +23,9 @@ pub(crate) struct Asker<'a> {
 pub(crate) trait Authoriser: fmt::Debug + Send + Sync {
     /// Whether `asker` may perform `operation` on `resource`. `acls` is `None` while the node has not read the metadata.
     fn allows(&self, acls: Option<&Arc<Acls>>, asker: Asker<'_>, operation: Operation, resource: Resource<'_>) -> bool;
+
+    /// Whether the user of this name may do everything, whatever the ACLs say.
+    fn has_super_user(&self, _name: &str) -> bool {
+        false
+    }
 }

@@ -268,6 +268,7 @@ fn links(inputs: &mut TaskInputs<'_>) -> Started {
         peers: inputs.peers.clone(),
         tiering: broker.durability.tiering().cloned(),
         secrets: broker.secrets.clone(),
+        deliveries: broker.deliveries.clone(),
         client: inputs.own_clients.of_cluster(),
         thread: thread.handle().clone(),
     });

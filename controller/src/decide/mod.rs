@@ -114,8 +114,8 @@ pub use incremental_alter_configs::{
 };
 pub use internal_replication::internal_replication_raises;
 pub use links::{
-    EPOCH_MARGIN, FIRST_ID_AFTER_LINK, LinkChange, LinkChangeRequest, LinkChangeResponse, MAX_LINKS, SourceTopic,
-    check_new_link, is_of_another_cluster,
+    DrillAccess, EPOCH_MARGIN, FIRST_ID_AFTER_LINK, LinkChange, LinkChangeRequest, LinkChangeResponse, MAX_LINKS,
+    Rewind, SourceTopic, check_new_link, is_of_another_cluster, users_with_own_password,
 };
 pub use lost_directories::is_on_other_disks;
 pub use manual_assignment::ReplicaAssignment;

@@ -54,6 +54,13 @@ pub enum PointerChange {
         /// The new pointer. Its end is not lower, and no new object has a lower sweep number than its manifest.
         after: BucketPointer,
     },
+    /// The leader of a copy drops the records of a failover drill.
+    CutBack {
+        /// As in `Replace`.
+        before: BucketPointer,
+        /// The new pointer.
+        after: BucketPointer,
+    },
 }
 
 /// Parts and a manifest that are in the bucket.
@@ -146,6 +153,10 @@ fn check_leader(image: &MetadataImage, broker: BrokerId, asked: &PointerMove) ->
     } else if (partition.leader, partition.leader_epoch) != (broker, asked.leader_epoch) {
         return Err(ApiError::new(ErrorCode::NotLeaderOrFollower, "The partition has another leader epoch."));
     }
+    let is_rewound = image.links().of_topic(topic.id).is_some_and(|it| it.drill.is_some() && !it.is_promoted());
+    if matches!(asked.change, PointerChange::CutBack { .. }) && !is_rewound {
+        return Err(stale("The topic is no copy that follows a drill."));
+    }
     // A restored partition that is not tiered has a pointer until its replicas have downloaded it.
     let is_restored = matches!(asked.change, PointerChange::Replace { before: Some(_), .. });
     if image.is_tiered(&topic.name) || is_restored { Ok(()) } else { Err(stale("The topic is not tiered.")) }
@@ -162,18 +173,23 @@ impl PointerChange {
             Self::Upload(upload) => uploaded(before, upload, state),
             Self::Trim(start) => Ok(trimmed(before, *start)),
             Self::Replace { before: expected, after } => {
-                if before != expected.as_ref() || before.is_some_and(|before| after.end.offset < before.end.offset) {
-                    return Err(stale("The pointer has moved since its manifest was read."));
-                }
-                if after.end.manifest.is_some_and(|at| !state.accepts(at.object.sweep)) {
-                    return Err(stale(
-                        "The change took longer than bucket.sweep.interval.ms, so its objects may be gone.",
-                    ));
-                }
-                Ok(*after)
+                let is_current =
+                    before == expected.as_ref() && before.is_none_or(|it| it.end.offset <= after.end.offset);
+                swapped(is_current, after, state)
             }
+            Self::CutBack { before: expected, after } => swapped(before == Some(expected), after, state),
         }
     }
+}
+
+fn swapped(is_current: bool, after: &BucketPointer, state: BucketStateRecord) -> Result<BucketPointer, ApiError> {
+    if !is_current {
+        return Err(stale("The pointer has moved since its manifest was read."));
+    }
+    if after.end.manifest.is_some_and(|at| !state.accepts(at.object.sweep)) {
+        return Err(stale("The change took longer than bucket.sweep.interval.ms, so its objects may be gone."));
+    }
+    Ok(*after)
 }
 
 fn uploaded(

@@ -72,7 +72,7 @@ pub(super) fn alter(
     Decision { records, response }
 }
 
-fn record(image: &MetadataImage, change: &CredentialChange) -> Result<MetadataRecord, ApiError> {
+pub(super) fn record(image: &MetadataImage, change: &CredentialChange) -> Result<MetadataRecord, ApiError> {
     let unacceptable = |message| Err(ApiError::new(ErrorCode::UnacceptableCredential, message));
     let name = change.user.clone();
     if name.is_empty() {

@@ -69,13 +69,20 @@ impl Accounts {
         }
     }
 
-    pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
-        let credentials = ScramMechanism::ALL.into_iter().flat_map(move |mechanism| {
-            self.credentials(mechanism).map(move |(name, credential)| {
-                UserScramCredentialRecord { name: name.clone(), mechanism, credential: (**credential).clone() }.into()
+    /// Every credential of every mechanism.
+    pub fn credential_records(&self) -> impl Iterator<Item = UserScramCredentialRecord> {
+        ScramMechanism::ALL.into_iter().flat_map(move |mechanism| {
+            self.credentials(mechanism).map(move |(name, credential)| UserScramCredentialRecord {
+                name: name.clone(),
+                mechanism,
+                credential: (**credential).clone(),
             })
-        });
-        credentials
+        })
+    }
+
+    pub(super) fn to_records(&self) -> impl Iterator<Item = MetadataRecord> {
+        self.credential_records()
+            .map(MetadataRecord::from)
             .chain(self.has_first_credentials.then_some(FirstCredentialsRecord.into()))
             .chain(self.tokens().map(|token| (**token).clone().into()))
             .chain(self.access_keys().map(|key| (**key).clone().into()))

@@ -9,7 +9,8 @@ use super::{RecordBody, WEIR_RECORD_TYPES_START};
 
 /// The offsets of a partition that are in the bucket, and the manifest that lists their parts.
 ///
-/// The end never goes back, and the start only if a trimmed topic is restored. The records between them never change.
+/// The start goes back only if a trimmed topic is restored. Only the end of a failover drill moves the end back, and lets
+/// the records between them change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BucketPointer {
     /// Moved by retention and DeleteRecords.

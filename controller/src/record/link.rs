@@ -5,14 +5,14 @@
 //! TopicLink  topic id: uuid         link: compact bytes, the JSON of a TopicLink         tags
 //! ```
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use weir_protocol::codec::{ReadError, Reader, Writer};
-use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 use weir_protocol::link::{LinkSettings, Provenance};
 use weir_protocol::quota::{QuotaEntity, QuotaValue};
 
@@ -39,6 +39,23 @@ pub struct Link {
     /// The promoted topics that were deleted here since. The link does not copy them again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub deleted_topics: BTreeSet<Arc<str>>,
+    /// The users that it has copied, each with a checksum of the salts of that password.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub users: BTreeMap<Arc<str>, u32>,
+    /// The rights that it had not copied when it was promoted as a whole. A rewind keeps them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_at_promotion: Option<OwnAccess>,
+}
+
+/// The ACLs, users and quotas of a cluster that are not a link's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OwnAccess {
+    /// The ids of the ACLs.
+    pub acls: BTreeSet<Uuid>,
+    /// The names of the users.
+    pub users: BTreeSet<Arc<str>>,
+    /// The quotas.
+    pub quotas: Vec<CopiedQuota>,
 }
 
 impl Link {
@@ -53,6 +70,8 @@ impl Link {
             is_promoted: false,
             keeps_own_access: false,
             deleted_topics: BTreeSet::new(),
+            users: BTreeMap::new(),
+            own_at_promotion: None,
         }
     }
 
@@ -63,7 +82,13 @@ impl Link {
 
     /// The link of a cluster that becomes its source's standby again, and so forgets its promotions.
     pub fn following_again(self) -> Self {
-        Self { is_promoted: false, keeps_own_access: false, deleted_topics: BTreeSet::new(), ..self }
+        Self {
+            is_promoted: false,
+            keeps_own_access: false,
+            deleted_topics: BTreeSet::new(),
+            own_at_promotion: None,
+            ..self
+        }
     }
 }
 
@@ -108,12 +133,31 @@ pub struct TopicLink {
     pub has_begun: bool,
     /// The progress of its promotion.
     pub stage: LinkStage,
+    /// The last promotion that an operator has rewound.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drill: Option<Drill>,
+}
+
+/// A promotion that was only a drill. Leaders drop the records that followed it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Drill {
+    /// Those records have at least this leader epoch, and all copied ones a lower one.
+    pub first_epoch: LeaderEpoch,
+    /// The end of the copied records in each partition at the promotion.
+    pub ends: Vec<Offset>,
+}
+
+impl Drill {
+    /// The offset of the drill's first record in a partition.
+    pub fn end_of(&self, partition: PartitionIndex) -> Offset {
+        usize::try_from(partition.get()).ok().and_then(|index| self.ends.get(index)).copied().unwrap_or(Offset(0))
+    }
 }
 
 /// The stages of a copied topic.
 ///
 /// ```text
-/// Copying ──► Sealing ──► Promoted ──(a link that turns round)──► Copying
+/// Copying ──► Sealing ──► Promoted ──(a link that turns round, or a rewind)──► Copying
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LinkStage {

@@ -66,6 +66,7 @@ fn a_topic_in_each_stage() {
             first_own_epoch: LeaderEpoch(7),
             since_ms: 8,
             has_begun: true,
+            drill: None,
             stage,
         });
         let head = concat!(

@@ -25,6 +25,7 @@ pub mod refusals;
 pub mod search;
 pub mod share;
 pub mod sign_in;
+pub mod standby;
 pub mod topic_restore;
 pub mod topics;
 pub mod troubles;

@@ -49,6 +49,15 @@ pub enum LinkRequest {
         /// The topics; all if there is none.
         topics: Vec<String>,
     },
+    /// Ends a failover drill: promoted topics drop what was written since, and follow the source again.
+    Rewind {
+        /// The link.
+        name: String,
+        /// The topics; the whole link if there is none.
+        topics: Vec<String>,
+        /// The answer to an earlier request. Nothing is changed without it, nor if the losses differ by now.
+        accepted: Option<DrillLosses>,
+    },
     /// Deletes a link.
     Delete {
         /// The link.
@@ -107,6 +116,8 @@ pub enum LinkAnswer {
     OpenTransactions(OpenTransactions),
     /// The topics take writes.
     Promoted(Promotion),
+    /// The losses of a rewind.
+    Rewind(DrillLosses),
     /// The change was made, to these topics or partitions.
     Done(Vec<String>),
 }
@@ -141,6 +152,12 @@ pub struct LinkDescription {
     pub acls: usize,
     /// The number of the source's quotas that are copied.
     pub quotas: usize,
+    /// The number of the source's users that are copied with their passwords.
+    pub users: usize,
+    /// The number of the source's share groups that are copied.
+    pub queues: usize,
+    /// The number of the source's deliveries that are paused copies here.
+    pub deliveries: usize,
     /// The reasons why the copy is stopped, waits or is incomplete.
     pub problems: Vec<Remark>,
     /// The things that do not come along.
@@ -282,4 +299,27 @@ pub struct Promotion {
     /// The things that the link has not copied, as its description names them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_behind: Vec<Remark>,
+}
+
+/// The things that the end of a failover drill drops.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DrillLosses {
+    /// The topics that become read-only copies again.
+    pub topics: Vec<String>,
+    /// The records since the promotion: the first and the last offset, by partition.
+    pub records: BTreeMap<String, (i64, i64)>,
+    /// The groups whose progress in those topics gives way to the source's.
+    pub groups: Vec<String>,
+    /// The ACLs, passwords and quotas since the promotion, in words.
+    pub access: Vec<String>,
+    /// The things that are not rewound.
+    pub staying: Vec<Remark>,
+}
+
+impl DrillLosses {
+    /// Whether both drop the same. A link copies further groups all the time.
+    pub fn is_same_loss(&self, other: &Self) -> bool {
+        (&self.topics, &self.records, &self.access) == (&other.topics, &other.records, &other.access)
+    }
 }

@@ -147,6 +147,9 @@ tags! {
     /// If the request has it, empty, each topic that a link has copied has it too, with its
     /// [`Provenance`](weir_protocol::link::Provenance) as JSON.
     PROVENANCE_TAG = 10_000 in DescribeConfigs;
+    /// Empty: a link asks for the salts and keys of all users. The sender needs ClusterAction. The answer has the same field
+    /// with JSON: the credentials, or the reason why this connection does not get them.
+    CREDENTIALS_TAG = 10_000 in DescribeUserScramCredentials;
 
     /// Asks for a node's troubles: see [`crate::troubles`].
     TROUBLES_TAG = 10_000 in DescribeCluster;
@@ -173,6 +176,10 @@ tags! {
     START_OFFSETS_TAG = 20_001 in DescribeShareGroupOffsets;
     /// Empty, in the answer to [`START_OFFSETS_TAG`], in each partition with dead letters to write.
     DYING_TAG = 20_002 in DescribeShareGroupOffsets;
+    /// Empty: a link asks for whole states instead of offsets. Each group of the answer has them in this field, in the form
+    /// of the coordinator's `CopiedStates`. A link stores them with the same field in an AlterShareGroupOffsets without topics,
+    /// which needs ClusterAction.
+    SHARE_STATES_TAG = 20_004 in DescribeShareGroupOffsets, AlterShareGroupOffsets;
 }
 
 /// The `acks` of a request with [`LOG_END_TAG`], which stand for `all`. A broker that would skip the tag refuses this

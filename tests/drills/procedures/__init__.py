@@ -40,6 +40,7 @@ PROCEDURES = {
         Procedure(disks.lost_majority, ("older_copy", "twice"), ("three", "split")),
         Procedure(failover.planned_failover, ("twice", "wrong_order", "forgotten_flag")),
         Procedure(failover.forced_failover, ("twice", "forgotten_flag")),
+        Procedure(failover.failover_drill, ("twice", "wrong_order", "forgotten_flag")),
         Procedure(keys.key_rotation, ("wrong_order", "forgotten_setting", "twice"), encryption=True),
     ]
 }

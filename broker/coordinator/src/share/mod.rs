@@ -18,6 +18,7 @@
 //! | `turn` | the times at which this leader hands out last deliveries |
 //! | `ledger`, `blocker` | the unfinished records, in pages; the first of them, for reports |
 //! | `page`, `stored` | the stored form of a page; the requests between leader and coordinator |
+//! | `copied` | the states that a link copies to a standby |
 //!
 //! Invariants:
 //! - Below the end, a record is finished unless the ledger has it. From the end on, no record was looked at.
@@ -31,6 +32,7 @@
 mod acknowledge;
 mod acquire;
 mod blocker;
+mod copied;
 mod ledger;
 mod page;
 mod partition;
@@ -42,6 +44,7 @@ mod turn;
 pub use acknowledge::{Acknowledgement, Refusal};
 pub use acquire::{Acquired, Batch, Content, Demand, Facts};
 pub use blocker::{Blocker, Wait};
+pub use copied::CopiedStates;
 pub use ledger::{Cause, KeyHash, MemberNumber};
 pub use partition::{DyingRecord, Rules, SharePartition};
 pub use stored::{Progress, Sequence, State, StateRequest};

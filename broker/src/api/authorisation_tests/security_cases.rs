@@ -1,5 +1,6 @@
 //! The requests about ACLs, users and delegation tokens.
 
+use weir_private::numbers::CREDENTIALS_TAG;
 use weir_protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
 use weir_protocol::messages::create_acls_request::AclCreation;
 use weir_protocol::messages::delete_acls_request::DeleteAclsFilter;
@@ -31,12 +32,15 @@ pub(super) fn all() -> Vec<Case> {
     let deletion = DeleteAclsRequest::default().with_filters(vec![DeleteAclsFilter::default()]);
     let credentials =
         AlterUserScramCredentialsRequest::default().with_deletions(vec![ScramCredentialDeletion::default()]);
+    let of_link =
+        DescribeUserScramCredentialsRequest::default().with_unknown_tagged_field(CREDENTIALS_TAG, Default::default());
     let tokens = || DescribeDelegationTokenRequest::default().with_owners(None);
     vec![
         case(1..=3, DescribeAclsRequest::default(), &[(Describe, Cluster)], CLUSTER_DENIED),
         case(1..=3, creation, &[(Alter, Cluster)], CLUSTER_DENIED),
         case(1..=3, deletion, &[(Alter, Cluster)], CLUSTER_DENIED),
         case(0..=0, DescribeUserScramCredentialsRequest::default(), &[(Describe, Cluster)], CLUSTER_DENIED),
+        case(0..=0, of_link, &[(ClusterAction, Cluster)], Shows("lacks ClusterAction")),
         case(0..=0, credentials, &[(Alter, Cluster)], CLUSTER_DENIED),
         case(3..=3, token_for_another(), &[(CreateTokens, User)], TOKEN_DENIED),
         case(1..=3, tokens(), &[(Describe, DelegationToken)], Shows(OWNER)),

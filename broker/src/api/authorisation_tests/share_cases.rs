@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use uuid::Uuid;
-use weir_private::numbers::START_OFFSETS_TAG;
+use weir_private::numbers::{SHARE_STATES_TAG, START_OFFSETS_TAG};
 use weir_protocol::messages::*;
 
 use super::Answer::Shows;
@@ -35,7 +35,9 @@ fn offsets() -> Vec<Case> {
         .with_topics(Some(vec![asked.with_partitions(vec![0])]));
     let describe = DescribeShareGroupOffsetsRequest::default().with_groups(vec![asked]);
     let of_broker = describe.clone().with_unknown_tagged_field(START_OFFSETS_TAG, Bytes::new());
+    let of_link = alter.clone().with_unknown_tagged_field(SHARE_STATES_TAG, Bytes::new());
     vec![
+        case(0..=0, of_link, &[(ClusterAction, Cluster)], CLUSTER_DENIED),
         case(0..=0, alter.clone(), &[(Read, Group)], GROUP_DENIED),
         case(0..=0, alter.clone(), &[(Read, Topic)], TOPIC_DENIED),
         case(0..=0, alter, &[], Shows(TOPIC)),

@@ -26,6 +26,8 @@ async fn answer(call: &PrivateCall, request: LinkRequest) -> Outcome<LinkRequest
         LinkRequest::Promote(it) if it.force => Some(format!("forced the promotion of topics of the link {}", it.name)),
         LinkRequest::Promote(it) => Some(format!("promoted topics of the link {}", it.name)),
         LinkRequest::Resync { name, .. } => Some(format!("let stopped partitions of the link {name} go on")),
+        LinkRequest::Rewind { accepted: None, .. } => None,
+        LinkRequest::Rewind { name, .. } => Some(format!("rewound the link {name}, and dropped the writes of a drill")),
         LinkRequest::Delete { name, .. } => Some(format!("deleted the link {name}")),
     };
     let answer = call.broker.links.get().ok_or(ErrorCode::BrokerNotAvailable)?.answer(request).await?;

@@ -1,7 +1,8 @@
 //! DescribeShareGroupOffsets (90): the start offsets of share groups, and from version 1 on their lag (KIP-932, KIP-1226).
 //!
 //! The group's coordinator has the progress, and asks the leaders where the partitions end. Weir's commands also ask for the
-//! parts of the lag ([`BACKLOG_TAG`]), and other brokers for the start offsets alone ([`START_OFFSETS_TAG`]).
+//! parts of the lag ([`BACKLOG_TAG`]), and other brokers for the start offsets alone ([`START_OFFSETS_TAG`]). A link
+//! asks for whole states ([`SHARE_STATES_TAG`]).
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use bytes::Bytes;
 use weir_controller::image::{MetadataImage, SHARE_VERSION_FEATURE, Topic};
 use weir_coordinator::group::{GroupProgress, TopicIdPartition};
 use weir_coordinator::share::Progress;
-use weir_private::numbers::{BACKLOG_TAG, DYING_TAG, START_OFFSETS_TAG};
+use weir_private::numbers::{BACKLOG_TAG, DYING_TAG, SHARE_STATES_TAG, START_OFFSETS_TAG};
 use weir_private::share::Backlog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
@@ -49,19 +50,21 @@ struct Description<'a> {
     image: &'a MetadataImage,
     is_for_broker: bool,
     with_backlog: bool,
+    is_for_link: bool,
     groups: Vec<GroupAnswer>,
     lagging: Vec<Lagging>,
 }
 
 pub(in crate::api) fn handle(call: Call, request: DescribeShareGroupOffsetsRequest) -> Dispatch {
     let image = call.image();
-    let [is_for_broker, with_backlog] =
-        [START_OFFSETS_TAG, BACKLOG_TAG].map(|tag| request.unknown_tagged_fields.contains_key(&tag));
+    let [is_for_broker, with_backlog, is_for_link] =
+        [START_OFFSETS_TAG, BACKLOG_TAG, SHARE_STATES_TAG].map(|tag| request.unknown_tagged_fields.contains_key(&tag));
     let mut description = Description {
         call: &call,
         image: &image,
         is_for_broker,
         with_backlog,
+        is_for_link,
         groups: Vec::new(),
         lagging: Vec::new(),
     };
@@ -90,6 +93,7 @@ impl Description<'_> {
     fn add(&mut self, asked: &AskedGroup) {
         let mut answer = GroupAnswer::default().with_group_id(asked.group_id.clone());
         match self.progress(asked) {
+            Ok(_) if self.is_for_link && asked.topics.is_none() => self.add_states(&mut answer),
             Ok(progress) => {
                 answer.topics = match &asked.topics {
                     Some(topics) => self.named_topics(topics, &progress),
@@ -102,6 +106,17 @@ impl Description<'_> {
             Err(code) => (answer.error_code, answer.error_message) = (code.code(), Some(text(code.message()))),
         }
         self.groups.push(answer);
+    }
+
+    /// Leaves out the topics that the client may not describe.
+    fn add_states(&self, answer: &mut GroupAnswer) {
+        match self.call.node.groups.share_states_to_copy(&answer.group_id) {
+            Ok(mut states) => {
+                states.0.retain(|(partition, _)| self.call.may(Operation::Describe, Resource::Topic(&partition.topic)));
+                answer.unknown_tagged_fields.insert(SHARE_STATES_TAG, states.encode());
+            }
+            Err(code) => answer.error_code = code.code(),
+        }
     }
 
     fn progress(&self, asked: &AskedGroup) -> Result<GroupProgress, ErrorCode> {

@@ -1,6 +1,11 @@
 //! AlterShareGroupOffsets (91) and DeleteShareGroupOffsets (92). The coordinator gets the topics that the client may read.
+//!
+//! A link of this cluster stores whole states instead ([`SHARE_STATES_TAG`]).
 
+use bytes::Bytes;
 use weir_coordinator::group::GroupError;
+use weir_coordinator::share::CopiedStates;
+use weir_private::numbers::SHARE_STATES_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic;
 use weir_protocol::messages::alter_share_group_offsets_response::{
@@ -31,6 +36,16 @@ pub(in crate::api) fn alter(call: Call, mut request: AlterShareGroupOffsetsReque
     });
     if let Err(error) = admitted {
         return call.ready(&refused(error));
+    }
+    if let Some(states) = request.unknown_tagged_fields.get(&SHARE_STATES_TAG) {
+        let allowed = call.authorise(Operation::ClusterAction, Resource::Cluster);
+        let reply = match allowed.and_then(|()| CopiedStates::decode(states).map_err(|_| ErrorCode::InvalidRequest)) {
+            Ok(states) => call.node.groups.copy_share_states(&request.group_id, &states),
+            Err(code) => return call.ready(&refused(code.into())),
+        };
+        let stored =
+            AlterShareGroupOffsetsResponse::default().with_unknown_tagged_field(SHARE_STATES_TAG, Bytes::new());
+        return send(call, reply.map(move |outcome| outcome.map_or_else(refused, |()| stored)));
     }
     let denied = request.topics.extract_if(.., |topic| !may_read(&call, &topic.topic_name));
     let denied: Vec<_> = denied.map(unaltered).collect();

@@ -2,11 +2,16 @@
 //!
 //! A salted password suffices to log in, so it goes no further than this node: the controller gets the keys that follow
 //! from it.
+//!
+//! A link of another cluster asks for those keys ([`CREDENTIALS_TAG`]). They let their holder guess passwords offline. So they
+//! go only over TLS, and only to a login with ClusterAction, which could read them in the metadata log too.
 
 use std::collections::BTreeMap;
 
 use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, ControllerResponse, CredentialChange};
 use weir_controller::image::Accounts;
+use weir_controller::record::UserScramCredentialRecord;
+use weir_private::numbers::CREDENTIALS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
 use weir_protocol::messages::describe_user_scram_credentials_response::{
@@ -27,11 +32,15 @@ use crate::security::{Operation, Resource};
 
 pub(in crate::api) fn describe(call: Call<Administration>, request: DescribeUserScramCredentialsRequest) -> Dispatch {
     let (image, named) = (call.image(), request.users.unwrap_or_default());
-    let response = DescribeUserScramCredentialsResponse::default();
+    let mut response = DescribeUserScramCredentialsResponse::default();
     if let Err(code) = call.authorise(Operation::Describe, Resource::Cluster) {
         let results = named.iter().map(|user| result(&user.name, Err(code.into())));
         let response = response.with_error_code(code.code()).with_error_message(Some(text(code.message())));
         return call.ready(&response.with_results(results.collect()));
+    }
+    if request.unknown_tagged_fields.contains_key(&CREDENTIALS_TAG) {
+        let json = serde_json::to_vec(&export(&call, image.accounts())).expect("it has no map");
+        response.unknown_tagged_fields.insert(CREDENTIALS_TAG, json.into());
     }
     // Each user, and whether it is named twice.
     let mut users: BTreeMap<&str, bool> = BTreeMap::new();
@@ -45,6 +54,19 @@ pub(in crate::api) fn describe(call: Call<Administration>, request: DescribeUser
     let results =
         users.into_iter().map(|(user, is_repeated)| result(user, credentials(image.accounts(), user, is_repeated)));
     call.ready(&response.with_results(results.collect()))
+}
+
+/// All credentials for a link, or the reason why it does not get them.
+fn export(call: &Call<Administration>, accounts: &Accounts) -> Result<Vec<UserScramCredentialRecord>, &'static str> {
+    if call.node.security.authoriser.is_none() {
+        return Err("it has no authorizer, so any of its clients could ask for them");
+    }
+    call.authorise(Operation::ClusterAction, Resource::Cluster)
+        .map_err(|_| "the link's login lacks ClusterAction there")?;
+    if !call.connection.security_protocol.uses_tls() {
+        return Err("the link's connection has no TLS");
+    }
+    Ok(accounts.credential_records().collect())
 }
 
 fn credentials(accounts: &Accounts, user: &str, is_repeated: bool) -> Result<Vec<CredentialInfo>, ApiError> {

@@ -29,6 +29,7 @@
 //! | `store` | the bucket with this cluster's names, and the troubles of the store |
 //! | `loader`, `windows` | reads through the cache; one request for the small ranges of an object |
 //! | `splice` | new parts in the place of old ones |
+//! | `cut_back` | drops the records of a failover drill |
 //! | `failed_deletions`, `ring_keys` | the troubles of deletions that fail, and of keys that this broker cannot open |
 //! | `search`, `epochs` | look-ups by time, and by leader epoch |
 //! | `starts` | replicas that start after the records in the bucket |
@@ -41,7 +42,7 @@
 //! - A partition has one log. Fetch, ListOffsets, OffsetForLeaderEpoch, queues, search and links reach it only through
 //!   `WholeLog`. The test of imports checks that.
 //! - The records that a pointer covers are final. A replica that lacks or contradicts them starts over after them
-//!   before it leads.
+//!   before it leads. Only an operator who ends a failover drill has a pointer's end go back.
 //! - No segment leaves a disk early unless the pointer covers it. No object is deleted while a pointer or a kept backup
 //!   reaches it.
 //! - The controller stores each new start of a tiered log before the records below it leave a disk. A gap or a lost
@@ -49,6 +50,7 @@
 //! - Uploads keep no state of their own, and so are no `LeaderWork`. Each round begins from the pointers.
 
 mod cache;
+mod cut_back;
 pub mod decide;
 mod download;
 mod epochs;
@@ -97,6 +99,7 @@ use crate::config::{Key, Text, key};
 use crate::partition::decide::Throttle;
 use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, PartitionTable};
 
+pub(crate) use cut_back::Kept;
 pub(crate) use figures::{Figures, Lag};
 pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
 pub(crate) use search::Sought;

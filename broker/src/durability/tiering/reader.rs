@@ -9,7 +9,7 @@ use bytes::Bytes;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Aborted, CHUNK_BYTES, Entry, Folder, LayoutError, PartIndex, Walk};
 use weir_protocol::bucket::Extent;
-use weir_protocol::ids::Offset;
+use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::batch::batches;
 use weir_storage::log::AbortedTxn;
 
@@ -83,6 +83,8 @@ struct Chosen {
     manifest: Extent,
     /// The restore of a trimmed topic lowers the start, and an earlier manifest lacks those records.
     offsets: Range<Offset>,
+    /// The end of a drill gives other records the same offsets, and raises the leader epoch.
+    leader_epoch: LeaderEpoch,
     at: Instant,
 }
 
@@ -95,15 +97,17 @@ impl ManifestsInUse {
     fn choose(
         &mut self,
         partition: PartitionKey,
+        leader_epoch: LeaderEpoch,
         from: Offset,
         newest: (Extent, Range<Offset>),
         now: Instant,
     ) -> Extent {
-        let covers = |it: &&Chosen| it.offsets.contains(&from) && now < it.at + self.lifetime;
+        let covers =
+            |it: &&Chosen| it.leader_epoch == leader_epoch && it.offsets.contains(&from) && now < it.at + self.lifetime;
         if let Some(chosen) = self.chosen.get(&partition).filter(covers) {
             return chosen.manifest;
         }
-        self.chosen.insert(partition, Chosen { manifest: newest.0, offsets: newest.1, at: now });
+        self.chosen.insert(partition, Chosen { manifest: newest.0, offsets: newest.1, leader_epoch, at: now });
         newest.0
     }
 
@@ -128,7 +132,9 @@ impl Tiering {
         let newest =
             pointer.and_then(|pointer| Some((pointer.end.manifest?, pointer.start.offset..pointer.end.offset)));
         let Some(newest) = newest else { return BucketRead::Later };
-        let manifest = self.manifests_in_use.lock().choose(partition.key(), wanted.from, newest, Instant::now());
+        let leader_epoch = partition.registration().leader_epoch;
+        let manifest =
+            self.manifests_in_use.lock().choose(partition.key(), leader_epoch, wanted.from, newest, Instant::now());
         if wanted.max_bytes == 0 && !wanted.min_one {
             return BucketRead::Records(Records::default());
         }
@@ -381,7 +387,7 @@ mod tests {
     fn no_part_is_joined_that_lacks_a_promised_marker() {
         let aborted =
             |id, last| Aborted { producer_id: ProducerId(id), first_offset: Offset(0), last_offset: Offset(last) };
-        let part = Entry::placeholder(Offset(4)..Offset(8), weir_protocol::ids::LeaderEpoch(0), 0);
+        let part = Entry::placeholder(Offset(4)..Offset(8), LeaderEpoch(0), 0);
         let joins = |promised, named: &[Aborted]| {
             keeps_promises(&[promised], &part, &PartIndex { chunks: Vec::new(), aborted: named.to_vec() })
         };
@@ -405,7 +411,13 @@ mod tests {
         let mut choose = |from, end: i64, at| {
             let newest = Extent { object: ObjectId { sweep: 0, random: end as u64 }, position: 0, length: 0 };
             in_use
-                .choose((TopicId::nil(), PartitionIndex(0)), Offset(from), (newest, Offset(0)..Offset(end)), at)
+                .choose(
+                    (TopicId::nil(), PartitionIndex(0)),
+                    LeaderEpoch(0),
+                    Offset(from),
+                    (newest, Offset(0)..Offset(end)),
+                    at,
+                )
                 .object
                 .random
         };

@@ -7,12 +7,14 @@
 //! | `cursor` | a fetcher's place in one partition: its comparison with the source, and its appends |
 //! | `decide` | whether a copy continues the source's log, and which batches it can take |
 //! | `difference` | the search for the first record in which a copy and its source differ |
+//! | `drill` | drops the records of a failover drill |
 //! | `progress` | the state of one partition's copy, and the reasons why it halts |
 //! | `throttle` | this broker's share of the link's rate |
 
 mod cursor;
 mod decide;
 mod difference;
+mod drill;
 mod fetcher;
 mod progress;
 mod throttle;

@@ -8,9 +8,8 @@ use weir_protocol::acl::{AclFilter, Operation, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::link::Extra;
 use weir_protocol::messages::DescribeDelegationTokenRequest;
-use weir_protocol::sasl::{Mechanism, ScramMechanism};
+use weir_protocol::sasl::Mechanism;
 
-use super::describe::quoted;
 use crate::link::source::{Source, explain};
 use crate::link::{LinkName, Links, of_controller};
 
@@ -92,22 +91,7 @@ impl Copying<'_> {
     }
 
     async fn list_logins(&mut self) {
-        let (image, client) = (self.links.image(), self.admin.client().clone());
-        match self.admin.scram_users().await {
-            Ok(users) => {
-                let is_here =
-                    |name: &str| ScramMechanism::ALL.iter().any(|it| image.accounts().credential(name, *it).is_some());
-                for name in users.keys().filter(|name| !is_here(name)) {
-                    self.leave(
-                        format!("user {name}"),
-                        "no cluster exports passwords",
-                        format!("`weir user create {}`", quoted(name)),
-                    );
-                }
-            }
-            Err(error) if error.is_unsupported() => {}
-            Err(error) => self.unread("users", &error, "Describe", "user create"),
-        }
+        let client = self.admin.client().clone();
         let Some(login) = &client.config().login else { return };
         if login.mechanism() == Mechanism::AwsMskIam {
             let next = "`weir user key NAME` gives a client keys, and `weir acl allow` its rights";

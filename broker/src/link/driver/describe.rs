@@ -71,7 +71,11 @@ fn late_writes(link: &str, topic: &str, ranges: &[LateRange], view: &View) -> Re
         Vec::from_iter(ranges.iter().take(MAX_RANGES).map(words)).join(", "),
         if ranges.len() > MAX_RANGES { ", and more" } else { "" }
     );
-    let reverse = if view.is_source_weir == Some(true) { ", or make the source a standby with --reverse" } else { "" };
+    let reverse = if view.is_source_weir == Some(true) {
+        ", or make the source a standby with --reverse. If the promotion was a drill, `weir link rewind` ends it"
+    } else {
+        ""
+    };
     let next = format!(
         "stop its producers there, and move those records by hand; then run `weir link delete {link}`{reverse}"
     );
@@ -151,6 +155,9 @@ fn summary(name: &str, link: &Link, view: &View, topics: Vec<LinkedTopic>, of_to
         groups: view.groups.copied,
         acls: view.extras.acls,
         quotas: view.extras.quotas,
+        users: view.standby.users.copied.len(),
+        queues: view.standby.queues.copied.len(),
+        deliveries: view.standby.deliveries.copied.len(),
         problems,
         left_behind: limited(left_behind(view).chain(view.groups.left_behind.iter().cloned())),
         open_transactions: view.open_at_source.clone(),
@@ -159,7 +166,7 @@ fn summary(name: &str, link: &Link, view: &View, topics: Vec<LinkedTopic>, of_to
 
 /// The things that are not copied, apart from groups.
 pub(super) fn left_behind(view: &View) -> impl Iterator<Item = Remark> {
-    view.extras.left_behind.iter().chain(&view.left_behind).cloned()
+    view.extras.left_behind.iter().chain(view.standby.left_behind()).chain(&view.left_behind).cloned()
 }
 
 pub(super) fn limited(mut remarks: impl Iterator<Item = Remark>) -> Vec<Remark> {

@@ -52,21 +52,7 @@ pub(super) async fn read(source: &Source, selection: &Selection) -> Result<Sourc
         admin.list_groups().await.map_err(|error| Groups { failure: unread(&error), ..Groups::default() })?;
     let idle = selection.unmatched_groups(listed.keys().map(String::as_str));
     outcome.left_behind.extend(idle.map(|pattern| idle_pattern(pattern, "--exclude-groups", "group")));
-    listed.retain(|name, group| {
-        let (is_chosen, is_share) = (selection.has_group(name), group.group_type.as_deref() == Some("share"));
-        if is_chosen && is_share {
-            let next = format!(
-                "let it finish its records at the source, or set its start here with `weir group reset {}`",
-                quoted(name)
-            );
-            outcome.left_behind.push(Remark::new(
-                format!("share group {name}"),
-                "its progress and settings are not copied",
-                next,
-            ));
-        }
-        is_chosen && !is_share
-    });
+    listed.retain(|name, group| selection.has_group(name) && group.group_type.as_deref() != Some("share"));
     let mut offsets = BTreeMap::new();
     for (name, answer) in admin.whole_offsets(&Vec::from_iter(listed.keys().map(String::as_str))).await {
         match answer {
@@ -161,7 +147,7 @@ fn runs_here(group: &str) -> Remark {
 }
 
 /// The highest offset that a group may get in a partition; `None` if it gets none in this round.
-fn limit(image: &MetadataImage, link: &Link, view: &View, partition: &TopicPartition) -> Option<Offset> {
+pub(super) fn limit(image: &MetadataImage, link: &Link, view: &View, partition: &TopicPartition) -> Option<Offset> {
     let topic = image.topic_by_name(&partition.topic)?;
     let origin = image.links().of_topic(topic.id).filter(|origin| origin.link_id == link.id)?;
     // The view has no topic that the source has created again, or copies from here.

@@ -10,10 +10,12 @@
 //! | `settings` | the settings of a copied topic |
 //! | `groups` | the offsets of groups |
 //! | `access` | ACLs and quotas, and the logins that cannot come along |
+//! | `standby` | users, queues and deliveries, which only Weir hands out |
 //! | `late_writes` | records that the source takes after a promotion |
 //! | `view` | the knowledge of the last round |
 //! | `describe` | a view in words |
 //! | `promote` | the promotion |
+//! | `rewind` | the end of a failover drill |
 
 mod access;
 mod describe;
@@ -23,9 +25,11 @@ mod late_writes;
 mod left_behind;
 mod plan;
 mod promote;
+mod rewind;
 mod round;
 mod selection;
 mod settings;
+mod standby;
 mod view;
 
 use std::collections::BTreeMap;
@@ -106,9 +110,13 @@ impl Driver {
     /// Waits for a round that begins now, and reads everything. Returns whether one has ended within `patience`.
     pub(super) async fn look_again(&self, patience: Duration) -> bool {
         let (asked, mut views) = (Instant::now(), self.view.subscribe());
+        self.hurry_to_read_all();
+        timeout(patience, views.wait_for(|view| view.began >= Some(asked))).await.is_ok()
+    }
+
+    fn hurry_to_read_all(&self) {
         self.must_read_all.store(true, Ordering::Relaxed);
         self.hurry.notify_one();
-        timeout(patience, views.wait_for(|view| view.began >= Some(asked))).await.is_ok()
     }
 
     /// Waits until no round acts on earlier settings.

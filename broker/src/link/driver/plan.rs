@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use weir_client::host::{DELIVERIES_TOPIC, SCHEMAS_TOPIC};
+use weir_client::host::SCHEMAS_TOPIC;
 use weir_client::{Metadata, TopicMetadata};
 use weir_controller::decide::{SourceTopic, common_bucket};
 use weir_controller::image::{MetadataImage, Topic};
@@ -223,13 +223,6 @@ fn absences(facts: &Facts<'_>) -> Vec<Remark> {
         remarks.push(schemas(
             "the source shows no topic _schemas: the link's login lacks Read and DescribeConfigs on it, or a registry, if \
              there is one, keeps them elsewhere",
-        ));
-    }
-    if topics.contains_key(DELIVERIES_TOPIC) {
-        remarks.push(Remark::new(
-            "deliveries",
-            "they would deliver each record twice",
-            "`weir delivery create` after the promotion",
         ));
     }
     remarks

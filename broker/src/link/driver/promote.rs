@@ -227,6 +227,11 @@ fn outcome(
         remarks.extend(torn_transactions(topics, view));
     }
     remarks.extend(view.groups.left_behind.iter().cloned());
+    remarks.extend(some_names(view.standby.deliveries.copied.iter().map(String::as_str)).map(|names| {
+        let next =
+            "pause them at the source unless it is lost, then run `weir delivery resume NAME` here; not in a drill";
+        Remark::new(format!("deliveries {names}"), "they stay paused here", next)
+    }));
     promotion.left_behind = describe::limited(describe::left_behind(view));
     promotion
 }

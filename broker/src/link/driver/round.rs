@@ -20,6 +20,7 @@ use super::gate::Gate;
 use super::groups::{self, Groups, SourceGroups};
 use super::late_writes::{LateWrites, Sides};
 use super::plan::{self, Descriptions, Facts, Plan};
+use super::standby::{Linked, Seen, SourceDeliveries};
 use super::view::{Extent, SourceEnds, View};
 use super::{Selection, access};
 use crate::link::source::{EARLIEST, LATEST, Source};
@@ -88,6 +89,9 @@ impl Rounds {
             }
         }
         rounds.view.extras = access::copy(&rounds.links, None, link, &source).await;
+        let selection = rounds.selection(link)?;
+        let linked = rounds.linked(link, &source);
+        rounds.view.standby = Seen::read(linked, &metadata, &selection).await.preview(linked, &plan.topics).await;
         Ok((rounds.view, plan))
     }
 
@@ -122,12 +126,18 @@ impl Rounds {
         if read_all {
             self.descriptions.clear();
         }
-        let (metadata, plan) = self.plan(link, &source).await?;
+        let (metadata, mut plan) = self.plan(link, &source).await?;
         let is_paused = link.settings.paused;
         let gate = self.gate.clone();
         if !is_paused && !plan.topics.is_empty() {
             let Some(_acting) = gate.enter(&self.links, &self.name, link).await else { return Ok(()) };
+            self.pause_own_deliveries(link, &source, &metadata, &mut plan).await;
             self.follow(plan).await;
+        }
+        let mut seen = None;
+        if read_all && !is_paused {
+            let selection = self.selection(link)?;
+            seen = Some(Seen::read(self.linked(link, &source), &metadata, &selection).await);
         }
         let paused = Groups { copied: self.view.groups.copied, ..Groups::default() };
         let groups = if is_paused { Err(paused) } else { self.source_groups(link, &source).await };
@@ -155,8 +165,38 @@ impl Rounds {
         if read_all && !is_paused && !link.is_promoted {
             self.view.extras = access::copy(&self.links, Some(&self.name), link, &source).await;
         }
+        // After the ACLs, so that a new user has its rights at its first login.
+        if let Some(seen) = seen {
+            let Some(_acting) = gate.enter(&self.links, &self.name, link).await else { return Ok(()) };
+            self.view.standby = seen.copy(self.linked(link, &source), &self.view).await;
+        }
+        if self.view.groups.failure.is_none() {
+            self.view.groups.failure.clone_from(&self.view.standby.queues.failure);
+        }
         self.read_all_at = read_all.then(Instant::now).or(self.read_all_at);
         Ok(())
+    }
+
+    fn linked<'a>(&'a self, link: &'a Link, source: &'a Source) -> Linked<'a> {
+        Linked { links: &self.links, name: &self.name, link, source, here: &self.here }
+    }
+
+    /// Pauses the deliveries that the source has taken over, before their topics follow it. Puts those topics off otherwise.
+    async fn pause_own_deliveries(&mut self, link: &Link, source: &Source, metadata: &Metadata, plan: &mut Plan) {
+        let turning = Vec::from_iter(plan.topics.iter().filter_map(|topic| Some((topic.id, topic.takes_over?.0))));
+        if turning.is_empty() || !self.links.image().has_deliveries() {
+            return;
+        }
+        let linked = self.linked(link, source);
+        let Err(error) = SourceDeliveries::read(linked, metadata).await.give_way(linked, &turning).await else {
+            return;
+        };
+        for topic in plan.topics.extract_if(.., |topic| topic.takes_over.is_some()) {
+            let reason = format!("the deliveries here cannot be paused before it follows the source: {error}");
+            let remark =
+                Remark::new(format!("topic {}", topic.name), reason, "see `weir health`: the link retries by itself");
+            self.view.topic_problems.push((topic.name, remark));
+        }
     }
 
     fn selection(&mut self, link: &Link) -> Result<Arc<Selection>, String> {

@@ -14,6 +14,7 @@ use weir_protocol::ids::{Offset, PartitionIndex};
 use super::access::Extras;
 use super::groups::Groups;
 use super::late_writes::LateRange;
+use super::standby::Standby;
 use crate::link::steps::Report;
 use crate::partition::PartitionKey;
 
@@ -45,6 +46,7 @@ pub(super) struct View {
     pub(super) has_grown_since_promotion: bool,
     pub(super) groups: Groups,
     pub(super) extras: Extras,
+    pub(super) standby: Standby,
     /// The time since which the copy has in no round reached the source's ends.
     pub(super) behind_since: Option<Instant>,
 }

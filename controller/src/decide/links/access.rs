@@ -28,7 +28,7 @@ pub(super) fn acls(
         return Err(refused(format!("a link copies at most {MAX_ACLS} ACLs")));
     }
     let (mark, wanted) = (link.id.as_u64_pair().0, wanted.iter().into_set());
-    let gone = image.acls().iter().filter(|stored| stored.id.as_u64_pair().0 == mark && !wanted.contains(&stored.acl));
+    let gone = image.acls().iter().filter(|stored| is_copied(link, stored) && !wanted.contains(&stored.acl));
     let mut changes: Changes = gone.map(|stored| RemoveAccessControlEntryRecord { id: stored.id }.into()).collect();
     for acl in wanted.into_iter().filter(|acl| !image.acls().contains(acl)) {
         let id = Uuid::from_u64_pair(mark, (context.fresh_topic_id)().as_u64_pair().1);
@@ -38,6 +38,10 @@ pub(super) fn acls(
         }
     }
     Ok(changes)
+}
+
+pub(super) fn is_copied(link: &Link, stored: &AccessControlEntryRecord) -> bool {
+    stored.id.as_u64_pair().0 == link.id.as_u64_pair().0
 }
 
 /// A quota follows the source while it has the value that was last copied, or none.

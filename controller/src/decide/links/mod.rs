@@ -4,10 +4,15 @@
 //! |---|---|
 //! | `topics` | creates the topics of a source here, and keeps their partitions, settings and epochs in step |
 //! | `access` | the ACLs and quotas of a source |
+//! | `users` | its users |
+//! | `rewind` | the end of a failover drill |
 
 mod access;
+mod rewind;
 mod topics;
+mod users;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -21,10 +26,12 @@ use super::{ApiError, Context, Decision};
 use crate::image::{LINK_VERSION_FEATURE, MetadataImage};
 use crate::record::{
     CopiedQuota, Link, LinkRecord, LinkStage, MetadataRecord, ProducerIdsRecord, RemoveTopicRecord, SealedAccess,
-    TopicLink, TopicLinkRecord,
+    TopicLink, TopicLinkRecord, UserScramCredentialRecord,
 };
 
+pub use rewind::{DrillAccess, Rewind};
 pub use topics::{EPOCH_MARGIN, SourceTopic};
+pub use users::users_with_own_password;
 
 /// The most links of a cluster.
 pub const MAX_LINKS: usize = 32;
@@ -85,6 +92,15 @@ pub enum LinkChange {
     Acls(Vec<Acl>),
     /// Applies the changes of the source's quotas.
     Quotas(Vec<CopiedQuota>),
+    /// Makes its users those of the source.
+    Users {
+        /// The source's credentials.
+        credentials: Vec<UserScramCredentialRecord>,
+        /// The users that stay as they are here.
+        spared: BTreeSet<Arc<str>>,
+    },
+    /// Ends a failover drill.
+    Rewind(Rewind),
     /// Notes [`TopicLink::has_begun`] of these topics.
     Begun(Vec<TopicId>),
     /// Raises a partition's leader epoch after its leader has truncated the copy, so that consumers check their positions
@@ -151,12 +167,16 @@ fn changes(image: &MetadataImage, request: &LinkChangeRequest, context: &mut Con
             Ok(Changes::from_iter([put(name, altered(link?, access.as_ref(), settings))]))
         }
         LinkChange::Delete { with_topics } => delete(image, name, link?, *with_topics, context),
-        LinkChange::Topics(_) | LinkChange::Acls(_) | LinkChange::Quotas(_) if is_outdated(link.clone()?, change) => {
+        LinkChange::Topics(_) | LinkChange::Acls(_) | LinkChange::Quotas(_) | LinkChange::Users { .. }
+            if is_outdated(link.clone()?, change) =>
+        {
             Ok(Changes::default())
         }
         LinkChange::Topics(wanted) => Ok(topics::follow(image, name, link?, wanted, context)),
         LinkChange::Acls(acls) => access::acls(image, link?, acls, context),
         LinkChange::Quotas(quotas) => access::quotas(image, name, link?, quotas),
+        LinkChange::Users { credentials, spared } => users::follow(image, name, link?, credentials, spared),
+        LinkChange::Rewind(asked) => rewind::rewind(image, name, link?, asked),
         LinkChange::Begun(topics) => {
             let link = link?;
             let begin = |&topic_id| {
@@ -181,8 +201,11 @@ fn changes(image: &MetadataImage, request: &LinkChangeRequest, context: &mut Con
             let sealed =
                 topics.iter().filter_map(|id| advance(image, link, *id, LinkStage::Copying, LinkStage::Sealing));
             let settings = LinkSettings { paused: false, ..link.settings.clone() };
-            let last = (*is_last && !link.is_promoted)
-                .then(|| put(name, Link { is_promoted: true, settings, ..Link::clone(link) }));
+            let last = (*is_last && !link.is_promoted).then(|| {
+                let own_at_promotion =
+                    if link.copies_access() { rewind::own_access(image, link) } else { link.own_at_promotion.clone() };
+                put(name, Link { is_promoted: true, settings, own_at_promotion, ..Link::clone(link) })
+            });
             Ok(sealed.chain(last).collect())
         }
         LinkChange::Promote(topics) => {
@@ -217,6 +240,7 @@ fn is_outdated(link: &Link, change: &LinkChange) -> bool {
     let is_copied = match change {
         LinkChange::Acls(_) => link.copies_access() && link.settings.copies(Extra::Acls),
         LinkChange::Quotas(_) => link.copies_access() && link.settings.copies(Extra::Quotas),
+        LinkChange::Users { .. } => link.copies_access() && link.settings.copies(Extra::Users),
         _ => !link.is_promoted,
     };
     link.settings.paused || !is_copied

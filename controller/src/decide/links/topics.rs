@@ -89,7 +89,7 @@ pub(super) fn end_epoch(
     Some(raised(partition, topic_id, index, LeaderEpoch(leader_epoch.get().checked_add(1)?)))
 }
 
-fn raised(
+pub(super) fn raised(
     partition: &PartitionRegistration,
     topic_id: TopicId,
     index: PartitionIndex,
@@ -119,7 +119,9 @@ impl Step<'_> {
                 }
                 let is_kept = source.is_well_below(own.first_own_epoch);
                 let first_own_epoch = if is_kept { own.first_own_epoch } else { epoch_above(source, Some(&topic))? };
-                TopicLink { first_own_epoch, clusters: source.clusters.clone(), ..own.clone() }
+                // The source's epochs may reach those of a drill from here on.
+                let drill = own.drill.clone().filter(|_| is_kept);
+                TopicLink { first_own_epoch, clusters: source.clusters.clone(), drill, ..own.clone() }
             }
             (other, Some((id, now_ms))) if id == topic.id && other.is_none_or(TopicLink::is_promoted) => {
                 if topic.partition_count() > source.partitions as usize {
@@ -178,6 +180,7 @@ impl Step<'_> {
             since_ms: 0,
             has_begun: false,
             stage: LinkStage::Copying,
+            drill: None,
         }
     }
 

@@ -8,6 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use weir_private::Refused;
+use weir_private::links::Remark;
+use weir_private::standby::DeliveryImport;
 use weir_private::troubles::Trouble;
 use weir_protocol::ids::{BrokerId, TopicId};
 pub use weir_protocol::own_topics::{DELIVERIES_TOPIC, DELIVERY_GROUP_PREFIX};
@@ -30,6 +33,15 @@ pub enum Identity {
     Doubtful,
     /// It is a read-only restore of another cluster.
     ReadOnly,
+}
+
+/// The stage of a topic that a link has brought from another cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CopyStage {
+    /// Only the link appends.
+    Copying,
+    /// Clients append, from these offsets on in its partitions.
+    Promoted(Vec<i64>),
 }
 
 /// A running broker. Each error is one line for the user, with the remedy.
@@ -58,6 +70,9 @@ pub trait DeliveryHost: Send + Sync + 'static {
 
     /// Whether `weir topic restore` has made `topic` from `former`, so that both have the same records up to some offsets.
     fn is_restored_from(&self, topic: TopicId, former: TopicId) -> bool;
+
+    /// The stage of a topic that a link copies or has copied.
+    fn copy_stage(&self, topic: TopicId) -> Option<CopyStage>;
 
     /// The folder for tables and files without a bucket: an absolute path that may not exist yet. `None` in a cluster of
     /// several brokers, which share no disk.
@@ -130,6 +145,10 @@ pub trait DeliveryService: Send + Sync + 'static {
     /// Answers a request of `PrivateApi::Deliveries`. The service checks the caller's rights and notes its changes. `None`
     /// closes the connection.
     fn answer(&self, caller: Arc<dyn Caller>, version: i16, body: Bytes) -> BoxFuture<'static, Option<Bytes>>;
+
+    /// Stores the deliveries of a link's source as paused copies. Returns the names of those that are copies now, and remarks
+    /// on what they lack and on the others.
+    fn import(&self, import: DeliveryImport) -> BoxFuture<'static, Result<(Vec<String>, Vec<Remark>), Refused>>;
 
     /// This node's share of each delivery, for metrics. Waits for nothing.
     fn figures(&self) -> Vec<DeliveryFigures>;

@@ -25,8 +25,8 @@ use crate::validator::Field;
 pub use caller::{Caller, Resource};
 pub use console::{ConsoleMode, ConsoleSetup, Proof, Resumed, Sessions, SignInError};
 pub use delivery::{
-    DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DELIVERY_GROUP_PREFIX, DeliveryFigures, DeliveryHost, DeliveryService,
-    DeliverySettings, DeliveryState, Hold, Identity, Owner,
+    CopyStage, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DELIVERY_GROUP_PREFIX, DeliveryFigures, DeliveryHost,
+    DeliveryService, DeliverySettings, DeliveryState, Hold, Identity, Owner,
 };
 pub use web::{Entrance, Peer, Secured, Stream, WebListener};
 

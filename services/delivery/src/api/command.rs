@@ -47,6 +47,8 @@ pub(crate) enum Command {
     Report,
     /// Has an empty answer. A node of an earlier release refuses it.
     KnowsPatterns,
+    /// [`weir_private::standby::DeliveriesRequest::Export`].
+    Export,
 }
 
 /// A command whose answer is an `A`.

@@ -65,6 +65,10 @@ impl Ledger {
         *intent.lost_in.get_or_insert(revision) >= revision
     }
 
+    pub(super) fn has_intents(&self) -> bool {
+        !self.intents.is_empty()
+    }
+
     /// The intents that deposed runs have left.
     pub(super) fn orphans(&self) -> Vec<(&String, &Intent)> {
         self.intents.iter().filter(|(bundle, _)| !self.has_run_of(bundle)).collect()

@@ -38,6 +38,7 @@ use std::sync::Arc;
 use weir_bucket::{FILES_FOLDER, Folder};
 
 use self::stage::Stage;
+pub(crate) use self::stage::has_unpublished;
 use self::writer::Writer;
 use crate::halt::Halt;
 use crate::job::{Definition, Job, Node};

@@ -14,6 +14,11 @@ const STAGED: &str = "_staged";
 const LEDGER_KEY: &str = "files/ledger";
 const MAX_PARALLEL_UPLOADS: usize = 8;
 
+/// Whether the delivery's progress covers files that are not in their place yet.
+pub(crate) fn has_unpublished(state: &Transaction<'_>, definition: &Definition) -> Result<bool, Halt> {
+    Ok(state.get::<Ledger>(&definition.key(LEDGER_KEY))?.is_some_and(|ledger| ledger.has_intents()))
+}
+
 pub(super) struct Stage<'a> {
     node: &'a Node,
     definition: &'a Definition,

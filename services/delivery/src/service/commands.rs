@@ -43,6 +43,7 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
             | Command::Tables { .. }
             | Command::Report
             | Command::KnowsPatterns
+            | Command::Export
     );
     if !is_question && !caller.authorise(Operation::Alter, Resource::Cluster) {
         let message = format!("{} needs Alter on the cluster to change deliveries", caller.name());
@@ -55,9 +56,12 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
 pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused>> {
     match command {
         Command::Create(_) => None,
-        Command::List | Command::TableNames | Command::Tables { .. } | Command::Report | Command::KnowsPatterns => {
-            Some(Ok(Vec::new()))
-        }
+        Command::List
+        | Command::TableNames
+        | Command::Tables { .. }
+        | Command::Report
+        | Command::KnowsPatterns
+        | Command::Export => Some(Ok(Vec::new())),
         Command::Alter(alter) => Some(Err(unknown(&alter.name, &[]))),
         Command::Pause { name }
         | Command::Resume { name }
@@ -93,14 +97,19 @@ impl Session {
         if changes_target && let Err(halt) = identity::check(&self.node) {
             return encode(Err::<(), _>(invalid(halt.to_string())));
         }
-        if let Some(outcome) = Box::pin(self.change_pattern(&command)).await.transpose() {
+        if let Err(refused) = self.refuse_for_copy(&command).await {
+            return encode(Err::<(), _>(refused));
+        }
+        if !matches!(command, Command::Resume { .. })
+            && let Some(outcome) = Box::pin(self.change_pattern(&command)).await.transpose()
+        {
             return encode(outcome);
         }
         match command {
             Command::Create(create) => encode(self.create(&create).await),
             Command::Alter(alter) => encode(self.alter(&alter).await),
             Command::Pause { name } => encode(self.set_paused(&name, true).await),
-            Command::Resume { name } => encode(self.set_paused(&name, false).await),
+            Command::Resume { name } => encode(Box::pin(self.resume(&name)).await),
             Command::Delete { name, purge } => encode(self.delete(&name, purge).await),
             Command::Redrive { name, action, options } => encode(self.redrive(&name, action, options).await),
             Command::Erase { name, keys } => encode(self.erase(&name, &keys).await),
@@ -120,6 +129,7 @@ impl Session {
                 encode(Ok(reports))
             }
             Command::KnowsPatterns => encode(Ok(Vec::<()>::new())),
+            Command::Export => encode(self.export().await),
         }
     }
 
@@ -197,7 +207,7 @@ impl Session {
         self.known(name)
     }
 
-    fn known(&self, name: &str) -> Result<Definition, Refused> {
+    pub(super) fn known(&self, name: &str) -> Result<Definition, Refused> {
         let visible = self.visible()?;
         visible.iter().find(|definition| definition.name == name).cloned().ok_or_else(|| unknown(name, &visible))
     }

@@ -151,7 +151,7 @@ impl Session {
         Ok((new, before.altered(set, unset).map_err(invalid)?))
     }
 
-    fn patient_client(&self) -> Client {
+    pub(super) fn patient_client(&self) -> Client {
         Client::new(ClientConfig {
             max_attempts: TOPIC_ATTEMPTS,
             retry_for: Some(LEADER_TIMEOUT),

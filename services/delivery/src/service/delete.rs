@@ -8,7 +8,7 @@ use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 
 use super::commands::{Session, invalid, overtaken, refused};
-use super::{identity, survey, topic};
+use super::{identity, standby, survey, topic};
 use crate::api::Changed;
 use crate::job::{Definition, Erasure};
 use crate::settings::Kind;
@@ -40,7 +40,8 @@ impl Session {
     pub(super) async fn remove(&self, definition: &Definition) -> Result<Vec<String>, Refused> {
         self.need(Operation::Read, &definition.topic)?;
         let mut notes = Vec::new();
-        if definition.options.kind() == Ok(Kind::Files) {
+        // The staged files of a copy are the source's.
+        if definition.options.kind() == Ok(Kind::Files) && !standby::is_copy(&self.node.state, definition)? {
             // Only the delivery's keys know the files that are committed and not yet in their place.
             self.set_paused(&definition.name, true).await?;
             let published = async {

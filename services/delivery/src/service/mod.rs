@@ -19,6 +19,7 @@
 //! | `census` | the dead letters that await a redrive, and those that are missing |
 //! | `redrive`, `erase` | the commands of these names |
 //! | `patterns` | a delivery for each topic that matches a pattern |
+//! | `standby` | the paused copies that a link brings from another cluster |
 //!
 //! A change returns once all nodes follow it, or after 10 s with the names of the nodes that have not confirmed it. A
 //! pause gives the work in progress 4 s to finish. The other nodes take over from a killed or frozen node after 5 s.
@@ -41,6 +42,7 @@ mod redrive;
 mod restart;
 mod rules;
 mod runner;
+mod standby;
 mod supervisor;
 mod survey;
 mod targets;
@@ -58,6 +60,9 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use weir_bucket::BucketConfig;
 use weir_client::host::{Caller, DeliveryFigures, DeliveryHost, DeliveryService};
+use weir_private::Refused;
+use weir_private::links::Remark;
+use weir_private::standby::DeliveryImport;
 use weir_private::troubles::Trouble;
 use weir_protocol::clock::now_ms;
 
@@ -159,6 +164,19 @@ impl DeliveryService for Deliveries {
         // The task outlives a client that goes away, so that no change is left half done or unaudited.
         let answer = runtime.spawn(Session::new(node, self.board.clone(), caller).answer(command));
         answer.map(move |answer| answer.unwrap_or_else(|_| refuse(failed("see its log")))).boxed()
+    }
+
+    fn import(&self, import: DeliveryImport) -> BoxFuture<'static, Result<(Vec<String>, Vec<Remark>), Refused>> {
+        if import.offers.is_empty() && !self.host.has_state_topic() {
+            return ready(Ok(Default::default())).boxed();
+        }
+        match self.start() {
+            Ok((node, runtime)) => {
+                let imported = runtime.spawn(standby::import(node, import));
+                imported.map(|imported| imported.unwrap_or_else(|_| Err(failed("see its log")))).boxed()
+            }
+            Err(error) => ready(Err(failed(error))).boxed(),
+        }
     }
 
     fn figures(&self) -> Vec<DeliveryFigures> {

@@ -19,6 +19,7 @@
 //! | `job/ID/misfits` | the counts of values that have fitted no column |
 //! | `job/ID/keys`, `keys/TABLE_UUID` | the forms in which a target has got its keys |
 //! | `job/ID/erasure` | the latest erasure: its outcome, and salted digests of its keys while it runs |
+//! | `job/ID/copy` | the mark of a copy from a link's source, until it is resumed |
 //! | other keys below `job/ID/` | the files and the transactions that are being written; the partitions of a target topic |
 //! | `table/…` | a table, and the last delivery that has fed it |
 //! | `pointer/NAME` | the current metadata file of a table in Weir's catalog |
@@ -81,6 +82,11 @@ impl State {
     /// The whole keys that begin with `prefix` and their values, in order, as far as this node has read the log.
     pub(crate) fn scan<T: DeserializeOwned>(&self, prefix: &str) -> Result<Vec<(String, T)>, Halt> {
         self.replica.entries.read().scan(prefix)
+    }
+
+    /// Reads several keys at one point of the log, as far as this node has read it.
+    pub(crate) fn read<R>(&self, read: impl FnOnce(&Transaction<'_>) -> R) -> R {
+        read(&Transaction::new(&self.replica.entries.read()))
     }
 
     /// A value that changes with every write below `prefix`.

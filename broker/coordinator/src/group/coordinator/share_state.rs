@@ -8,7 +8,8 @@ use super::GroupCoordinator;
 use crate::Reply;
 use crate::group::ids::GroupId;
 use crate::group::record::TopicIdPartition;
-use crate::share::{Progress, State, StateRequest};
+use crate::group::shard::GroupError;
+use crate::share::{CopiedStates, Progress, State, StateRequest};
 
 /// The progress of a group in each of its partitions, in order.
 pub type GroupProgress = Vec<(TopicIdPartition, Progress)>;
@@ -32,6 +33,16 @@ impl GroupCoordinator {
     pub fn share_progress(&self, group_id: &str) -> Result<GroupProgress, ErrorCode> {
         let home = self.runtime.partition_of(group_id);
         self.runtime.read(home, |shard| shard.durable().share_states().progress(group_id).collect())
+    }
+
+    /// The whole states of a share group, for a link of another cluster.
+    pub fn share_states_to_copy(&self, group_id: &str) -> Result<CopiedStates, ErrorCode> {
+        self.runtime.read(self.runtime.partition_of(group_id), |shard| shard.share_states_to_copy(group_id))
+    }
+
+    /// Stores the states that a link of this cluster has read at its source.
+    pub fn copy_share_states(&self, group_id: &str, copied: &CopiedStates) -> Reply<Result<(), GroupError>> {
+        self.change(group_id, |shard, now, effects| shard.copy_share_states(now, group_id, copied, effects))
     }
 
     /// The progress of every share group that this broker coordinates. Leaves out shards that are busy until `deadline`.

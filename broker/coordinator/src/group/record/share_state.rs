@@ -26,6 +26,8 @@ const FIXED_BYTES: usize = 160;
 
 /// The owner of a state that no leader has opened since it was set.
 const NO_OWNER: i64 = 0;
+/// The same if a link has copied it.
+const LINK_OWNER: i64 = i64::MIN;
 
 /// One part of a share partition's state; `None` is a tombstone.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -54,6 +56,16 @@ impl ShareHead {
     pub(crate) fn at(offset: Offset) -> Self {
         let (leader_epoch, sequence) = (LeaderEpoch::NONE, Sequence::default());
         Self { leader_epoch, owner: NO_OWNER, sequence, progress: Progress::at(offset) }
+    }
+
+    /// The head of a state that a link has copied from another cluster.
+    pub(crate) fn copied(progress: Progress, sequence: Sequence) -> Self {
+        Self { leader_epoch: LeaderEpoch::NONE, owner: LINK_OWNER, sequence, progress }
+    }
+
+    /// Whether a link has written it, and neither a leader nor a reset has followed.
+    pub(crate) fn is_copied(&self) -> bool {
+        self.owner == LINK_OWNER
     }
 
     /// The sequence from which the next owner goes on. It lies beyond the present owner's write under way, so that write is

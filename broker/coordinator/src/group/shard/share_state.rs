@@ -6,12 +6,11 @@
 //! A write has only the changed pages, so it is taken only on top of the write that it builds on. On any other state, such
 //! as one that an unclean election has set back, its end would cover records that no page has.
 
-use bytes::Bytes;
 use weir_protocol::error_code::ErrorCode;
 
 use super::{Effects, GroupCoordinatorShard};
 use crate::group::record::{ShareHead, ShareStateRecord, TopicIdPartition};
-use crate::group::state::share_states::{StoredPartition, record_of};
+use crate::group::state::share_states::record_of;
 use crate::share::{State, StateRequest};
 
 impl GroupCoordinatorShard {
@@ -44,7 +43,7 @@ impl GroupCoordinatorShard {
                     return Err(ErrorCode::FencedStateEpoch);
                 }
                 if !is_repeated {
-                    page_records(stored, &changes.pages).into_iter().for_each(&mut emit);
+                    stored.page_records(&changes.pages).into_iter().for_each(&mut emit);
                     // The head comes last. If the log keeps only the pages, the end covers no record that they lack.
                     emit(ShareStateRecord::Head(Some(ShareHead { sequence, progress, ..head })));
                 }
@@ -52,21 +51,4 @@ impl GroupCoordinatorShard {
             }
         }
     }
-}
-
-/// The records for changed pages. A new page takes the slot of one that has just gone, if there is one.
-fn page_records(stored: &StoredPartition, changed: &[(i64, Bytes)]) -> Vec<ShareStateRecord> {
-    let gone = changed.iter().filter(|(_, bytes)| bytes.is_empty());
-    let mut vacated: Vec<i32> = gone.filter_map(|(number, _)| Some(stored.page(*number)?.0)).collect();
-    let (mut free, mut records) = (stored.free_slots(), Vec::new());
-    for (number, bytes) in changed.iter().filter(|(_, bytes)| !bytes.is_empty()) {
-        let slot = match stored.page(*number) {
-            Some((_, old)) if old == bytes => continue,
-            Some((slot, _)) => slot,
-            None => vacated.pop().or_else(|| free.next()).expect("there are more slots than pages"),
-        };
-        records.push(ShareStateRecord::Page(slot, Some((*number, bytes.clone()))));
-    }
-    records.extend(vacated.into_iter().map(|slot| ShareStateRecord::Page(slot, None)));
-    records
 }

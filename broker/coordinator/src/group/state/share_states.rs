@@ -11,7 +11,7 @@ use weir_protocol::ids::Offset;
 
 use crate::group::ids::GroupId;
 use crate::group::record::{CoordinatorRecord, ShareHead, ShareStateRecord, TopicIdPartition};
-use crate::share::Progress;
+use crate::share::{Progress, State};
 
 /// The states of all share partitions of a shard.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -41,6 +41,23 @@ impl StoredPartition {
 
     pub(in crate::group) fn free_slots(&self) -> impl Iterator<Item = i32> {
         (0..).filter(|slot| !self.slots.contains_key(slot))
+    }
+
+    /// The records for changed pages. A new page takes the slot of one that has just gone, if there is one.
+    pub(in crate::group) fn page_records(&self, changed: &[(i64, Bytes)]) -> Vec<ShareStateRecord> {
+        let gone = changed.iter().filter(|(_, bytes)| bytes.is_empty());
+        let mut vacated: Vec<i32> = gone.filter_map(|(number, _)| Some(self.page(*number)?.0)).collect();
+        let (mut free, mut records) = (self.free_slots(), Vec::new());
+        for (number, bytes) in changed.iter().filter(|(_, bytes)| !bytes.is_empty()) {
+            let slot = match self.page(*number) {
+                Some((_, old)) if old == bytes => continue,
+                Some((slot, _)) => slot,
+                None => vacated.pop().or_else(|| free.next()).expect("there are more slots than pages"),
+            };
+            records.push(ShareStateRecord::Page(slot, Some((*number, bytes.clone()))));
+        }
+        records.extend(vacated.into_iter().map(|slot| ShareStateRecord::Page(slot, None)));
+        records
     }
 
     fn page_tombstones(&self) -> impl Iterator<Item = ShareStateRecord> {
@@ -122,6 +139,27 @@ impl ShareStates {
         let head = ShareStateRecord::Head(Some(ShareHead { sequence, ..ShareHead::at(offset.max(Offset::NONE)) }));
         let pages = stored.into_iter().flat_map(StoredPartition::page_tombstones);
         [head].into_iter().chain(pages).map(|record| record_of(group, partition, record)).collect()
+    }
+
+    /// The records that replace a state by one that a link has copied, and fence the owner. The head comes last, as in a
+    /// leader's write.
+    pub(in crate::group) fn copy(
+        &self,
+        group: &GroupId,
+        partition: TopicIdPartition,
+        state: &State,
+    ) -> Vec<CoordinatorRecord> {
+        let absent = StoredPartition::default();
+        let stored = self.get(group, partition).map_or(&absent, |(_, stored)| stored);
+        let mut pages: BTreeMap<_, _> = stored.pages().map(|(number, _)| (number, Bytes::new())).collect();
+        pages.extend(state.pages.iter().cloned());
+        let mut records = stored.page_records(&Vec::from_iter(pages));
+        if records.is_empty() && stored.head.is_some_and(|head| head.is_copied() && head.progress == state.progress) {
+            return Vec::new();
+        }
+        let sequence = stored.head.map(|head| head.next_base()).unwrap_or_default();
+        records.push(ShareStateRecord::Head(Some(ShareHead::copied(state.progress, sequence))));
+        records.into_iter().map(|record| record_of(group, partition, record)).collect()
     }
 
     /// The records that remove a group's state in the topics that are `chosen`.

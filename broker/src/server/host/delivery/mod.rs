@@ -14,11 +14,12 @@ use std::sync::{Arc, OnceLock, Weak};
 use futures_util::future::BoxFuture;
 use weir_client::ClientConfig;
 use weir_client::host::{
-    Caller, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DeliveryHost, DeliveryService, DeliverySettings, Hold, Identity,
-    Owner,
+    Caller, CopyStage, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DeliveryHost, DeliveryService, DeliverySettings, Hold,
+    Identity, Owner,
 };
 use weir_client::http::Proxies;
 use weir_controller::image::StepBack;
+use weir_controller::record::LinkStage;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, TopicId};
 
@@ -116,6 +117,13 @@ impl DeliveryHost for DeliveryNode {
 
     fn is_restored_from(&self, topic: TopicId, former: TopicId) -> bool {
         self.host.node.image().bucket().origin(topic).is_some_and(|origin| origin.ancestors.contains(&former))
+    }
+
+    fn copy_stage(&self, topic: TopicId) -> Option<CopyStage> {
+        Some(match &self.host.node.image().links().of_topic(topic)?.stage {
+            LinkStage::Copying | LinkStage::Sealing => CopyStage::Copying,
+            LinkStage::Promoted { ends } => CopyStage::Promoted(ends.iter().map(|end| end.get()).collect()),
+        })
     }
 
     fn default_folder(&self) -> Option<PathBuf> {

@@ -5,11 +5,13 @@
 //! | `define` | `create` and `alter`, and the options of both |
 //! | `promote` | `promote`, with its wait |
 //! | `resync` | `resync`, and the records that it drops |
+//! | `rewind` | `rewind`, which ends a failover drill |
 //! | `shown` | links as text |
 
 mod define;
 mod promote;
 mod resync;
+mod rewind;
 mod shown;
 
 use clap::{Args, Subcommand};
@@ -42,7 +44,8 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// Start to copy the topics, group offsets, ACLs, quotas and schemas of another cluster.
+    /// Start to copy the topics, group offsets, ACLs, quotas and schemas of another cluster, and from Weir its users, queues and
+    /// deliveries too.
     Create(define::Create),
     /// List the links with their state and lag.
     #[command(aliases = ["ls", "get"], after_help = examples!["weir link list"])]
@@ -69,6 +72,9 @@ enum Action {
     /// Resume stopped partitions: drop the records that the source lacks, and skip those that it has deleted.
     #[command(after_help = examples!["weir link resync old orders --dry-run", "weir link resync old orders"])]
     Resync(resync::Arguments),
+    /// End a failover drill: drop what was written here since the promotion, and follow the source again.
+    #[command(after_help = examples!["weir link rewind west --dry-run", "weir link rewind west --yes"])]
+    Rewind(rewind::Arguments),
     /// Delete a link. Its promoted topics stay.
     #[command(alias = "rm", after_help = examples!["weir link delete old"])]
     Delete {
@@ -115,6 +121,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
             }
         }
         Action::Resync(arguments) => resync::run(&cluster.connect().await?, arguments, format).await,
+        Action::Rewind(arguments) => rewind::run(&cluster.connect().await?, arguments, format).await,
         Action::Delete { link: Named { name }, with_topics, if_exists, confirmation } => {
             let topics = if with_topics { ", and its topics here that are not promoted" } else { "" };
             confirmation.ask(&format!("delete link {name}{topics}?"))?;

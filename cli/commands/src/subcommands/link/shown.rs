@@ -125,10 +125,18 @@ fn transactions(title: &str, open: &OpenTransactions) -> String {
 }
 
 fn contents(link: &LinkDescription) -> String {
-    let counts = [(link.topics.len(), "topic"), (link.groups, "group"), (link.acls, "ACL"), (link.quotas, "quota")];
+    let topics = counted(link.topics.len(), "topic");
     // A promoted link no longer counts the others.
-    let shown = if link.state == LinkState::Promoted { 1 } else { counts.len() };
-    counts.map(|(count, thing)| counted(count, thing))[..shown].join(", ")
+    if link.state == LinkState::Promoted {
+        return topics;
+    }
+    let mut counts =
+        vec![topics, counted(link.groups, "group"), counted(link.acls, "ACL"), counted(link.quotas, "quota")];
+    counts.extend((link.users > 0).then(|| counted(link.users, "user")));
+    counts.extend((link.queues > 0).then(|| counted(link.queues, "queue")));
+    let deliveries = if link.deliveries == 1 { "delivery" } else { "deliveries" };
+    counts.extend((link.deliveries > 0).then(|| format!("{} paused {deliveries}", link.deliveries)));
+    counts.join(", ")
 }
 
 fn topics(link: &LinkDescription) -> String {

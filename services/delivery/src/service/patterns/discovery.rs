@@ -20,7 +20,7 @@ use crate::service::attempts::contain;
 use crate::service::board::Board;
 use crate::service::commands::{Session, invalid, overtaken};
 use crate::service::define::{insert, writers};
-use crate::service::{identity, topic};
+use crate::service::{identity, standby, topic};
 use crate::settings::{Settings, Start};
 use crate::source::ends_with_letters;
 
@@ -74,6 +74,8 @@ impl Discovery<'_> {
         self.attempts.retain(|_, at| at.elapsed() < ATTEMPT_MEMORY);
         let mut patterns = Pattern::all(&self.node.state)?;
         patterns.retain(|pattern| !pattern.is_deleted && !pattern.is_held(now_ms()));
+        // The children of a copy come from its source.
+        patterns.retain(|pattern| standby::is_copy(&self.node.state, &pattern.definition) == Ok(false));
         let definitions = Definition::all(&self.node.state)?;
         let topics = eligible_topics(self.node, &definitions).await?;
         for pattern in &patterns {

@@ -64,6 +64,21 @@ impl Pattern {
         Ok(state.scan(PATTERNS)?.into_iter().map(|(_, pattern)| pattern).collect())
     }
 
+    /// The definitions of all patterns, within an update.
+    pub(in crate::service) fn definitions(transaction: &Transaction<'_>) -> Result<Vec<Definition>, Halt> {
+        Ok(transaction.scan::<Self>(PATTERNS)?.into_iter().map(|(_, pattern)| pattern.definition).collect())
+    }
+
+    /// Its definition, unless its deletion has begun.
+    pub(in crate::service) fn living_definition(&self) -> Option<&Definition> {
+        Some(&self.definition).filter(|_| !self.is_deleted)
+    }
+
+    /// The pattern of another cluster, with the same children.
+    pub(in crate::service) fn with_definition(&self, definition: Definition) -> Self {
+        Self { children: self.children.clone(), guarded: self.guarded.clone(), ..Self::new(definition) }
+    }
+
     /// The stored pattern, unless a command has changed it since this one was read.
     pub(super) fn reread(&self, transaction: &Transaction<'_>) -> Result<Self, Refused> {
         let stored = transaction.get::<Self>(&Self::key_of(&self.definition.name))?;
@@ -87,7 +102,7 @@ impl Pattern {
         self.children.get(&definition.topic) == Some(&definition.id)
     }
 
-    pub(super) fn children_among<'a>(&self, definitions: &'a [Definition]) -> Vec<&'a Definition> {
+    pub(in crate::service) fn children_among<'a>(&self, definitions: &'a [Definition]) -> Vec<&'a Definition> {
         definitions.iter().filter(|definition| self.has_child(definition)).collect()
     }
 

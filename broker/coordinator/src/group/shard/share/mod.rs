@@ -1,5 +1,6 @@
 //! The operations on share groups (KIP-932), over those of `epochs`. `share_state` serves the partitions' leaders.
 
+mod copied;
 mod describe;
 mod heartbeat;
 mod offsets;

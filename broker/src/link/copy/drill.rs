@@ -1,0 +1,129 @@
+//! Drops the records that clients wrote to a copy during a failover drill, once an operator has rewound its link.
+//!
+//! The metadata tell where the copy had ended, and the first leader epoch of the drill. So any leader finds those records
+//! again, and finishes the work of an earlier one.
+
+use std::sync::Arc;
+
+use weir_controller::record::Drill;
+use weir_protocol::clock::now_ms;
+use weir_protocol::ids::{LeaderEpoch, Offset};
+
+use super::Halt;
+use super::cursor::Cursor;
+use super::decide::{CopyPosition, SourceLog};
+use crate::durability::tiering::{Kept, Tiering, WholeLog};
+
+/// A copy after a drill.
+#[derive(Clone, Copy, Debug)]
+struct Facts {
+    position: CopyPosition,
+    /// The end of the copied records at the promotion.
+    copied_end: Offset,
+    first_epoch: LeaderEpoch,
+    source_start: Offset,
+    /// Whether compaction, here or at the source, has removed records that a truncated copy would need.
+    is_compacted: bool,
+    /// Whether the pointer has gone back, and the empty disk has not.
+    is_half_cut: bool,
+}
+
+impl Cursor {
+    /// Drops the records of a drill, if the copy has some. Returns whether it has changed the copy, which then waits for its
+    /// next leader epoch.
+    pub(super) async fn drop_drill(
+        &self,
+        position: CopyPosition,
+        source: SourceLog,
+        tiering: Option<&Arc<Tiering>>,
+    ) -> Result<bool, Halt> {
+        let partition = &self.copy.partition;
+        let config = partition.topic().config.load_full();
+        let drill = config.link.as_ref().and_then(|link| link.drill.as_ref());
+        // A source that has reached the drill's epochs may have written the records itself.
+        let Some(drill) = drill.filter(|drill| self.source_epoch < drill.first_epoch) else { return Ok(false) };
+        let Drill { first_epoch, .. } = *drill;
+        let copied_end = drill.end_of(partition.index());
+        let has_missed_tombstones = || {
+            let began_ms = partition.record_time_ms(copied_end);
+            began_ms.is_some_and(|ms| now_ms().saturating_sub(ms) > config.log.delete_retention_ms)
+        };
+        let facts = Facts {
+            position,
+            copied_end,
+            first_epoch,
+            source_start: source.start,
+            is_compacted: partition.has_compacted_from(copied_end)
+                || config.log.cleanup.compact && has_missed_tombstones(),
+            is_half_cut: partition.gap().is_some_and(|gap| gap.end == position.end),
+        };
+        let Some(kept) = kept(facts) else { return Ok(false) };
+        let (Kept::Before(at) | Kept::Nothing(at)) = kept;
+        let leader_epoch = self.copy.leader_epoch;
+        match tiering.filter(|_| partition.is_tiered()) {
+            Some(tiering) => tiering.cut_back(partition, leader_epoch, kept, source.start).await?,
+            None if WholeLog::new(partition, None).final_end() > at => {
+                return Err(Halt::Here("the restore of this cluster ends with its next backups".to_owned()));
+            }
+            None if kept == Kept::Before(at) => partition.cut_copy(leader_epoch, at)?,
+            None => partition.restart_copy(leader_epoch, at)?,
+        }
+        tracing::warn!(partition = %partition.topic_partition(), end = %position.end, ?kept, "the records of a drill are dropped");
+        if kept == Kept::Nothing(at) {
+            self.copy.note_started_over(self.source_epoch, at);
+        }
+        self.copy.note_cut();
+        Ok(true)
+    }
+}
+
+/// What is left of the copy; `None` if it stays as it is. Pure.
+fn kept(facts: Facts) -> Option<Kept> {
+    let Facts { position, copied_end, source_start, .. } = facts;
+    if position.is_empty() {
+        // Retention or a trim here has taken all records, the drill's too.
+        return (position.start > copied_end.max(source_start)).then_some(Kept::Nothing(source_start));
+    }
+    if position.epoch < facts.first_epoch {
+        return facts.is_half_cut.then_some(Kept::Before(copied_end));
+    }
+    // A source that has none of the copied records any more cannot give them again.
+    let starts_over = position.start >= copied_end || facts.is_compacted && source_start < copied_end;
+    Some(if starts_over { Kept::Nothing(source_start) } else { Kept::Before(copied_end) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The copy had ended at 50, and the source starts at 5.
+    fn facts(start: i64, end: i64, epoch: i32) -> Facts {
+        Facts {
+            position: CopyPosition { start: Offset(start), end: Offset(end), epoch: LeaderEpoch(epoch) },
+            copied_end: Offset(50),
+            first_epoch: LeaderEpoch(1_000),
+            source_start: Offset(5),
+            is_compacted: false,
+            is_half_cut: false,
+        }
+    }
+
+    #[test]
+    fn only_records_with_the_epochs_of_the_drill_are_dropped() {
+        assert_eq!(kept(facts(5, 60, 1_002)), Some(Kept::Before(Offset(50))));
+        assert_eq!([facts(5, 50, 3), facts(5, 90, 4), facts(5, 5, -1)].map(kept), [None; 3]);
+        assert_eq!(kept(Facts { source_start: Offset(70), ..facts(70, 70, -1) }), None, "it follows a trim");
+    }
+
+    #[test]
+    fn a_copy_starts_over_if_the_drill_has_cost_it_older_records() {
+        let compacted = Facts { is_compacted: true, ..facts(5, 60, 1_000) };
+        assert_eq!([compacted, facts(55, 60, 1_000), facts(60, 60, -1)].map(kept), [Some(Kept::Nothing(Offset(5))); 3]);
+        assert_eq!(kept(Facts { source_start: Offset(50), ..compacted }), Some(Kept::Before(Offset(50))));
+    }
+
+    #[test]
+    fn a_disk_follows_a_pointer_that_an_earlier_leader_has_moved_back() {
+        assert_eq!(kept(Facts { is_half_cut: true, ..facts(5, 60, 3) }), Some(Kept::Before(Offset(50))));
+    }
+}

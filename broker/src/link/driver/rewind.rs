@@ -1,0 +1,229 @@
+//! The end of a failover drill: names what was written here since the promotion, and has the link follow its source again.
+//!
+//! The controller makes the topics copies again in one step. Their leaders then drop the drill's records (`copy/drill.rs`),
+//! and the rounds bring back the source's settings, offsets and rights.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use weir_client::{Admin, Client, ClientError, CommittedOffsets, Isolation, OffsetSpec};
+use weir_controller::decide::{DrillAccess, LinkChange, Rewind};
+use weir_controller::image::{MetadataImage, Topic};
+use weir_controller::record::{Link, LinkStage, TopicLink};
+use weir_private::Refused;
+use weir_private::links::{DrillLosses, Remark};
+use weir_protocol::clock::now_ms;
+use weir_protocol::ids::{Offset, TopicPartition};
+
+use super::describe::quoted;
+use super::standby::{Linked, SourceDeliveries};
+use super::view::View;
+use super::{Driver, groups, promote};
+use crate::link::{LinkName, refused, steps};
+
+/// The time for a new look at the source.
+const LOOK_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The end of the copied records in each partition.
+type Ends = BTreeMap<TopicPartition, Offset>;
+
+/// The groups that have read the drill's topics here.
+#[derive(Default)]
+struct Readers {
+    names: Vec<String>,
+    /// The new starts of the share groups among them.
+    queues: Vec<(String, CommittedOffsets)>,
+}
+
+impl Driver {
+    /// Names the losses of a rewind of these topics, or of the whole link. Rewinds it if they are the `accepted` ones.
+    pub(in crate::link) async fn rewind(
+        &self,
+        topics: &[String],
+        accepted: Option<DrillLosses>,
+    ) -> Result<DrillLosses, Refused> {
+        let is_current = self.look_again(LOOK_PATIENCE).await;
+        let _promoting = self.promoting.lock().await;
+        let (image, view) = (self.links.image(), self.view());
+        let (_, link) = LinkName::of(&image, &self.name.name)?;
+        check(&self.name.name, &link, topics, &view, is_current)?;
+        let mut losses = DrillLosses::default();
+        let mut chosen = Vec::new();
+        let mut ends = Ends::new();
+        for topic in promote::chosen_topics(&image, &self.name, &link, topics)? {
+            let Some(origin) = image.links().of_topic(topic.id) else { continue };
+            match obstacle(&self.name.name, &topic, origin, &view)? {
+                Some(remark) => losses.staying.push(remark),
+                None => {
+                    let LinkStage::Promoted { ends: copied } = &origin.stage else { continue };
+                    let end_of = |index: i32| copied.get(index as usize).copied().unwrap_or(Offset(0));
+                    ends.extend(
+                        topic
+                            .partitions()
+                            .map(|(index, _)| (TopicPartition::new(topic.name.clone(), index), end_of(index.get()))),
+                    );
+                    losses.topics.push(topic.name.to_string());
+                    chosen.push((origin.source_topic_id, topic.id));
+                }
+            }
+        }
+        let here = self.links.own_client();
+        losses.records = records_after(&here, &ends).await.map_err(unread)?;
+        let readers = readers(&here, &ends).await?;
+        losses.groups = readers.names;
+        let users = topics.is_empty().then(|| self.name_access(&image, &link, &mut losses));
+        match accepted {
+            None => return Ok(losses),
+            Some(accepted) if accepted.is_same_loss(&losses) => {}
+            Some(_) => return Err(refused("clients have changed what would be dropped: stop them, and try again")),
+        }
+
+        let source = self.links.source_of(&self.name, &link).map_err(refused)?;
+        let linked = Linked { links: &self.links, name: &self.name, link: &link, source: &source, here: &here };
+        let metadata = source.metadata(None).await.map_err(refused)?;
+        SourceDeliveries::read(linked, &metadata).await.give_way(linked, &chosen).await?;
+        let rewind = Rewind { topics: chosen.iter().map(|(_, id)| *id).collect(), now_ms: now_ms(), users };
+        self.links.change(&self.name, LinkChange::Rewind(rewind)).await?;
+        tracing::info!(link = %self.name.name, topics = chosen.len(), "a link follows its source again after a drill");
+        steps::spread_metadata(&self.links, &self.name).await;
+        if let Err(error) = move_back(&here, &self.links.image(), &ends, &readers.queues).await {
+            let reason = format!("their offsets were not moved back ({error})");
+            losses.staying.push(Remark::new(
+                "groups that only this cluster has",
+                reason,
+                "`weir group reset` moves them",
+            ));
+        }
+        self.hurry_to_read_all();
+        Ok(losses)
+    }
+
+    /// Names the rights that go. Returns the users among them.
+    fn name_access(&self, image: &MetadataImage, link: &Link, losses: &mut DrillLosses) -> Vec<Arc<str>> {
+        let DrillAccess { acls, mut users, quotas } = DrillAccess::of(image, link);
+        let authoriser = self.links.parts.node.security.authoriser.as_ref();
+        users.retain(|user| authoriser.is_none_or(|it| !it.has_super_user(user)));
+        losses.access.extend(acls.iter().map(|stored| format!("ACL {}", stored.acl)));
+        losses.access.extend(users.iter().map(|user| format!("the password of user {user}")));
+        losses.access.extend(quotas.iter().map(|quota| format!("quota {} of {}", quota.key, quota.entity)));
+        if !link.copies_access() && link.own_at_promotion.is_none() {
+            losses.staying.push(Remark::new(
+                "ACLs, users and quotas of the drill",
+                "the promotion has not noted which ones this cluster had before",
+                "delete them by hand",
+            ));
+        }
+        users
+    }
+}
+
+/// Refuses a rewind that could drop the only copy of records, or that has nothing to do.
+fn check(name: &str, link: &Link, topics: &[String], view: &View, is_current: bool) -> Result<(), Refused> {
+    if link.settings.paused {
+        return Err(refused(format!("the link is paused: run `weir link resume {name}` first")));
+    }
+    if link.is_promoted && !topics.is_empty() {
+        return Err(refused("the link was promoted as a whole, and is rewound as a whole: name no topic"));
+    }
+    match &view.unreached {
+        Some(cause) => Err(refused(format!("the source does not answer the link ({cause}), so it cannot be followed"))),
+        None if !is_current => Err(refused("the source is slow to answer: try again")),
+        None => Ok(()),
+    }
+}
+
+/// The reason why a promoted topic cannot follow the source again.
+fn obstacle(link: &str, topic: &Topic, origin: &TopicLink, view: &View) -> Result<Option<Remark>, Refused> {
+    let name = &topic.name;
+    let ends = match &origin.stage {
+        LinkStage::Copying => return Ok(None),
+        LinkStage::Sealing => return Err(refused(format!("the promotion of {name} has not ended: try again"))),
+        LinkStage::Promoted { ends } => ends,
+    };
+    let anew = format!(
+        "`weir topic delete {name}` deletes all its records here, and `weir link resync {link} {name}` then copies it again"
+    );
+    let stays = |reason: &str, next: &str| Ok(Some(Remark::new(format!("topic {name}"), reason, next)));
+    let Some(theirs) = view.topics.get(name) else {
+        return stays("the source has deleted it, or copies it from this cluster", "none: it stays promoted");
+    };
+    if !theirs.is_current {
+        return Err(refused(format!("the source does not report the end offsets of {name}: try again")));
+    }
+    if topic.partition_count() > theirs.partitions.len() {
+        return stays("it has more partitions here than at the source, so it stays promoted", &anew);
+    }
+    if ends.iter().zip(theirs.partitions.iter().flatten()).any(|(copied, theirs)| theirs.end < *copied) {
+        return stays(
+            "the source has lost records that were copied, so it stays promoted",
+            &format!("save them; {anew}"),
+        );
+    }
+    Ok(None)
+}
+
+/// The first and the last offset that each partition has got since the promotion.
+async fn records_after(here: &Client, ends: &Ends) -> Result<BTreeMap<String, (i64, i64)>, ClientError> {
+    let asked = Vec::from_iter(ends.keys().map(|partition| (partition.clone(), OffsetSpec::Latest)));
+    let mut records = BTreeMap::new();
+    for (partition, found) in here.list_offsets(&asked, Isolation::ReadUncommitted).await? {
+        let range = ends.get(&partition).map(|end| end.get()).zip(found.offset).filter(|(first, end)| first < end);
+        records.extend(range.map(|(first, end)| (partition.to_string(), (first, end - 1))));
+    }
+    Ok(records)
+}
+
+/// Fails if one of them still has members, which would go on beyond the dropped records.
+async fn readers(here: &Client, ends: &Ends) -> Result<Readers, Refused> {
+    let admin = Admin::new(here.clone());
+    let listed = admin.list_groups().await.map_err(unread)?;
+    let names = |is_share: bool| {
+        let chosen = listed.iter().filter(|(_, group)| (group.group_type.as_deref() == Some("share")) == is_share);
+        Vec::from_iter(chosen.map(|(name, _)| name.as_str()).filter(|name| !name.starts_with("__")))
+    };
+    let mut readers = Readers::default();
+    for (name, offsets) in admin.whole_offsets(&names(false)).await {
+        if offsets.map_err(unread)?.keys().any(|partition| ends.contains_key(partition)) {
+            readers.names.push(name);
+        }
+    }
+    for (name, offsets) in admin.share_offsets(&names(true)).await {
+        let starts = offsets.map_err(unread)?.into_iter().filter_map(|(partition, progress)| {
+            let start = progress.start_offset?.min(ends.get(&partition)?.get());
+            Some((partition, start))
+        });
+        let starts: CommittedOffsets = starts.collect();
+        if !starts.is_empty() {
+            readers.names.push(name.clone());
+            readers.queues.push((name, starts));
+        }
+    }
+    let has_members =
+        |name: &&String| listed.get(*name).and_then(|it| it.state.as_deref()).is_some_and(|it| it != "Empty");
+    match readers.names.iter().find(has_members) {
+        Some(name) => {
+            Err(refused(format!("group {} still reads these topics here: stop its members first", quoted(name))))
+        }
+        None => Ok(readers),
+    }
+}
+
+/// Moves groups back to the ends of the copies. The next round replaces the progress of those that the source has.
+async fn move_back(
+    here: &Client,
+    image: &MetadataImage,
+    ends: &Ends,
+    queues: &[(String, CommittedOffsets)],
+) -> Result<(), ClientError> {
+    groups::cut_back(here, image, ends).await?;
+    let admin = Admin::new(here.clone());
+    for (name, starts) in queues {
+        admin.alter_share_offsets(name, starts).await?;
+    }
+    Ok(())
+}
+
+fn unread(error: ClientError) -> Refused {
+    refused(format!("this cluster does not tell what the drill has written ({error}): see `weir health`"))
+}

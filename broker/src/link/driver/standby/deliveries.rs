@@ -1,0 +1,128 @@
+//! Brings the source's deliveries to this node's service, which stores them as paused copies (`delivery/service/standby`).
+
+use std::sync::Arc;
+
+use weir_client::Metadata;
+use weir_client::host::DELIVERIES_TOPIC;
+use weir_controller::image::MetadataImage;
+use weir_private::links::Remark;
+use weir_private::standby::{DeliveriesRequest, DeliveryImport, DeliveryOffer, ExportedDelivery};
+use weir_private::{Message, Refused};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::TopicId;
+use weir_protocol::link::Extra;
+
+use super::{Linked, Outcome, has_all_of};
+use crate::link::driver::view::View;
+use crate::link::refused;
+use crate::link::source::Source;
+
+const CREATE_LATER: &str = "`weir delivery create` after the promotion";
+
+/// The deliveries of the source.
+#[derive(Default)]
+pub(in crate::link::driver) struct SourceDeliveries {
+    /// `None` unless the source has told them.
+    exported: Option<Vec<ExportedDelivery>>,
+    outcome: Outcome,
+}
+
+impl SourceDeliveries {
+    pub(in crate::link::driver) async fn read(linked: Linked<'_>, metadata: &Metadata) -> Self {
+        if !linked.link.settings.copies(Extra::Deliveries) || !metadata.topics.contains_key(DELIVERIES_TOPIC) {
+            return Self::default();
+        }
+        match export(linked.source).await {
+            Ok(exported) => Self { exported: Some(exported), ..Self::default() },
+            Err(remark) => {
+                Self { exported: None, outcome: Outcome { left_behind: vec![remark], ..Outcome::default() } }
+            }
+        }
+    }
+
+    pub(super) fn preview(self, topics: &[Arc<str>]) -> Outcome {
+        let is_chosen = |it: &ExportedDelivery| {
+            it.body.is_some() && it.topic.as_ref().is_none_or(|(name, _)| topics.iter().any(|topic| **topic == **name))
+        };
+        let copied = self.exported.into_iter().flatten().filter(is_chosen).map(|it| it.name).collect();
+        Outcome { copied, ..self.outcome }
+    }
+
+    /// Pauses this cluster's runs of the source's deliveries, before `topics` follow the source and bring them its records.
+    /// Each topic is named by its id there and here.
+    pub(in crate::link::driver) async fn give_way(
+        &self,
+        linked: Linked<'_>,
+        topics: &[(TopicId, TopicId)],
+    ) -> Result<(), Refused> {
+        let offer = |delivery: &ExportedDelivery| {
+            let (_, id_there) = delivery.topic.as_ref()?;
+            let &(_, topic_id) = topics.iter().find(|(there, _)| there == id_there)?;
+            let (name, body) = (delivery.name.clone(), delivery.body.clone()?);
+            Some(DeliveryOffer { name, body, topic_id, is_promoted: false, has_outputs: false })
+        };
+        let offers = Vec::from_iter(self.exported.iter().flatten().filter_map(offer));
+        if offers.is_empty() { Ok(()) } else { import(linked, offers, None).await.map(drop) }
+    }
+
+    pub(super) async fn copy(self, linked: Linked<'_>, view: &View) -> Outcome {
+        let Self { exported, mut outcome } = self;
+        let Some(exported) = exported else { return outcome };
+        let image = linked.links.image();
+        let all_names = (!linked.link.is_promoted).then(|| exported.iter().map(|it| it.name.clone()).collect());
+        let offers = exported.into_iter().filter_map(|delivery| offer(linked, &image, view, delivery)).collect();
+        match import(linked, offers, all_names).await {
+            Ok((copied, left_behind)) => outcome = Outcome { copied, left_behind, failure: None },
+            Err(error) => {
+                let reason = format!("this cluster has not stored them: {error}");
+                outcome.leave("deliveries", reason, "remove that cause: the link retries by itself");
+            }
+        }
+        outcome
+    }
+}
+
+async fn export(source: &Source) -> Result<Vec<ExportedDelivery>, Remark> {
+    let left = |reason: String, next: &str| Remark::new("deliveries", reason, next);
+    let unread =
+        |cause: &dyn std::fmt::Display| left(format!("the source does not report them: {cause}"), CREATE_LATER);
+    let body = serde_json::to_vec(&DeliveriesRequest::Export).map_err(|error| unread(&error))?;
+    let asked = source.client.ask_private(DeliveriesRequest::API, DeliveriesRequest::VERSION, &body).await;
+    let (_, answer) = asked.map_err(|error| unread(&error))?;
+    let outcome = DeliveriesRequest::decode_response(&answer).map_err(|_| unread(&"its answer cannot be read"))?;
+    outcome.map_err(|error| match error.code {
+        ErrorCode::InvalidRequest => {
+            left("the source runs a release that does not export them".to_owned(), CREATE_LATER)
+        }
+        ErrorCode::ClusterAuthorizationFailed => left(
+            "the link's login lacks ClusterAction at the source".to_owned(),
+            &format!("allow it that on the cluster there, or {CREATE_LATER}"),
+        ),
+        _ => unread(&error),
+    })
+}
+
+/// `None` unless the link copies the delivery's topic.
+fn offer(linked: Linked<'_>, image: &MetadataImage, view: &View, delivery: ExportedDelivery) -> Option<DeliveryOffer> {
+    let ExportedDelivery { name, topic, outputs, body } = delivery;
+    let link = linked.link;
+    let (topic_id, is_promoted) = match topic {
+        None => (TopicId::nil(), linked.name.find(image)?.is_promoted),
+        Some((topic, id_there)) => {
+            let origin =
+                image.topic_link(&topic).filter(|it| it.link_id == link.id && it.source_topic_id == id_there)?;
+            (image.topic_id(&topic)?, origin.is_promoted())
+        }
+    };
+    let has_outputs = outputs.iter().all(|topic| has_all_of(image, link, view, topic));
+    Some(DeliveryOffer { name, body: body?, topic_id, is_promoted, has_outputs })
+}
+
+async fn import(
+    linked: Linked<'_>,
+    offers: Vec<DeliveryOffer>,
+    all_names: Option<Vec<String>>,
+) -> Result<(Vec<String>, Vec<Remark>), Refused> {
+    let deliveries = linked.links.parts.deliveries.get().ok_or_else(|| refused("the broker is still starting"))?;
+    deliveries.service.import(DeliveryImport { link: linked.name.name.to_string(), offers, all_names }).await
+}

@@ -1,0 +1,117 @@
+//! Copies the SCRAM credentials of a source. A user follows the source while it has the password that was last copied, or none.
+//!
+//! A user is copied whole or not at all, so that no user of this cluster gets a second password for another mechanism.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use weir_protocol::crc::crc32c;
+use weir_protocol::ordered::Ordered;
+use weir_protocol::sasl::{ScramCredential, ScramMechanism};
+
+use super::{Changes, put, refused};
+use crate::decide::security_version::check_security_version;
+use crate::decide::{ApiError, CredentialChange, scram_credentials};
+use crate::image::MetadataImage;
+use crate::record::{Link, MetadataRecord, UserScramCredentialRecord};
+
+/// The most users of a source.
+const MAX_USERS: usize = 10_000;
+
+/// The credentials of one user.
+pub(super) type Password<'a> = BTreeMap<ScramMechanism, &'a ScramCredential>;
+
+/// The `spared` users stay as they are, and no longer follow the source.
+pub(super) fn follow(
+    image: &MetadataImage,
+    name: &Arc<str>,
+    link: &Link,
+    credentials: &[UserScramCredentialRecord],
+    spared: &BTreeSet<Arc<str>>,
+) -> Result<Changes, ApiError> {
+    check_security_version(image)?;
+    let mut wanted = by_user(credentials);
+    if wanted.len() > MAX_USERS {
+        return Err(refused(format!("a link copies at most {MAX_USERS} users")));
+    }
+    for user in link.users.keys() {
+        wanted.entry(user).or_default();
+    }
+    let mut changes = Changes::default();
+    let mut users = BTreeMap::new();
+    for (user, wanted) in wanted.into_iter().filter(|(user, _)| !spared.contains(*user)) {
+        match check_follows(image, link, user, &wanted).and_then(|()| records_of(image, user, &wanted)) {
+            Ok(records) => {
+                changes.records.extend(records);
+                users.extend((!wanted.is_empty()).then(|| (user.clone(), fingerprint(&wanted))));
+            }
+            Err(_) if wanted.is_empty() => {}
+            Err(error) => changes.refused.push((user.to_string(), error)),
+        }
+    }
+    if link.users != users {
+        changes.records.push(put(name, Link { users, ..link.clone() }));
+    }
+    Ok(changes)
+}
+
+/// The users among a source's `credentials` that `link` leaves as they are, each with the reason.
+pub fn users_with_own_password(
+    image: &MetadataImage,
+    link: &Link,
+    credentials: &[UserScramCredentialRecord],
+) -> Vec<(String, ApiError)> {
+    let users = by_user(credentials).into_iter();
+    users
+        .filter_map(|(user, wanted)| Some((user.to_string(), check_follows(image, link, user, &wanted).err()?)))
+        .collect()
+}
+
+fn check_follows(image: &MetadataImage, link: &Link, user: &str, wanted: &Password<'_>) -> Result<(), ApiError> {
+    let here = password_of(image, user);
+    if here.is_empty() || here == *wanted || is_as_copied(image, link, user) {
+        return Ok(());
+    }
+    Err(refused("it has a password of its own here, which stays".to_owned()))
+}
+
+/// Whether a user has the password that `link` has last copied.
+pub(super) fn is_as_copied(image: &MetadataImage, link: &Link, user: &str) -> bool {
+    link.users.get(user) == Some(&fingerprint(&password_of(image, user)))
+}
+
+/// The records that give a user exactly these credentials.
+pub(super) fn records_of(
+    image: &MetadataImage,
+    user: &Arc<str>,
+    wanted: &Password<'_>,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    let here = password_of(image, user);
+    let changed = ScramMechanism::ALL.into_iter().filter(|mechanism| here.get(mechanism) != wanted.get(mechanism));
+    let records = changed.map(|mechanism| {
+        let credential = wanted.get(&mechanism).map(|it| ScramCredential::clone(it));
+        scram_credentials::record(
+            image,
+            &CredentialChange { user: user.clone(), mechanism: Some(mechanism), credential },
+        )
+    });
+    records.collect()
+}
+
+fn by_user(credentials: &[UserScramCredentialRecord]) -> BTreeMap<&Arc<str>, Password<'_>> {
+    let mut users = BTreeMap::<_, Password<'_>>::new();
+    for it in credentials {
+        users.entry(&it.name).or_default().insert(it.mechanism, &it.credential);
+    }
+    users
+}
+
+fn password_of<'a>(image: &'a MetadataImage, user: &str) -> Password<'a> {
+    let mechanisms = ScramMechanism::ALL.into_iter();
+    mechanisms.filter_map(|mechanism| Some((mechanism, &**image.accounts().credential(user, mechanism)?))).into_map()
+}
+
+/// Tells one password from the next by its random salts, which are no secret.
+fn fingerprint(password: &Password<'_>) -> u32 {
+    crc32c(&Vec::from_iter(password.values().flat_map(|credential| credential.salt.iter().copied())))
+}

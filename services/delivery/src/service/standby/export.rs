@@ -1,0 +1,66 @@
+//! The deliveries of a link's source. The answer holds nothing that the same right could not read in their topic.
+
+use weir_client::host::{DELIVERIES_TOPIC, Resource};
+use weir_private::Refused;
+use weir_private::standby::ExportedDelivery;
+use weir_protocol::acl::Operation;
+use weir_protocol::error_code::ErrorCode;
+
+use super::{BODY_VERSION, Body, is_copy};
+use crate::files;
+use crate::halt::Halt;
+use crate::job::{DEFINITIONS, Definition, Progress};
+use crate::service::commands::{Session, refused};
+use crate::service::patterns::Pattern;
+use crate::settings::Kind;
+use crate::state::Transaction;
+
+impl Session {
+    pub(in crate::service) async fn export(&self) -> Result<Vec<ExportedDelivery>, Refused> {
+        if !self.caller.authorise(Operation::Read, Resource::Topic(DELIVERIES_TOPIC)) {
+            let message = format!("{} needs ClusterAction to copy deliveries", self.caller.name());
+            return Err(refused(ErrorCode::ClusterAuthorizationFailed, message));
+        }
+        let state = &self.node.state;
+        state.catch_up().await?;
+        let mut bodies = state.read(bodies_of_deliveries)?;
+        bodies.extend(Pattern::all(state)?.into_iter().filter_map(|pattern| {
+            let definition = pattern.living_definition()?.clone();
+            Some(Body {
+                version: BODY_VERSION,
+                definition,
+                positions: None,
+                takes_any_subject: None,
+                pattern: Some(pattern),
+            })
+        }));
+        let mut exported = Vec::new();
+        for mut body in bodies {
+            body.takes_any_subject = body.definition.takes_any_subject(state)?;
+            let definition = &body.definition;
+            let outputs = definition.options.get(Kind::Topic.name()).into_iter().chain([&*definition.dead_letters]);
+            let json = || serde_json::to_string(&body).expect("the keys of its maps are texts or numbers");
+            exported.push(ExportedDelivery {
+                name: definition.name.clone(),
+                topic: body.pattern.is_none().then(|| (definition.topic.clone(), definition.topic_id)),
+                outputs: outputs.map(str::to_owned).collect(),
+                body: (!is_copy(state, definition)?).then(json),
+            });
+        }
+        Ok(exported)
+    }
+}
+
+fn bodies_of_deliveries(state: &Transaction<'_>) -> Result<Vec<Body>, Halt> {
+    let mut bodies = Vec::new();
+    for (_, definition) in state.scan::<Definition>(DEFINITIONS)? {
+        // Only this cluster would publish such files. Negative inputs belong to its redrives.
+        let positions = if files::has_unpublished(state, &definition)? {
+            None
+        } else {
+            Some(Progress::read(state, &definition)?.positions.split_off(&0))
+        };
+        bodies.push(Body { version: BODY_VERSION, definition, positions, takes_any_subject: None, pattern: None });
+    }
+    Ok(bodies)
+}

@@ -1,0 +1,71 @@
+//! The deliveries of a standby. A link copies them from its source, and they stay paused until a user resumes them.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `export` | at the source: definitions and progress, for the link |
+//! | `import` | at the standby: the copies, which follow the source |
+//! | `take_over` | the `resume` of a copy |
+//!
+//! # Invariants
+//!
+//! - A copy has the id of its original and a later round. So it continues a table in an outside catalog where that ends,
+//!   and its first commit stops the original.
+//! - A copy touches no target. It is not resumed before its topic is promoted, nor while the source is seen to run it.
+//! - Its start never passes a record that the target lacks. A resume says so if the target may get records again.
+//! - Secrets stay encrypted with the source's key.
+
+mod export;
+mod import;
+mod take_over;
+
+use serde::{Deserialize, Serialize};
+
+pub(super) use self::import::import;
+use super::patterns::Pattern;
+use crate::halt::Halt;
+use crate::job::Definition;
+use crate::position::Positions;
+use crate::settings::Options;
+use crate::state::State;
+
+const BODY_VERSION: u32 = 1;
+const COPY_KEY: &str = "copy";
+
+/// A delivery or a pattern on its way.
+#[derive(Serialize, Deserialize)]
+struct Body {
+    version: u32,
+    definition: Definition,
+    /// The ends of the records in the target; `None` in the middle of a commit.
+    positions: Option<Positions>,
+    takes_any_subject: Option<bool>,
+    pattern: Option<Pattern>,
+}
+
+/// Marks a delivery or a pattern as a copy, under `job/ID/copy`, until it is resumed.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+struct Copied {
+    link: String,
+    /// The source's options and sealed values. Those that were altered here stay until these change.
+    options: (Options, Options),
+    /// The source's round, and its start.
+    round: u32,
+    first: Positions,
+    /// The time at which the source was last seen to run it, or to pause it.
+    active_ms: i64,
+    /// Whether the source has paused it, and the copy has its last progress.
+    is_settled: bool,
+    /// Whether the source had paused it, or it had stopped there.
+    is_resting: bool,
+}
+
+impl Copied {
+    fn load(state: &State, definition: &Definition) -> Result<Option<Self>, Halt> {
+        state.get(&definition.key(COPY_KEY))
+    }
+}
+
+/// Whether a link has copied the delivery or pattern, and no user has resumed it here.
+pub(super) fn is_copy(state: &State, definition: &Definition) -> Result<bool, Halt> {
+    Ok(Copied::load(state, definition)?.is_some())
+}

@@ -1,0 +1,89 @@
+"""Queues on a standby: their settings, and each unfinished record."""
+
+import time
+
+from harness import unique
+from link import Link, send
+
+
+def queue_of(cluster, *options):
+    name = unique("queue")
+    cluster.weir("queue", "create", name, *options)
+    return name
+
+
+def add(cluster, queue, *jobs):
+    send(cluster.producer(), queue, [job if isinstance(job, dict) else job.encode() for job in jobs])
+
+
+def work(cluster, queue):
+    """Accepts the available records, and returns them."""
+    return cluster.weir("consume", "--queue", queue, "--exit-at-end").split()
+
+
+def settings_of(cluster, queue):
+    return {it["name"]: it["value"] for it in cluster.json("config", "get", "group", queue) if it["source"] == "group"}
+
+
+def test_only_the_unfinished_records_are_delivered_after_a_failover(weir, here):
+    queue = queue_of(weir, "--deliveries", 3, "--not-before-header", "due")
+    later = {"value": b"later", "partition": 0, "headers": {"due": str(int(time.time() * 1000) + 3_600_000)}}
+    add(weir, queue, "a", later, "b")
+    assert weir.weir("consume", "--queue", queue, "--max", 2).split() == ["a", "b"]
+    add(weir, queue, "c")
+    link = Link(weir, here, f"(dlq.)?{queue}").create()
+    link.until(queues=1)
+    assert settings_of(here, queue) == settings_of(weir, queue) != {}
+    weir.weir("config", "unset", "group", queue, "share.delivery.count.limit")
+    link.until(lambda _: settings_of(here, queue) == settings_of(weir, queue))
+    link.promote()
+    add(here, queue, "d")
+    assert here.weir("consume", "--queue", queue, "--max", 2).split() == ["c", "d"]
+    link.until()
+    assert "0 waiting, 0 held, 1 delayed" in here.weir("queue", "describe", queue)
+
+
+def test_progress_beyond_the_copy_skips_none_of_the_standbys_records(weir, here):
+    queue = queue_of(weir)
+    add(weir, queue, "a")
+    link = Link(weir, here, f"(dlq.)?{queue}").create()
+    link.has_copied(queue)
+    link.command("alter", "--throttle", "1KiB")
+    add(weir, queue, "x" * 500_000)
+    link.has_copied(queue)
+    add(weir, queue, "lost", "lost")
+    assert len(work(weir, queue)) == 4
+    link.until(lambda it: it["lag"] == 2, queues=1)
+    link.promote("--force")
+    add(here, queue, "b", "c", "d")
+    assert work(here, queue) == ["b", "c", "d"]
+
+
+def test_a_queue_that_has_run_here_keeps_its_progress(weir, here):
+    queue = queue_of(weir)
+    add(weir, queue, "a", "b")
+    link = Link(weir, here, f"(dlq.)?{queue}").create()
+    link.has_copied(queue)
+    link.until(queues=1)
+    assert work(here, queue) == ["a", "b"]
+    link.left_behind(f"share group {queue}", "has made progress here")
+    assert work(here, queue) == []
+
+
+def test_progress_follows_the_way_back_and_a_rewind(weir, here):
+    queue = queue_of(weir)
+    topics = f"(dlq.)?{queue}"
+    add(weir, queue, "a")
+    assert work(weir, queue) == ["a"]
+    add(weir, queue, "b")
+    link = Link(weir, here, topics).create()
+    link.promote()
+    add(here, queue, "test")
+    assert work(here, queue) == ["b", "test"]
+    assert link.json("rewind", "--yes")["groups"] == [queue]
+    add(weir, queue, "c")
+    link.promote()
+    assert work(here, queue) == ["b", "c"]
+    add(here, queue, "d")
+    Link(here, weir, topics).create("--reverse").promote()
+    assert work(weir, queue) == ["d"]

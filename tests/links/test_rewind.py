@@ -1,0 +1,151 @@
+"""The end of a failover drill: a promoted standby drops what was written since, and follows its source again."""
+
+import time
+from contextlib import closing
+
+import pytest
+import wire
+from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicPartition
+from harness import PATIENCE_S, eventually, metric, unique
+from link import (
+    Link,
+    commit,
+    filled,
+    health,
+    read,
+    send,
+    settings_of,
+    transaction,
+    wait_for_offset,
+    write,
+    write_error,
+)
+
+TIERED = {"remote.storage.enable": "true", "local.retention.ms": 1, "segment.bytes": 1 << 20}
+
+
+def copied_bytes(link):
+    return sum(metric(node, "link_bytes_total", link.name) for node in link.here.nodes.values())
+
+
+def test_a_rewind_names_and_drops_only_the_drill_again_and_again(source, here):
+    topic, group, tester = filled(source, 100), unique("group"), unique("tester")
+    values = read(source, topic)
+    commit(source, group, topic, 10)
+    link = Link(source, here, topic).create()
+    first = link.has_copied(topic).batches[0]
+    settings = settings_of(here, topic)
+    for _ in range(2):
+        link.promote()
+        before, end = copied_bytes(link), len(values)
+        write(here, topic, 2)
+        commit(here, group, topic, end + 2)
+        commit(here, tester, topic, end + 2)
+        here.weir("config", "set", "topic", topic, "max.message.bytes=2000")
+        values += write(source, topic, 5)
+        named = link.json("rewind", "--dry-run")
+        assert (named["records"], set(named["groups"])) == ({f"{topic}-0": [end, end + 1]}, {group, tester})
+        refusal = link.refusal("rewind")
+        assert f"offsets {end} to {end + 1}" in refusal and "--yes" in refusal
+        assert wire.offset(here, topic) == end + 2
+        link.command("rewind", "--yes")
+        link.has_copied(topic)
+        link.until(state="copying", problems=[])
+        assert read(here, topic) == values and copied_bytes(link) - before < len(first.data)
+        assert write_error(here, topic) == KafkaError.INVALID_REQUEST
+        wait_for_offset(here, group, topic, 10)
+        wait_for_offset(here, tester, topic, end)
+        eventually(lambda: settings_of(here, topic) == settings)
+    assert "hold" not in health(here)[1]
+
+
+def test_a_rewind_needs_its_source_and_keeps_a_topic_that_the_source_has_lost(new_cluster, here):
+    source = new_cluster()
+    kept, lost = filled(source), filled(source)
+    link = Link(source, here, kept, lost).create()
+    link.promote()
+    own = write(here, lost)
+    source.nodes[1].stop()
+    assert "source" in link.refusal("rewind", "--yes")
+    source.nodes[1].start()
+    source.weir("topic", "delete", lost, "--yes")
+    done = link.json("rewind", "--yes")
+    assert done["topics"] == [kept] and [it["subject"] for it in done["staying"]] == [f"topic {lost}"]
+    assert read(here, lost)[3:] == own
+
+
+def test_a_consumer_of_the_drill_goes_back_to_its_start(weir, here):
+    topic = filled(weir)
+    link = Link(weir, here, topic).create()
+    link.promote()
+    write(here, topic, 2)
+    with closing(here.consumer(unique("reader"), {"topic.metadata.refresh.interval.ms": 500})) as consumer:
+        consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+        assert [consumer.poll(PATIENCE_S).offset() for _ in range(5)] == list(range(5))
+        consumer.pause(consumer.assignment())
+        values = write(weir, topic, 4)
+        link.command("rewind", "--yes")
+        link.has_copied(topic)
+        consumer.resume(consumer.assignment())
+        got = []
+        while values[-1] not in got:
+            record = consumer.poll(PATIENCE_S)
+            assert record is not None
+            got += [] if record.error() else [record.value()]
+        assert got[-4:] == values
+
+
+def test_values_that_the_drill_has_compacted_away_return(weir, here):
+    def put(cluster, key, value, age_s=0):
+        send(cluster.producer(), topic, [{"key": key, "value": value, "partition": 0, "timestamp": int(time.time() - age_s) * 1000}])
+
+    topic = weir.topic(settings={"cleanup.policy": "compact", "segment.ms": 60_000, "min.cleanable.dirty.ratio": 0})
+    put(weir, "key", "real", age_s=600)
+    link = Link(weir, here, topic).create()
+    link.promote()
+    put(here, "key", "test", age_s=600)
+    # This record ends the active segment.
+    put(here, "last", "last")
+    eventually(lambda: read(here, topic) == [b"test", b"last"])
+    link.command("rewind", "--yes")
+    link.has_copied(topic)
+    assert read(here, topic) == [b"real"]
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_the_drill_leaves_the_bucket_and_older_records_are_not_copied_again(weir, new_cluster, tmp_path, nodes):
+    def wait_until_only_in_the_bucket():
+        def tiers():
+            return standby.json("topic", "describe", topic)[0]["partitions"][0]["tiers"]
+
+        eventually(lambda: tiers()["local_start_offset"] == wire.offset(standby, topic))
+
+    times = {"bucket.upload.interval.ms": 1000, "log.retention.check.interval.ms": 300}
+    standby = new_cluster(nodes=nodes, settings={"bucket.url": tmp_path, **times})
+    topic = filled(weir, 1000)
+    values = read(weir, topic)
+    link = Link(weir, standby, topic).create()
+    first = link.has_copied(topic).batches[0]
+    standby.weir("config", "set", "topic", topic, *(f"{key}={value}" for key, value in TIERED.items()))
+    wait_until_only_in_the_bucket()
+    # The promotion aborts this transaction, and the source commits it.
+    writer = transaction(weir, topic, [b"open"])
+    link.has_copied(topic)
+    link.promote("--force")
+    write(standby, topic, 5)
+    wait_until_only_in_the_bucket()
+    assert len(read(standby, topic)) == len(values) + 5
+    writer.commit_transaction(PATIENCE_S)
+    values += [b"open", *write(weir, topic, 10)]
+    before = copied_bytes(link)
+    link.command("rewind", "--yes")
+    eventually(lambda: read(standby, topic) == values)
+    link.until(state="copying", problems=[])
+    assert copied_bytes(link) - before < len(first.data)
+    wait_until_only_in_the_bucket()
+    assert read(standby, topic) == values
+    link.promote()
+    standby.nodes[standby.json("topic", "describe", topic)[0]["partitions"][0]["leader"]].stop()
+    if nodes == 1:
+        standby.nodes[1].start()
+    assert values + write(standby, topic) == read(standby, topic)

@@ -1,0 +1,103 @@
+"""Users with their passwords on a standby, and the rights that the end of a drill drops."""
+
+import json
+
+import pytest
+from harness import User, eventually, secret_file
+from link import Link, filled, login_file
+
+
+@pytest.fixture(scope="module")
+def locked(module_cluster):
+    return module_cluster(secured=True)
+
+
+@pytest.fixture(scope="module")
+def safe(module_cluster):
+    return module_cluster(secured=True)
+
+
+def logs_in(cluster, user):
+    return cluster.weir("topic", "list", user=user, check=False).returncode == 0
+
+
+def names(cluster):
+    return {user["name"] for user in cluster.json("user", "list")}
+
+
+def with_new_password(cluster, user):
+    changed = User(user.name, f"{user.password}-next")
+    cluster.weir("user", "password", user.name, "--new-password-file", secret_file(cluster, changed.password))
+    return changed
+
+
+def test_users_follow_the_source_until_the_promotion_and_local_ones_stay(locked, safe):
+    topic = filled(locked)
+    ann, gone, revoked = locked.user(f"--topic {topic} --operation read"), locked.user(), locked.user()
+    theirs = locked.user()
+    ours, local = safe.user(name=theirs.name), safe.user()
+    link = Link(locked, safe, topic)
+    assert link.json("create", *link.options(), "--dry-run")["users"] >= 3 and ann.name not in names(safe)
+    link.create()
+    eventually(lambda: safe.weir("consume", topic, "--from", "earliest", "--max", 1, user=ann))
+    link.left_behind(f"user {theirs.name}", "password of its own")
+    assert logs_in(safe, ours) and not logs_in(safe, theirs)
+    assert logs_in(safe, safe.admin) and not logs_in(safe, locked.admin)
+
+    old, ann = ann, with_new_password(locked, ann)
+    locked.weir("user", "delete", gone.name, theirs.name, "--yes")
+    link.until(lambda _: gone.name not in names(safe))
+    assert logs_in(safe, ann) and not logs_in(safe, old)
+    assert {ours.name, local.name} <= names(safe)
+
+    link.promote()
+    safe.weir("user", "delete", revoked.name, "--yes")
+    late = locked.user()
+    link.command("alter", "--exclude-topics", "nothing")
+    link.left_behind(f"user {late.name}", "since a promotion")
+    assert not {revoked.name, late.name} & names(safe)
+
+
+def test_passwords_need_cluster_action_and_a_standby_with_acls(locked, safe, here):
+    topic, ann = filled(locked), locked.user()
+    login = locked.user(f"--topic {topic} --operation read,describe-configs", "--cluster --operation describe,describe-configs")
+    link = Link(locked, safe, topic).create("--without", "users", login=login_file(locked, login))
+    assert ann.name not in json.dumps(link.until(users=0))
+    # Earlier releases cannot read a link with another kind in this list.
+    assert link.until()["settings"]["without"] == []
+    link.command("alter", "--without", "none")
+    link.left_behind(f"user {ann.name}", "lacks ClusterAction")
+    assert ann.name not in names(safe)
+    locked.allow(login, "--cluster --operation cluster-action")
+    link.until(lambda _: ann.name in names(safe))
+    Link(locked, here, topic).create().left_behind(f"user {ann.name}", "no authorizer")
+    assert ann.name not in names(here)
+
+
+def test_a_source_without_an_authorizer_exports_no_password(new_cluster, safe):
+    source = new_cluster()
+    ann = source.user()
+    Link(source, safe, filled(source)).create().left_behind(f"user {ann.name}", "any of its clients")
+    assert ann.name not in names(safe)
+
+
+def test_a_rewind_drops_the_rights_of_the_drill_and_brings_the_sources_back(locked, safe):
+    def rights():
+        return safe.json("acl", "list"), safe.json("quota", "list"), names(safe)
+
+    topic = filled(locked)
+    ann, bob = locked.user(f"--topic {topic} --operation read"), locked.user()
+    local = safe.user(f"--topic {topic} --operation describe")
+    link = Link(locked, safe, topic).create()
+    link.until(lambda _: bob.name in names(safe))
+    link.promote()
+    before = rights()
+    tester = safe.user(f"--topic {topic} --operation write")
+    with_new_password(safe, ann)
+    safe.weir("user", "delete", bob.name, "--yes")
+    safe.weir("quota", "set", "--for-user", tester.name, "producer_byte_rate=1MiB")
+    dropped = link.json("rewind", "--dry-run")["access"]
+    assert [sum(user.name in it for it in dropped) for user in (tester, ann, local)] == [3, 1, 0], dropped
+    link.command("rewind", "--yes")
+    link.until(lambda _: rights() == before, state="copying")
+    assert logs_in(safe, ann) and logs_in(safe, bob) and logs_in(safe, local)
