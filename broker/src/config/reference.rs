@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use weir_controller::autoscale::{FLEET, SHORT_OF_DISK};
+use weir_controller::autoscale::{FLEET, SHORT_OF_DISK, STARTING_ZONES};
 use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
 
 use super::broker_keys::{BROKER_KEYS, UNLISTED_KEYS};
@@ -71,7 +71,7 @@ fn page() -> String {
             writeln!(page, "| `{name}` | {} | {kind} | {} | {doc} |", default(&key.definition), synonyms.join(", "));
     }
     page.push_str(BROKERS);
-    let notes = [FLEET, HELD_FEATURES, REMOVED_VOTERS, SHORT_OF_DISK];
+    let notes = [FLEET, HELD_FEATURES, REMOVED_VOTERS, SHORT_OF_DISK, STARTING_ZONES];
     let unlisted = UNLISTED_KEYS.iter().filter(|definition| !notes.contains(&definition.name));
     for definition in BROKER_KEYS.iter().copied().chain(unlisted).filter(|definition| acts(definition)) {
         let Definition { name, kind, update, doc, .. } = definition;

@@ -130,8 +130,13 @@ impl Autoscaler {
         self.provisioning.follow(&census, &after);
         self.provisioning
             .note_whole(now_ms, weakness(&census, &reports).is_none() && census.replicas.moving.is_empty());
-        let note = NoteFleetRequest { before: census.fleet.clone(), after, short_of_disk: self.disks.short() };
-        if note.after != note.before || note.short_of_disk != noted_as_short(image) {
+        let starting_zones = staffing::starting_zones(&census, &after);
+        let note =
+            NoteFleetRequest { before: census.fleet.clone(), after, short_of_disk: self.disks.short(), starting_zones };
+        if note.after != note.before
+            || note.short_of_disk != noted_as_short(image)
+            || note.starting_zones != census.starting_zones
+        {
             let changes = staffing::changes(&census, &note.after, &target).into_iter();
             steps.decisions.extend(changes.map(|(change, reason)| Decision { time_ms: wall_ms, change, reason }));
             steps.requests.push(note.into());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use weir_protocol::ids::{BrokerId, Offset, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
-use super::{Fleet, Policy, Stage};
+use super::{Fleet, Policy, Stage, StartingZones};
 use crate::image::{BrokerRegistration, MetadataImage};
 
 /// The cluster at one moment.
@@ -15,6 +15,7 @@ pub(super) struct Census<'a> {
     pub(super) image: &'a MetadataImage,
     pub(super) policy: &'a Policy,
     pub(super) fleet: Fleet,
+    pub(super) starting_zones: StartingZones,
     pub(super) replicas: Arc<Replicas>,
     absences: Absences,
 }
@@ -56,7 +57,16 @@ impl LastCensus {
         let known = image.brokers().map(|broker| broker.id).chain(fleet.0.keys().chain(&policy.nodes).copied());
         let away = known.filter(|id| !image.is_active(*id));
         self.absences = away.map(|id| (id, self.absences.get(&id).copied().unwrap_or(now_ms))).into_map();
-        Census { now_ms, image, policy, fleet, replicas: self.replicas.clone(), absences: self.absences.clone() }
+        let starting_zones = StartingZones::of(image);
+        Census {
+            now_ms,
+            image,
+            policy,
+            fleet,
+            starting_zones,
+            replicas: self.replicas.clone(),
+            absences: self.absences.clone(),
+        }
     }
 }
 

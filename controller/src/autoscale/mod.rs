@@ -7,7 +7,7 @@
 //! |---|---|
 //! | `load`, `demand` | a broker's report; the sum of the reports, in brokers |
 //! | `policy`, `schedule` | the operator's settings |
-//! | [`Fleet`], in the image | the brokers that the cluster has added, and their stages: the only durable state |
+//! | [`Fleet`], [`StartingZones`], in the image | the added brokers, their stages, and their zones until they register: the durable state |
 //! | `census` | what the metadata say about brokers and replicas |
 //! | `target`, `surplus` | the number of brokers, and its reason; the time at which spare brokers go |
 //! | `staffing` | the next stage of each added broker, and its zone |
@@ -64,5 +64,5 @@ pub use replay::{Cluster as ReplayedCluster, Limited, MAX_TRACE_SECONDS, Replay,
 pub use schedule::{Schedule, ScheduleError};
 pub use status::{BrokerStatus, Decision, Status, Use};
 
-pub use crate::image::{FLEET, Fleet, SHORT_OF_DISK, Stage};
+pub use crate::image::{FLEET, Fleet, SHORT_OF_DISK, STARTING_ZONES, Stage, StartingZones};
 pub use crate::quota::Claims;

@@ -16,7 +16,7 @@ use weir_protocol::ordered::Ordered;
 use super::census::Census;
 use super::kept_disks::KeptDisks;
 use super::words::span;
-use super::{Fleet, Instance, Stage, staffing};
+use super::{Fleet, Instance, Stage};
 
 /// Pause before the first repetition of a call. Each further one waits twice as long.
 const FIRST_PAUSE_MS: i64 = 500;
@@ -111,8 +111,6 @@ pub(super) struct Provisioning {
     under_way: Option<UnderWay>,
     doubts: BTreeMap<BrokerId, Doubt>,
     attempts: BTreeMap<Errand, Attempts>,
-    /// The brokers that this controller has started, and that have not registered yet.
-    started: staffing::Zones,
     /// `None` before the first list, and while the provisioner gives none.
     listing: Option<Listing>,
     /// The time of the next list, unless the brokers change before.
@@ -153,7 +151,6 @@ impl Provisioning {
     pub(super) fn follow(&mut self, census: &Census<'_>, after: &Fleet) {
         let is_retired = |id: &BrokerId| census.fleet.stage(*id) == Some(Stage::Retired);
         self.doubts.retain(|id, _| is_retired(id));
-        self.started.retain(|id, _| census.fleet.stage(*id).is_some() && census.image.broker(*id).is_none());
         self.attempts.retain(|errand, _| !matches!(errand, Errand::Remove(id) if !is_retired(&id.0)));
         for id in after.in_stage(Stage::Retired) {
             let inherited_ms = if is_retired(&id) { census.now_ms + LATE_CALL_MS } else { 0 };
@@ -184,10 +181,8 @@ impl Provisioning {
                 ProvisionerCall::List
             }
             Errand::Start(id) => {
-                let planned = || staffing::zones_after(&self.started, census, &census.fleet).remove(&id).flatten();
-                let zone = census.image.broker(id).map_or_else(planned, |it| it.rack.clone());
-                self.started.insert(id, zone.clone());
-                ProvisionerCall::Start(id, zone)
+                let noted = || census.starting_zones.0.get(&id).cloned();
+                ProvisionerCall::Start(id, census.image.broker(id).map_or_else(noted, |it| it.rack.clone()))
             }
             Errand::Remove(id) => {
                 let instance = self.listing.as_ref()?.instances.get(&id.0)?.clone();

@@ -19,7 +19,7 @@ use super::provisioning::Provisioning;
 use super::spreading::Spreading;
 use super::target::Target;
 use super::words::span;
-use super::{Fleet, Stage};
+use super::{Fleet, Stage, StartingZones};
 
 /// The most brokers in a fleet. Further instances that a provisioner lists wait until some are removed.
 const MAX_MEMBERS: usize = 2_000;
@@ -181,12 +181,8 @@ fn next_to_leave(census: &Census<'_>, fleet: &Fleet) -> Option<BrokerId> {
 }
 
 /// The zone of each fixed and each serving broker. A broker that is not registered yet goes to the zone with the fewest.
+/// Once the metadata have noted that zone, the broker stays there, unless it is no choice any more.
 pub(super) fn zones(census: &Census<'_>, fleet: &Fleet) -> Zones {
-    zones_after(&Zones::new(), census, fleet)
-}
-
-/// The same, after some of those brokers were `started` in a zone. They stay there, unless it is no choice any more.
-pub(super) fn zones_after(started: &Zones, census: &Census<'_>, fleet: &Fleet) -> Zones {
     let fixed = census.fixed().filter(|it| fleet.stage(it.id).is_none());
     let mut zones = fixed.map(|broker| (broker.id, broker.rack.clone())).into_map();
     let mut choice = census.policy.zones.iter().cloned().into_set();
@@ -195,7 +191,7 @@ pub(super) fn zones_after(started: &Zones, census: &Census<'_>, fleet: &Fleet) -
     }
     let registered = fleet.in_stage(Stage::Serving).filter_map(|id| census.image.broker(id));
     zones.extend(registered.map(|broker| (broker.id, broker.rack.clone())));
-    let started_in = |id: &BrokerId| started.get(id)?.clone().filter(|zone| choice.contains(zone));
+    let started_in = |id: &BrokerId| census.starting_zones.0.get(id).cloned().filter(|zone| choice.contains(zone));
     let unregistered = || fleet.in_stage(Stage::Serving).filter(|id| census.image.broker(*id).is_none());
     zones.extend(unregistered().filter_map(|id| Some((id, Some(started_in(&id)?)))));
     for id in unregistered().filter(|id| started_in(id).is_none()) {
@@ -204,6 +200,14 @@ pub(super) fn zones_after(started: &Zones, census: &Census<'_>, fleet: &Fleet) -
         zones.insert(id, emptiest);
     }
     zones
+}
+
+/// The zones to note for the unregistered brokers of `fleet`. A leaving broker keeps its zone, because it may serve again.
+pub(super) fn starting_zones(census: &Census<'_>, fleet: &Fleet) -> StartingZones {
+    let planned = zones(census, fleet);
+    let zone = |id: &BrokerId| planned.get(id).cloned().unwrap_or_else(|| census.starting_zones.0.get(id).cloned());
+    let unregistered = fleet.0.keys().filter(|id| census.image.broker(**id).is_none());
+    StartingZones(unregistered.filter_map(|id| Some((*id, zone(id)?))).into_map())
 }
 
 /// The fewest brokers on which the replicas of a drained broker, or of a lost one that leaves, can be restored.

@@ -1,4 +1,5 @@
-//! NoteFleet: records the stages of the brokers that serverless mode has added, and the brokers that are short of disk.
+//! NoteFleet: records the stages of the brokers that serverless mode has added, the zones of those that are starting, and
+//! the brokers that are short of disk.
 //!
 //! This is the one place that lets a disk be released: it retires a broker only if no partition has a replica there, and
 //! placement gives none to a retired broker. Only the active controller itself makes this request.
@@ -11,7 +12,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 
 use super::{ApiError, Context, Decision, config_changes};
-use crate::image::{ConfigResource, FLEET, Fleet, MetadataImage, SHORT_OF_DISK, Stage};
+use crate::image::{ConfigResource, FLEET, Fleet, MetadataImage, SHORT_OF_DISK, STARTING_ZONES, Stage, StartingZones};
 
 /// Replaces the notes of serverless mode.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +23,9 @@ pub struct NoteFleetRequest {
     pub after: Fleet,
     /// The brokers that keep only as much of each topic as the topic demands.
     pub short_of_disk: BTreeSet<BrokerId>,
+    /// The zones in which the unregistered brokers of the new fleet are started.
+    #[serde(default)]
+    pub starting_zones: StartingZones,
 }
 
 /// An error if the metadata have changed since the request was made. Nothing is noted then.
@@ -37,7 +41,11 @@ pub(super) fn decide(
     }
     let short_of_disk: Vec<_> = request.short_of_disk.iter().map(ToString::to_string).collect();
     let cluster = ConfigResource::default_broker();
-    let notes = [(FLEET, request.after.to_string()), (SHORT_OF_DISK, short_of_disk.join(","))];
+    let notes = [
+        (FLEET, request.after.to_string()),
+        (SHORT_OF_DISK, short_of_disk.join(",")),
+        (STARTING_ZONES, request.starting_zones.to_string()),
+    ];
     let records = notes.into_iter().filter_map(|(key, text)| {
         let value = (!text.is_empty()).then(|| Arc::from(text));
         let is_news = image.configs(&cluster).and_then(|configs| configs.get(key)) != value.as_ref();

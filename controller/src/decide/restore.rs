@@ -23,7 +23,7 @@ use super::{
 };
 use crate::image::{
     BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, ConfigResource, DELETION_HOLD, DeletionHold, FLEET,
-    MetadataImage, SHORT_OF_DISK, Topic,
+    MetadataImage, SHORT_OF_DISK, STARTING_ZONES, Topic,
 };
 use crate::record::{
     BackupsRecord, BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord,
@@ -41,10 +41,11 @@ const PRODUCER_ID_MARGIN: i64 = 1 << 32;
 const MAX_STEP_RECORDS: usize = 20_000;
 
 /// Settings that describe the former cluster's nodes, disks and moves.
-pub(super) const LEFT_BEHIND: [&str; 9] = [
+pub(super) const LEFT_BEHIND: [&str; 10] = [
     DELETION_HOLD,
     FLEET,
     SHORT_OF_DISK,
+    STARTING_ZONES,
     REMOVED_VOTERS,
     "cordoned.log.dirs",
     "leader.replication.throttled.rate",

@@ -10,6 +10,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::BrokerId;
@@ -22,6 +23,9 @@ pub const FLEET: &str = "serverless.added.brokers";
 
 /// The config that lists the brokers that are short of disk.
 pub const SHORT_OF_DISK: &str = "serverless.brokers.short.of.disk";
+
+/// The config that holds the [`StartingZones`].
+pub const STARTING_ZONES: &str = "serverless.starting.zones";
 
 /// The stage of an added broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +77,31 @@ impl Fleet {
     /// The brokers in one stage, by id.
     pub fn in_stage(&self, stage: Stage) -> impl DoubleEndedIterator<Item = BrokerId> {
         self.0.iter().filter(move |(_, it)| **it == stage).map(|(id, _)| *id)
+    }
+}
+
+/// The zones of the added brokers that have not registered yet, such as `5000=eu-west-1a,5001=eu-west-1b`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StartingZones(pub BTreeMap<BrokerId, Arc<str>>);
+
+impl StartingZones {
+    /// The zones in the metadata.
+    pub fn of(image: &MetadataImage) -> Self {
+        let text = image.configs(&ConfigResource::default_broker()).and_then(|configs| configs.get(STARTING_ZONES));
+        let member = |entry: &str| {
+            let (id, zone) = entry.split_once('=')?;
+            Some((BrokerId(id.parse().ok()?), Arc::from(zone.replace("%2C", ",").replace("%25", "%"))))
+        };
+        Self(text.into_iter().flat_map(|text| text.split(',')).filter_map(member).into_map())
+    }
+}
+
+impl fmt::Display for StartingZones {
+    /// Writes the value of the config. A `broker.rack` may contain commas, which are percent-encoded.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let escaped = |zone: &str| zone.replace('%', "%25").replace(',', "%2C");
+        let members: Vec<_> = self.0.iter().map(|(id, zone)| format!("{id}={}", escaped(zone))).collect();
+        f.write_str(&members.join(","))
     }
 }
 

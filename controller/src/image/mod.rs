@@ -38,7 +38,7 @@ pub use client_quotas::{ClientQuotas, EntityQuotas};
 pub use configs::{ConfigResource, ResourceConfigs};
 pub use deletion_hold::{DELETION_HOLD, DeletionHold, StepBack};
 pub use delta::{MetadataDelta, PartitionDelta, TopicChange, TopicDelta};
-pub use fleet::{FLEET, Fleet, SHORT_OF_DISK, Stage};
+pub use fleet::{FLEET, Fleet, SHORT_OF_DISK, STARTING_ZONES, Stage, StartingZones};
 pub use links::{LINK_VERSION_FEATURE, Links};
 pub use partition::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, PartitionRegistration};
 pub use replay::ReplayError;

@@ -147,6 +147,11 @@ impl Rig {
         self.autoscaler.status().problems.join("\n")
     }
 
+    /// The zones in the status, by broker id.
+    pub(crate) fn shown_zones(&self) -> Vec<Option<Arc<str>>> {
+        self.autoscaler.status().brokers.iter().map(|broker| broker.zone.clone()).collect()
+    }
+
     pub(crate) fn fleet(&self) -> String {
         Fleet::of(&self.cluster.image).to_string()
     }

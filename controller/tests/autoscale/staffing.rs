@@ -1,6 +1,6 @@
 //! The stages and zones of added brokers.
 
-use weir_controller::autoscale::ProvisionerCall;
+use weir_controller::autoscale::{ProvisionerCall, StartingZones};
 use weir_controller::image::ConfigResource;
 use weir_protocol::ids::BrokerId;
 
@@ -46,17 +46,23 @@ fn new_brokers_go_to_the_emptiest_zones_and_the_fullest_zone_gives_one_up() {
 }
 
 #[test]
-fn a_broker_with_a_lower_id_does_not_take_the_zone_of_one_that_is_starting() {
+fn a_starting_broker_keeps_its_zone_beside_a_lower_id_and_under_a_new_controller() {
     let mut rig = Rig::of(&[(1, Some("a"))], &[&[1]]).with_fleet("5001=serving");
     (rig.policy.zones, rig.policy.floor, rig.boots) = (vec!["a".into(), "b".into(), "c".into()], 2, false);
     rig.run(5).policy.floor = 3;
     let start = |id, zone: &str| ProvisionerCall::Start(BrokerId(id), Some(zone.into()));
-    let starts: Vec<_> = rig.run(5).calls.iter().map(|(_, call)| call.clone()).filter(is_start).collect();
+    let shown = ["a", "c", "b"].map(|zone| Some(zone.into()));
+    assert_eq!(rig.run(5).shown_zones(), shown);
+    assert_eq!(rig.replace_controller().run(5).shown_zones(), shown);
+    let starts: Vec<_> = rig.calls.iter().map(|(_, call)| call.clone()).filter(is_start).collect();
     let expected = [start(5001, "b"), start(5000, "c")];
     assert!(
         expected.iter().all(|it| starts.contains(it)) && starts.iter().all(|it| expected.contains(it)),
         "{starts:?}"
     );
+    rig.boots = true;
+    assert_eq!(rig.run(35).shown_zones(), shown);
+    assert_eq!(StartingZones::of(&rig.cluster.image), StartingZones::default(), "both have registered");
 }
 
 #[test]

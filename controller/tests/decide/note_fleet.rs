@@ -1,6 +1,6 @@
 //! NoteFleet, and what the stages of added brokers mean for placement.
 
-use weir_controller::autoscale::{FLEET, Fleet, Stage, short_of_disk};
+use weir_controller::autoscale::{FLEET, Fleet, Stage, StartingZones, short_of_disk};
 use weir_controller::decide::{
     AlterConfigsRequest, AlterPartitionReassignmentsRequest, ConfigOperation, ConfigOperationType, CreateTopicsRequest,
     IncrementalAlterConfigsRequest, NewTopic, NoteFleetRequest, PartitionReassignment, ReplicaAssignment,
@@ -25,7 +25,17 @@ fn fleet(stage: Option<Stage>) -> Fleet {
 
 fn note(cluster: &mut Cluster, stage: Option<Stage>) -> bool {
     let (before, after) = (Fleet::of(&cluster.image), fleet(stage));
-    decided!(cluster, NoteFleet(NoteFleetRequest { before, after, short_of_disk: [].into() })).1.is_ok()
+    decided!(
+        cluster,
+        NoteFleet(NoteFleetRequest {
+            before,
+            after,
+            short_of_disk: [].into(),
+            starting_zones: StartingZones::default()
+        })
+    )
+    .1
+    .is_ok()
 }
 
 fn reassign(cluster: &mut Cluster, replicas: Option<&[i32]>) -> bool {
@@ -47,7 +57,12 @@ fn create(cluster: &mut Cluster, (num_partitions, replication_factor): (i32, i16
 fn a_note_is_written_once_and_only_on_the_fleet_that_it_is_based_on() {
     let mut cluster = Cluster::of(&[1]);
     let (after, short) = (fleet(Some(Stage::Serving)), [BrokerId(1)]);
-    let request = NoteFleetRequest { before: fleet(None), after: after.clone(), short_of_disk: short.into() };
+    let request = NoteFleetRequest {
+        before: fleet(None),
+        after: after.clone(),
+        short_of_disk: short.into(),
+        starting_zones: StartingZones::default(),
+    };
     assert_eq!(cluster.decide(request.clone()).0.len(), 2);
     assert_eq!(Fleet::of(&cluster.image), after);
     assert_eq!(short_of_disk(cluster.image.configs(&ConfigResource::default_broker()).unwrap()), short.into());
@@ -107,4 +122,18 @@ fn a_client_cannot_delete_the_note_of_a_retired_broker() {
     let resources = vec![ResourceConfigOperations { resource: ConfigResource::default_broker(), operations }];
     cluster.decide(IncrementalAlterConfigsRequest { resources, validate_only: false });
     assert_eq!(Fleet::of(&cluster.image), fleet(Some(Stage::Retired)));
+}
+
+#[test]
+fn the_zone_of_a_starting_broker_is_read_back_whatever_its_name() {
+    let mut cluster = cluster(Stage::Serving);
+    let starting_zones = StartingZones([(BrokerId(5001), "a,b=%2C".into()), (BrokerId(5002), "c".into())].into());
+    let before = fleet(Some(Stage::Serving));
+    cluster.decide(NoteFleetRequest {
+        after: before.clone(),
+        before,
+        short_of_disk: [].into(),
+        starting_zones: starting_zones.clone(),
+    });
+    assert_eq!(StartingZones::of(&cluster.image), starting_zones);
 }

@@ -27,7 +27,7 @@ pub(super) mod why;
 
 use std::sync::LazyLock;
 
-use weir_controller::autoscale::{FLEET, SHORT_OF_DISK};
+use weir_controller::autoscale::{FLEET, SHORT_OF_DISK, STARTING_ZONES};
 use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
 
 use super::definition::Definition;
@@ -66,7 +66,7 @@ pub static BROKER_KEYS: LazyLock<Vec<&'static Definition>> = LazyLock::new(|| {
 
 /// Keys that are listed only if they are set: those of throttles (KIP-73), of the authoriser, and the controller's notes.
 #[rustfmt::skip]
-pub(super) static UNLISTED_KEYS: [Definition; 9] = [
+pub(super) static UNLISTED_KEYS: [Definition; 10] = [
     row::key("allow.everyone.if.no.acl.found", Boolean, Some("false"), ReadOnly,
         "Whether a resource that no ACL covers is open to every client."),
     row::key("super.users", String, None, ReadOnly,
@@ -79,6 +79,8 @@ pub(super) static UNLISTED_KEYS: [Definition; 9] = [
         "Brokers that the cluster has added by itself, each with its stage."),
     row::key(SHORT_OF_DISK, List, None, ReadOnly,
         "Brokers whose disks run full, and which keep only serverless.retention.min.ms of the topics that set it."),
+    row::key(STARTING_ZONES, List, None, ReadOnly,
+        "Added brokers that have not registered yet, each with the zone in which it is started."),
     row::key("follower.replication.throttled.rate", Long(0, row::MAX_LONG), None, ClusterWide,
         "Maximum rate at which followers fetch throttled replicas, in bytes per second."),
     row::key("leader.replication.throttled.rate", Long(0, row::MAX_LONG), None, ClusterWide,
