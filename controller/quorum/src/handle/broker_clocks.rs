@@ -2,8 +2,8 @@
 //!
 //! A pure core; times are arguments. Brokers send their wall-clock time with each heartbeat. A broker with a wrong
 //! clock writes wrong timestamps, and deletes records by them too early or too late; nothing else reveals that. The
-//! difference is logged and displayed, and no decision depends on it. A heartbeat may be late, so a difference counts
-//! only after several heartbeats in a row have shown it.
+//! difference is logged and displayed, and no decision depends on it. A heartbeat may be late, and a link that was
+//! stalled delivers many late heartbeats at once. So a difference counts only after heartbeats have shown it for a while.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,6 +15,9 @@ const MAX_DIFFERENCE_MS: i64 = 5_000;
 
 /// Heartbeats in a row that must agree before the log reports a change.
 const MIN_AGREEING_HEARTBEATS: u32 = 3;
+
+/// Least time between the arrivals of the first and the last of those heartbeats.
+const MIN_AGREEING_TIME: Duration = Duration::from_secs(10);
 
 /// Time for which the difference in a heartbeat is displayed.
 const SHOWN_FOR: Duration = Duration::from_secs(60);
@@ -34,6 +37,8 @@ struct BrokerClock {
     ahead_ms: i64,
     /// Heartbeats in a row that contradict `is_difference_logged`.
     contradictions: u32,
+    /// Arrival of the first of those heartbeats.
+    contradicted_since: Instant,
     /// Whether the log's last line on this clock says that it differs.
     is_difference_logged: bool,
 }
@@ -54,7 +59,13 @@ impl BrokerClocks {
     ) -> Option<ClockChange> {
         self.0.retain(|_, clock| now.saturating_duration_since(clock.heard) < SHOWN_FOR);
         let ahead_ms = theirs_ms.saturating_sub(own_ms);
-        let new = BrokerClock { heard: now, ahead_ms, contradictions: 0, is_difference_logged: false };
+        let new = BrokerClock {
+            heard: now,
+            ahead_ms,
+            contradictions: 0,
+            contradicted_since: now,
+            is_difference_logged: false,
+        };
         let clock = self.0.entry(broker).or_insert(new);
         (clock.heard, clock.ahead_ms) = (now, ahead_ms);
         let differs = ahead_ms.saturating_abs() > MAX_DIFFERENCE_MS;
@@ -62,8 +73,12 @@ impl BrokerClocks {
             clock.contradictions = 0;
             return None;
         }
+        if clock.contradictions == 0 {
+            clock.contradicted_since = now;
+        }
         clock.contradictions += 1;
-        if clock.contradictions < MIN_AGREEING_HEARTBEATS {
+        let lasted = now.saturating_duration_since(clock.contradicted_since);
+        if clock.contradictions < MIN_AGREEING_HEARTBEATS || lasted < MIN_AGREEING_TIME {
             return None;
         }
         (clock.contradictions, clock.is_difference_logged) = (0, differs);
@@ -87,8 +102,12 @@ mod tests {
 
     #[test]
     fn a_clock_that_is_an_hour_ahead_is_told_of_once_and_so_is_its_return() {
-        let (mut clocks, now) = (BrokerClocks::default(), Instant::now());
-        let mut hear = |ahead_ms: i64| clocks.on_heartbeat(now, BROKER, OWN_MS + ahead_ms, OWN_MS);
+        let mut clocks = BrokerClocks::default();
+        let mut now = Instant::now();
+        let mut hear = |ahead_ms: i64| {
+            now += MIN_AGREEING_TIME / 2;
+            clocks.on_heartbeat(now, BROKER, OWN_MS + ahead_ms, OWN_MS)
+        };
         let said: Vec<_> = (0..5).map(|_| hear(HOUR_MS)).collect();
         assert_eq!(said, [None, None, Some(ClockChange::Differs(HOUR_MS)), None, None]);
         let said: Vec<_> = (0..4).map(|_| hear(-3)).collect();
@@ -102,6 +121,18 @@ mod tests {
         for _ in 0..10 {
             assert_eq!(clocks.on_heartbeat(now, BROKER, OWN_MS - 20_000, OWN_MS), None);
             assert_eq!(clocks.on_heartbeat(now, BROKER, OWN_MS - 20, OWN_MS), None);
+        }
+    }
+
+    #[test]
+    fn heartbeats_that_a_stalled_link_delivers_together_say_nothing() {
+        let mut clocks = BrokerClocks::default();
+        let start = Instant::now();
+        for stall in 1..4 {
+            for late_ms in (0..16).rev().map(|place| place * 750) {
+                let arrival = start + Duration::from_secs(12) * stall;
+                assert_eq!(clocks.on_heartbeat(arrival, BROKER, OWN_MS - late_ms, OWN_MS), None);
+            }
         }
     }
 
