@@ -43,7 +43,11 @@ impl TransactionShard {
         let (id, before) = self.settled(request.id)?;
         let has_ended_so = before.state == if request.committed { CompleteCommit } else { CompleteAbort };
         if raises_epoch && is_repetition(before, request.producer) {
-            return if has_ended_so { Ok(before.producer) } else { Err(ErrorCode::InvalidTxnState.into()) };
+            if has_ended_so {
+                return Ok(before.producer);
+            }
+            // The coordinator aborted at the timeout. Kafka Streams recovers only from PRODUCER_FENCED (KAFKA-20785).
+            return Err(if request.committed { ErrorCode::ProducerFenced } else { ErrorCode::InvalidTxnState }.into());
         }
         check_producer(before, request.producer)?;
         if !raises_epoch && has_ended_so {

@@ -27,7 +27,7 @@ fn version_2_raises_the_epoch_and_a_repetition_gets_the_same_answer() {
         assert_eq!((decision.producer, decision.committed, decision.raises_epoch), (next, committed, true));
         world.fail_over();
         assert_eq!(world.end(producer, committed, Two), Ok(next));
-        assert_eq!(world.end(producer, !committed, Two), Err(INVALID_STATE));
+        assert_eq!(world.end(producer, !committed, Two), Err(if committed { INVALID_STATE } else { FENCED }));
         world.add(next, &[0]).unwrap();
         assert_eq!(world.end(producer, committed, Two), Err(FENCED), "a late request ends no later transaction");
     }

@@ -12,7 +12,7 @@ fn a_transaction_is_aborted_at_its_timeout_whatever_it_adds_and_whoever_coordina
     world.pass(1);
     assert_eq!(world.finish().producer, Producer::new(1, 1));
     assert_eq!(world.end(producer, true, TransactionVersion::One), Err(FENCED));
-    assert_eq!(world.end(producer, true, TransactionVersion::Two), Err(INVALID_STATE));
+    assert_eq!(world.end(producer, true, TransactionVersion::Two), Err(FENCED));
     assert_eq!(world.init(Some(producer)), Ok(Producer::new(1, 1)), "it has no successor");
 }
 
