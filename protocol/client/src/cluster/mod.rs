@@ -4,6 +4,7 @@
 //! names a wrong leader or address. Interprets no API except Metadata and FindCoordinator.
 
 mod coordinators;
+mod dials;
 pub(crate) mod metadata;
 pub(crate) mod offsets;
 
@@ -17,6 +18,7 @@ use weir_protocol::messages::{
     ApiKey, FindCoordinatorRequest, FindCoordinatorResponse, MetadataRequest, Request, StrBytes, TopicName,
 };
 
+use crate::cluster::dials::Dials;
 use crate::cluster::metadata::{Metadata, PartitionMetadata, TopicMetadata};
 use crate::connection::retry::{Attempt, Failures};
 use crate::{Address, ClientConfig, ClientError, Connection};
@@ -251,8 +253,9 @@ impl Client {
     pub(super) async fn change_through_any<R: Request>(&self, request: &R) -> Result<(R::Response, bool), ClientError> {
         let mut attempts = Vec::new();
         let mut attempt = Attempt::default();
-        for address in self.addresses() {
-            let answer = match self.connection_to(&address).await {
+        let mut dials = Dials::new(self, self.addresses());
+        while let Some((address, connected)) = dials.next().await {
+            let answer = match connected {
                 Ok(connection) => connection.ask(request).await,
                 Err(error) => Err(error),
             };
@@ -407,8 +410,8 @@ impl Client {
 
     pub(super) async fn any_connection<R: Request>(&self) -> Result<(Connection, i16), ClientError> {
         let mut attempts = Vec::new();
-        for address in self.addresses() {
-            let found = self.connection_to(&address).await;
+        let mut dials = Dials::new(self, self.addresses());
+        while let Some((address, found)) = dials.next().await {
             match found.and_then(|connection| Ok((connection.version_up_to::<R>(i16::MAX)?, connection))) {
                 Ok((version, connection)) => return Ok((connection, version)),
                 Err(error) => attempts.push((address, Arc::new(error))),
