@@ -1,5 +1,12 @@
 //! DescribeTopicPartitions (75): describes topics page by page, with their eligible leader replicas (KIP-966).
+//!
+//! Before it answers that a topic does not exist, the broker catches up with the active controller: another broker may
+//! have just created the topic. Metadata does not, because every client polls it.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
+use weir_controller::decide::CreateTopicsRequest;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_topic_partitions_response::{
@@ -15,7 +22,27 @@ use crate::config::key;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
+/// Time limit for reaching the active controller. Without one, the broker answers from the metadata that it has.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(2);
+
 pub(in crate::api) fn handle(call: Call, request: DescribeTopicPartitionsRequest) -> Dispatch {
+    let image = call.image();
+    // The time of the answer must not tell a client without the right whether a topic exists.
+    let is_missing =
+        |name: &str| image.topic_by_name(name).is_none() && call.allows(Operation::Describe, Resource::Topic(name));
+    if !request.topics.iter().any(|topic| is_missing(&topic.name)) {
+        return call.ready(&answer(&call, &request));
+    }
+    call.later(async move |call| {
+        // A change is answered once this node has the controller's metadata, also a change of nothing.
+        let nothing = CreateTopicsRequest::default().into();
+        let _ =
+            call.node.administration.controller_client.submit_by(nothing, Instant::now() + CONTROLLER_TIMEOUT).await;
+        answer(&call, &request)
+    })
+}
+
+fn answer(call: &Call, request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
     let image = call.image();
     let mut names: Vec<String> = if !request.topics.is_empty() {
         request.topics.iter().map(|topic| topic.name.to_string()).collect()
@@ -25,7 +52,7 @@ pub(in crate::api) fn handle(call: Call, request: DescribeTopicPartitionsRequest
     names.sort_unstable();
     names.dedup();
     let (first_name, first_index) = match &request.cursor {
-        Some(cursor) if cursor.partition_index < 0 => return call.ready(&refused(&request)),
+        Some(cursor) if cursor.partition_index < 0 => return refused(request),
         Some(cursor) => (cursor.topic_name.to_string(), cursor.partition_index as usize),
         None => (String::new(), 0),
     };
@@ -42,8 +69,7 @@ pub(in crate::api) fn handle(call: Call, request: DescribeTopicPartitionsRequest
     // The most partitions on one page, whatever the client asks for.
     let most = call.node.settings().get::<usize>(key!("max.request.partition.size.limit"));
     let limit = (request.response_partition_limit.max(1) as usize).min(most);
-    let mut page =
-        Page { call: &call, image: &image, left: limit, response: DescribeTopicPartitionsResponse::default() };
+    let mut page = Page { call, image: &image, left: limit, response: DescribeTopicPartitionsResponse::default() };
     for name in names {
         let from = if name == first_name { first_index } else { 0 };
         if !page.add(&name, from) {
@@ -51,7 +77,7 @@ pub(in crate::api) fn handle(call: Call, request: DescribeTopicPartitionsRequest
         }
     }
     page.response.topics.extend(denied.iter().map(|name| failed(name, ErrorCode::TopicAuthorizationFailed)));
-    call.ready(&page.response)
+    page.response
 }
 
 /// Answers an invalid cursor with an error for every requested topic, because the response has no error code of its

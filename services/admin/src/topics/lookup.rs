@@ -5,11 +5,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 use weir_client::{Admin, ClientError, TopicMetadata};
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::messages::describe_topic_partitions_request::TopicRequest;
+use weir_protocol::messages::{DescribeTopicPartitionsRequest, StrBytes, TopicName};
 
 use crate::failure::Failed;
 use crate::text::nearest::nearest;
 
-/// Most attempts. A topic that was just created may not have reached the broker that is asked.
+/// Most attempts. A topic that was just created may not have reached the broker that is asked, and Kafka and earlier
+/// releases do not [`catch_up`].
 const ATTEMPTS: u32 = 4;
 const PAUSE: Duration = Duration::from_millis(50);
 /// The pause if only one broker is in service. It is short, because that broker lags behind no other.
@@ -29,10 +32,20 @@ pub async fn find(admin: &Admin, name: &str) -> Result<Option<TopicMetadata>, Cl
         if attempt == ATTEMPTS {
             break;
         }
+        if attempt == 1 {
+            catch_up(admin, name).await;
+        }
         let is_alone = admin.client().metadata().brokers.len() == 1;
         tokio::time::sleep(if is_alone { PAUSE_OF_ONE_BROKER } else { PAUSE }).await;
     }
     Ok(None)
+}
+
+/// Waits until the broker has the controller's metadata, as Weir's do before DescribeTopicPartitions calls a topic unknown.
+async fn catch_up(admin: &Admin, name: &str) {
+    let topic = TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
+    // The next attempt reports any lasting failure.
+    let _ = admin.client().ask_any(&DescribeTopicPartitionsRequest::default().with_topics(vec![topic])).await;
 }
 
 /// The partitions of a topic that must exist.
