@@ -34,6 +34,7 @@ mod rot;
 mod serverless;
 mod share_offsets;
 mod slow_peers;
+mod stalls;
 mod start_errors;
 mod telemetry;
 mod test_files;

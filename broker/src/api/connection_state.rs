@@ -49,6 +49,15 @@ pub struct ClientSoftware {
     pub version: String,
 }
 
+impl ClientSoftware {
+    /// Whether it is librdkafka, or a binding that gives its own name: `rdkafka-ruby`, `confluent-kafka-python`.
+    pub(super) fn is_librdkafka(&self) -> bool {
+        const BINDINGS: [&str; 4] = ["python", "go", "dotnet", "javascript"];
+        self.name.contains("rdkafka")
+            || self.name.strip_prefix("confluent-kafka-").is_some_and(|language| BINDINGS.contains(&language))
+    }
+}
+
 impl WithSession for ConnectionState {
     fn new(session: Session) -> Self {
         Self {

@@ -46,6 +46,7 @@ fn while_a_partition_loads_requests_wait_and_heartbeats_pass() {
     assert!(broker.coordinator.runtime().begin_load(partition, EPOCH));
     assert_eq!(commit_code(&ready(broker.commit("g", 1))), ErrorCode::CoordinatorLoadInProgress);
     assert_eq!(broker.heartbeat("g"), ErrorCode::None);
+    assert_eq!(code(ready(broker.sync(sync("g", "m", 1))).error_code), ErrorCode::RebalanceInProgress);
     let listed = broker.coordinator.list_groups(&ListGroupsRequest::default());
     assert_eq!(code(listed.error_code), ErrorCode::CoordinatorLoadInProgress);
     broker.load(partition, EPOCH).expect("loads");

@@ -1,9 +1,14 @@
 //! OffsetFetch (9): the committed offsets of groups. The coordinator knows topics by name. From v10 on clients use ids
 //! (KIP-848), which are translated here.
+//!
+//! librdkafka never repeats an OffsetFetch after NOT_COORDINATOR, so its consumer would never start to read (its issue
+//! 5586). A stall of two seconds causes that error here, because coordinators fail over sooner than Kafka's. So its
+//! connection is closed instead, after which it looks for the coordinator and repeats the request.
 
 mod one_group;
 
 use weir_controller::image::MetadataImage;
+use weir_coordinator::Reply;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicId;
 use weir_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -12,10 +17,11 @@ use weir_protocol::messages::offset_fetch_response::{
 };
 use weir_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 
-use super::groups::{send_with, with_context};
+use super::groups::with_context;
 use crate::api::call::Call;
+use crate::api::connection_state::ClientSoftware;
 use crate::api::wire::{text, topic_name};
-use crate::net::Dispatch;
+use crate::net::{Dispatch, Response};
 use crate::security::{Operation, Resource};
 
 /// First version with several groups in one request (KIP-709).
@@ -34,7 +40,7 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetFetchRequest) -> Dis
     let denied: Vec<_> = request.groups.extract_if(.., |group| !may_describe(group)).collect();
     let refused: Vec<_> = request.groups.iter_mut().map(|group| take_refused(&call, &image, by_id, group)).collect();
     let reply = with_context(&call, |context| call.node.groups.offset_fetch(context, request));
-    send_with(call, reply, move |call, mut response: OffsetFetchResponse| {
+    send_or_close(call, reply, move |call, mut response| {
         // The coordinator answers the groups in the order of the request.
         for (group, refused) in response.groups.iter_mut().zip(refused) {
             if group.error_code == ErrorCode::None.code() {
@@ -52,6 +58,26 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetFetchRequest) -> Dis
         response.groups.extend(denied.into_iter().map(refuse));
         response
     })
+}
+
+/// Sends the coordinator's reply after `finish`, or closes the connection of a client that would give up at it.
+fn send_or_close(
+    call: Call,
+    reply: Reply<OffsetFetchResponse>,
+    finish: impl FnOnce(&Call, OffsetFetchResponse) -> OffsetFetchResponse + 'static,
+) -> Dispatch {
+    let respond = move |response: OffsetFetchResponse| {
+        let code = response.groups.first().map_or(response.error_code, |group| group.error_code);
+        let is_librdkafka = call.connection.state.client_software.get().is_some_and(ClientSoftware::is_librdkafka);
+        if code == ErrorCode::NotCoordinator.code() && is_librdkafka {
+            return Response::close();
+        }
+        call.reply(&finish(&call, response))
+    };
+    match reply {
+        Reply::Ready(response) => Dispatch::Ready(respond(response)),
+        Reply::Later(pending) => Dispatch::Waiting(Box::pin(async move { respond(pending.await) })),
+    }
 }
 
 /// Whether the client may see offsets in this topic. A fetch of all topics leaves out the others.

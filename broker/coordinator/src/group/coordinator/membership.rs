@@ -64,6 +64,8 @@ impl GroupCoordinator {
             |answer| match answer {
                 Ok(Answer::Sync(_, response)) => response,
                 Ok(other) => sync_error(of_the_wrong_kind(&other)),
+                // Java's classic consumer throws at this error. The load has lost the rebalance, so the member joins again.
+                Err(ErrorCode::CoordinatorLoadInProgress) => sync_error(ErrorCode::RebalanceInProgress),
                 Err(code) => sync_error(code),
             },
         )

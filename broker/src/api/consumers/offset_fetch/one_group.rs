@@ -5,9 +5,9 @@ use weir_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use weir_protocol::messages::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponseTopic};
 use weir_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 
-use super::may_describe_topic;
+use super::{may_describe_topic, send_or_close};
 use crate::api::call::Call;
-use crate::api::consumers::groups::{send_with, with_context};
+use crate::api::consumers::groups::with_context;
 use crate::api::wire::text;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
@@ -29,7 +29,7 @@ pub(super) fn handle(call: Call, mut request: OffsetFetchRequest) -> Dispatch {
         None => Vec::new(),
     };
     let reply = with_context(&call, |context| call.node.groups.offset_fetch(context, request));
-    send_with(call, reply, move |call, mut response: OffsetFetchResponse| {
+    send_or_close(call, reply, move |call, mut response| {
         if response.error_code == ErrorCode::None.code() {
             response.topics.retain(|topic| may_describe_topic(call, &topic.name));
             response.topics.extend(denied.iter().map(|topic| refusal(topic, ErrorCode::TopicAuthorizationFailed)));
