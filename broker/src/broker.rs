@@ -27,6 +27,7 @@ use crate::cluster::lifecycle::Lifecycle;
 use crate::cluster::retention_holds::RetentionHolds;
 use crate::cluster::stored_secrets::StoredSecrets;
 use crate::cluster::survey::Surveys;
+use crate::cluster::uncreated_topics::UncreatedTopics;
 use crate::config::in_metadata::topic_config;
 use crate::config::internal_topics::{coordinator_topic, usage_topic};
 use crate::config::{Settings, TopicConfig};
@@ -83,6 +84,7 @@ pub struct Broker {
     pub(crate) departures: Arc<Departures>,
     pub(crate) retention_holds: Arc<RetentionHolds>,
     pub(crate) surveys: Surveys,
+    pub(crate) uncreated_topics: UncreatedTopics,
     pub(crate) secrets: Arc<StoredSecrets>,
 
     // Features with a module of their own.
@@ -229,7 +231,7 @@ impl Broker {
         CreateTopicsRequest { topics, validate_only: false }
     }
 
-    /// Logs the outcome of that request.
+    /// Logs the outcome of that request, and reports an internal topic that was rejected to `weir health`.
     pub(crate) fn note_automatic_creation(&self, outcome: Result<ControllerResponse, ErrorCode>) {
         let Ok(ControllerResponse::CreateTopics(response)) = outcome else { return };
         for topic in response.topics {
@@ -237,7 +239,12 @@ impl Broker {
                 Ok(_) => self.administration.warn_of_zones([&*topic.name]),
                 Err(error) if error.code == ErrorCode::TopicAlreadyExists => {}
                 Err(error) => {
-                    tracing::warn!(topic = %topic.name, %error, "a topic could not be created automatically");
+                    let is_own = coordinator_topic(&topic.name, self.settings(), 1).is_some()
+                        || &*topic.name == USAGE_TOPIC
+                        || self.administration.security.audit.topic() == Some(&*topic.name);
+                    if !is_own || self.uncreated_topics.note(&self.image(), &topic.name, &error) {
+                        tracing::warn!(topic = %topic.name, %error, "a topic could not be created automatically");
+                    }
                 }
             }
         }

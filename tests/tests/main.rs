@@ -32,6 +32,7 @@ mod rest;
 mod restore;
 mod rot;
 mod serverless;
+mod setting_bounds;
 mod share_offsets;
 mod slow_peers;
 mod stalls;

@@ -8,6 +8,7 @@
 //! - `share_progress`: how far share groups have come; `retention_holds`: the records that retention keeps for them.
 //! - `deletion_hold`: the time after a recovery in which nothing is deleted.
 //! - `stored_secrets`: the key that encrypts the passwords of deliveries and links.
+//! - `uncreated_topics`: internal topics that the controller has rejected.
 //!
 //! # A change of the metadata
 //!
@@ -34,3 +35,4 @@ pub(crate) mod retention_holds;
 pub(crate) mod share_progress;
 pub(crate) mod stored_secrets;
 pub(crate) mod survey;
+pub(crate) mod uncreated_topics;

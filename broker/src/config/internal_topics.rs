@@ -5,6 +5,7 @@ use weir_controller::image::MetadataImage;
 use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 
+use super::topic_keys::MIN_SEGMENT_BYTES;
 use super::{Key, Settings, Text, key};
 
 /// `retention.ms` of a new usage topic: 93 days.
@@ -16,7 +17,7 @@ pub(crate) struct TopicKeys {
     partitions: Key<i32>,
     /// The factor once that many brokers are in service.
     pub(crate) replication_factor: Key<i16>,
-    segment_bytes: Key<Text>,
+    segment_bytes: Key<i64>,
     /// Unless this key is set, the topic has the `min.insync.replicas` of all topics, which lets a cluster of two brokers
     /// go on without one.
     min_insync_replicas: Option<Key<Text>>,
@@ -48,8 +49,9 @@ pub(crate) fn coordinator_topic(name: &str, settings: &Settings, brokers: usize)
     let keys = TOPIC_KEYS.into_iter().find(|keys| keys.topic.name == name)?;
     let brokers = i16::try_from(brokers.max(1)).unwrap_or(i16::MAX);
     let min_insync = keys.min_insync_replicas.and_then(|key| Some(("min.insync.replicas", settings.set(&key)?)));
-    let segment_bytes = ("segment.bytes", settings.text(keys.segment_bytes));
-    let configs = keys.topic.configs.iter().copied().chain(min_insync).chain([segment_bytes]);
+    // Kafka's bounds of the broker key allow sizes that no topic can have.
+    let segment_bytes = settings.get(keys.segment_bytes).max(MIN_SEGMENT_BYTES).to_string();
+    let configs = keys.topic.configs.iter().copied().chain(min_insync).chain([("segment.bytes", &*segment_bytes)]);
     Some(NewTopic {
         name: name.into(),
         num_partitions: settings.get(keys.partitions),
@@ -126,7 +128,7 @@ mod tests {
         let created = creation(1);
         assert_eq!((&*created.name, created.num_partitions, created.replication_factor), ("__consumer_offsets", 7, 1));
         let configs = created.configs.iter().map(|(name, value)| (&**name, value.as_deref().unwrap_or_default()));
-        let expected = [("cleanup.policy", "compact"), ("compression.type", "producer"), ("segment.bytes", "2048")];
+        let expected = [("cleanup.policy", "compact"), ("compression.type", "producer"), ("segment.bytes", "1048576")];
         assert!(configs.eq(expected), "{:?}", created.configs);
         assert_eq!(creation(5).replication_factor, 3);
     }

@@ -39,6 +39,8 @@ const fn key(
 
 const MAX_INT: i64 = i32::MAX as i64;
 const MAX_LONG: i64 = i64::MAX;
+/// The smallest `segment.bytes`.
+pub(super) const MIN_SEGMENT_BYTES: i64 = 1024 * 1024;
 const MS_PER_MINUTE: i64 = 60_000;
 const MS_PER_HOUR: i64 = 3_600_000;
 
@@ -114,7 +116,7 @@ pub static TOPIC_KEYS: &[TopicKey] = &[
     key("retention.ms", Long(-1, MAX_LONG), "604800000",
         &[("log.retention.ms", 1), ("log.retention.minutes", MS_PER_MINUTE), ("log.retention.hours", MS_PER_HOUR)],
         "Age at which segments are deleted, in milliseconds; -1 means no limit."),
-    key("segment.bytes", Int(1024 * 1024, MAX_INT), "1073741824", &[("log.segment.bytes", 1)],
+    key("segment.bytes", Int(MIN_SEGMENT_BYTES, MAX_INT), "1073741824", &[("log.segment.bytes", 1)],
         "Maximum size of a segment, in bytes."),
     key("segment.index.bytes", Int(4, MAX_INT), "10485760", &[("log.index.size.max.bytes", 1)],
         "Size of an index file at which its segment is closed, in bytes."),

@@ -25,6 +25,7 @@ use crate::cluster::reconfigure::Reconfigurer;
 use crate::cluster::retention_holds::RetentionHolds;
 use crate::cluster::stored_secrets::StoredSecrets;
 use crate::cluster::survey::{Leaders, Surveyor, Surveys};
+use crate::cluster::uncreated_topics::UncreatedTopics;
 use crate::config::effective::Layers;
 use crate::config::{BrokerConfig, key, serverless};
 use crate::console::Console;
@@ -120,6 +121,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
     let leaders = Leaders { id: config.node_id, partitions: partitions.clone(), peers: peers.clone() };
     let surveyor = Surveyor::new(administration.clone(), logs.clone(), groups.clone(), leaders);
     let secrets = Arc::new(StoredSecrets::new(administration.clone(), &config.metadata_log_dir));
+    let uncreated_topics = UncreatedTopics::new(&administration);
     let broker = Arc::new(Broker {
         administration,
         lifecycle,
@@ -144,6 +146,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         departures,
         retention_holds,
         surveys: Surveys::new(node.survey.clone(), surveyor),
+        uncreated_topics,
         secrets,
         durability: Default::default(),
         validation: Validation::new(),

@@ -99,5 +99,5 @@ pub(super) static KEYS: &[Definition] = &[
     key("offsets.topic.replication.factor", Short(1, MAX_SHORT), Some("3"), ReadOnly,
         "Number of replicas of the offsets topic. With fewer brokers it has one on each, and gets more as brokers join."),
     key("offsets.topic.segment.bytes", Int(1, MAX_INT), Some("104857600"), ReadOnly,
-        "Size of the offsets topic's segments, in bytes."),
+        "Size of the offsets topic's segments, in bytes. A value below 1 MiB counts as 1 MiB."),
 ];

@@ -36,7 +36,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("transaction.state.log.replication.factor", Short(1, MAX_SHORT), Some("3"), ReadOnly,
         "Number of replicas of the transaction log."),
     key("transaction.state.log.segment.bytes", Int(1, MAX_INT), Some("104857600"), ReadOnly,
-        "Size of the transaction log's segments, in bytes."),
+        "Size of the transaction log's segments, in bytes. A value below 1 MiB counts as 1 MiB."),
     key("transaction.two.phase.commit.enable", Boolean, Some("false"), ReadOnly,
         "Whether transactions can take part in a two-phase commit.").without_effect(TWO_PHASES),
     key("transactional.id.expiration.ms", Int(1, MAX_INT), Some("604800000"), ReadOnly,

@@ -32,7 +32,7 @@ impl LeaderRebalance {
     }
 
     pub(super) fn on_active(&mut self, now: Instant) {
-        self.due = self.interval.map(|interval| now + interval);
+        self.due = self.interval.and_then(|interval| now.checked_add(interval));
     }
 
     pub(super) fn on_inactive(&mut self) {
@@ -41,10 +41,12 @@ impl LeaderRebalance {
 
     fn on_round(&mut self, now: Instant, returned: usize) {
         let more = returned == MAX_LEADERS_A_ROUND;
-        self.due = self.interval.map(|interval| now + if more { ROUND_INTERVAL.min(interval) } else { interval });
+        self.due = self
+            .interval
+            .and_then(|interval| now.checked_add(if more { ROUND_INTERVAL.min(interval) } else { interval }));
     }
 
-    /// Time of the next round; `None` without an interval, and on a node that is not the active controller.
+    /// Time of the next round; `None` without an interval or with an endless one, and on a node that is not the active controller.
     pub(super) fn due(&self) -> Option<Instant> {
         self.due
     }

@@ -35,7 +35,7 @@ impl GroupCoordinatorShard {
 
     /// Runs the periodic check, and schedules the next one.
     pub(super) fn on_offset_expiry(&mut self, now: Now, effects: &mut Effects) {
-        let due_ms = now.monotonic_ms + self.config.offsets_retention_check_interval_ms;
+        let due_ms = now.monotonic_ms.saturating_add(self.config.offsets_retention_check_interval_ms);
         self.soft.timers.schedule(Timer::OffsetExpiry, due_ms);
         let before = effects.records.len();
         for (group_id, group) in self.durable.groups() {

@@ -33,9 +33,10 @@ impl GroupCoordinatorShard {
             self.soft.start_group(now, group_id.clone(), stored);
         }
         with_epochs.iter().for_each(|group_id| self.restore_deadlines(now, group_id));
-        self.soft
-            .timers
-            .schedule(Timer::OffsetExpiry, now.monotonic_ms + self.config.offsets_retention_check_interval_ms);
+        self.soft.timers.schedule(
+            Timer::OffsetExpiry,
+            now.monotonic_ms.saturating_add(self.config.offsets_retention_check_interval_ms),
+        );
         for group_id in oversized {
             self.with_group(now, &group_id, effects, |group, operation| {
                 rebalance::prepare_rebalance(group, operation, &RebalanceCause::OverCapacity);
