@@ -29,6 +29,7 @@ fn a_queues_delay_counts_from_the_timestamp_and_a_header_takes_its_place() {
     broker.produce("jobs -H due=0", b"urgent\n").printed("");
     broker.weir("consume --queue jobs -n 2").printed("old\nurgent\n");
     broker.until_queue_has("jobs", [0, 0, 1, 0]);
+    assert!(broker.weir("queue create jobs --delay 31d").err.contains("delayed for 30d at most"));
 }
 
 #[test]

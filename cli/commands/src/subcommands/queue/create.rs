@@ -33,6 +33,8 @@ const COPY_KEY: &str = "errors.deadletterqueue.copy.record.enable";
 const START_KEY: &str = "share.auto.offset.reset";
 const LOCK_KEY: &str = "share.record.lock.duration.ms";
 const LIMIT_KEY: &str = "share.delivery.count.limit";
+const DELAY_KEY: &str = "share.delay.ms";
+const MAX_DELAY_KEY: &str = "share.not.before.max.ms";
 const BACKOFF_KEY: &str = "share.backoff.ms";
 const MAX_BACKOFF_KEY: &str = "share.backoff.max.ms";
 
@@ -126,7 +128,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     }
     begin(admin, name, &topic).await?;
     let partitions = arguments.topics.compare(admin, &topic).await?;
-    if let Some(warning) = backoff_cut(&before, &changes) {
+    for warning in shortened(&before, &changes) {
         output::remark(&warning);
     }
     if let Some(inherited) = inherited(&before, &changes).filter(|_| !existed) {
@@ -181,7 +183,7 @@ impl Arguments {
             (LIMIT_KEY, self.deliveries.map(|count| count.to_string())),
             (BACKOFF_KEY, ms(self.backoff)),
             (MAX_BACKOFF_KEY, ms(self.max_backoff)),
-            ("share.delay.ms", ms(self.delay)),
+            (DELAY_KEY, ms(self.delay)),
             ("share.not.before.header", self.not_before_header.clone()),
             ("share.order.by.key", self.order_by_key.then(|| "true".to_owned())),
         ];
@@ -219,17 +221,22 @@ fn inherited(before: &[Setting], changes: &[(String, ConfigChange)]) -> Option<S
     (!kept.is_empty()).then(|| kept.join(", "))
 }
 
-/// The warning for a back-off that is longer than the longest one.
-fn backoff_cut(before: &[Setting], changes: &[(String, ConfigChange)]) -> Option<String> {
+/// The warnings for a back-off and for a delay that are longer than their maximum.
+fn shortened(before: &[Setting], changes: &[(String, ConfigChange)]) -> Vec<String> {
     let ms = |key: &str| match changes.iter().find(|(name, _)| name == key) {
         Some((_, ConfigChange::Set(value))) => value.parse::<u64>().ok(),
         _ => before.iter().find(|it| it.name == key)?.value.as_ref()?.parse().ok(),
     };
-    let most = ms(MAX_BACKOFF_KEY)?;
-    (ms(BACKOFF_KEY)? > most).then(|| {
-        let most = quantity::rough_duration(Duration::from_millis(most));
+    let exceeded = |key: &str, max_key: &str| {
+        let most = ms(max_key)?;
+        (ms(key)? > most).then(|| quantity::rough_duration(Duration::from_millis(most)))
+    };
+    let of_backoff = exceeded(BACKOFF_KEY, MAX_BACKOFF_KEY).map(|most| {
         format!("the maximum backoff is {most}, which is less than the first backoff; --max-backoff raises that")
-    })
+    });
+    let of_delay = exceeded(DELAY_KEY, MAX_DELAY_KEY)
+        .map(|most| format!("a record is delayed for {most} at most; the group's {MAX_DELAY_KEY} raises that"));
+    of_backoff.into_iter().chain(of_delay).collect()
 }
 
 /// The start that the brokers demand of a dead-letter topic's name; `None` if this user may not ask.
