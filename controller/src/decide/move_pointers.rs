@@ -13,7 +13,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId}
 
 use super::{ApiError, Context, Decision};
 use crate::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, MetadataImage};
-use crate::record::{BucketPointer, BucketPointerRecord, BucketStateRecord, PointerEnd, PointerStart};
+use crate::record::{BucketPointer, BucketPointerRecord, BucketStateRecord, LinkStage, PointerEnd, PointerStart};
 
 /// The most moves in one request.
 pub const MAX_POINTER_MOVES: usize = 1_000;
@@ -153,7 +153,8 @@ fn check_leader(image: &MetadataImage, broker: BrokerId, asked: &PointerMove) ->
     } else if (partition.leader, partition.leader_epoch) != (broker, asked.leader_epoch) {
         return Err(ApiError::new(ErrorCode::NotLeaderOrFollower, "The partition has another leader epoch."));
     }
-    let is_rewound = image.links().of_topic(topic.id).is_some_and(|it| it.drill.is_some() && !it.is_promoted());
+    let is_rewound =
+        image.links().of_topic(topic.id).is_some_and(|it| it.drill.is_some() && it.stage == LinkStage::Copying);
     if matches!(asked.change, PointerChange::CutBack { .. }) && !is_rewound {
         return Err(stale("The topic is no copy that follows a drill."));
     }

@@ -55,7 +55,7 @@ impl Cursor {
             source_start: source.start,
             is_compacted: partition.has_compacted_from(copied_end)
                 || config.log.cleanup.compact && has_missed_tombstones(),
-            is_half_cut: partition.gap().is_some_and(|gap| gap.end == position.end),
+            is_half_cut: partition.gap().is_some_and(|gap| gap.start <= copied_end && gap.end == position.end),
         };
         let Some(kept) = kept(facts) else { return Ok(false) };
         let (Kept::Before(at) | Kept::Nothing(at)) = kept;
