@@ -2,8 +2,9 @@
 
 import time
 
+import pytest
 from harness import unique
-from link import Link, send
+from link import Link, filled, send
 
 
 def queue_of(cluster, *options):
@@ -87,3 +88,14 @@ def test_progress_follows_the_way_back_and_a_rewind(weir, here):
     add(here, queue, "d")
     Link(here, weir, topics).create("--reverse").promote()
     assert work(weir, queue) == ["d"]
+
+
+@pytest.mark.long
+def test_a_share_group_of_apache_kafka_is_named_as_left_behind(new_kafka, here):
+    kafka = new_kafka(settings={f"share.coordinator.state.topic.{key}": 1 for key in ("replication.factor", "min.isr", "num.partitions")})
+    topic, group = filled(kafka), unique("workers")
+    kafka.weir("config", "set", "group", group, "share.auto.offset.reset=earliest")
+    kafka.weir("consume", "--queue", group, topic, "--max", 1)
+    link = Link(kafka, here, topic).create()
+    link.left_behind(f"share group {group}", "not copied", "weir group reset")
+    link.promote()

@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 import wire
 from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicPartition
-from harness import PATIENCE_S, eventually, metric, unique
+from harness import PATIENCE_S, eventually, metric, register, unique
 from link import (
     Link,
     commit,
@@ -95,10 +95,29 @@ def test_a_consumer_of_the_drill_goes_back_to_its_start(weir, here):
         assert got[-4:] == values
 
 
-def test_values_that_the_drill_has_compacted_away_return(weir, here):
+def test_schemas_and_deleted_topics_return_and_a_topic_with_more_partitions_is_named(new_cluster):
+    source, standby = new_cluster(), new_cluster()
+    deleted, grown = filled(source), filled(source)
+    register(source, "first-value", '"string"')
+    link = Link(source, standby).create()
+    link.promote()
+    standby.weir("topic", "delete", deleted, "--yes")
+    standby.weir("topic", "alter", grown, "--partitions", 2)
+    assert register(standby, "test-value", '"int"') == register(source, "real-value", '"long"')
+    assert [it["subject"] for it in link.json("rewind", "--yes")["staying"]] == [f"topic {grown}"]
+    link.has_copied(deleted)
+    eventually(lambda: standby.json("schema", "list") == source.json("schema", "list"))
+
+
+def test_values_that_the_drill_has_compacted_away_return_on_every_replica(weir, new_cluster):
     def put(cluster, key, value, age_s=0):
         send(cluster.producer(), topic, [{"key": key, "value": value, "partition": 0, "timestamp": int(time.time() - age_s) * 1000}])
 
+    def replicas_with(value):
+        logs = [(node.folder / f"data/{topic}-0").glob("*.log") for node in here.nodes.values()]
+        return sum(any(value in file.read_bytes() for file in files) for files in logs)
+
+    here = new_cluster(nodes=3)
     topic = weir.topic(settings={"cleanup.policy": "compact", "segment.ms": 60_000, "min.cleanable.dirty.ratio": 0})
     put(weir, "key", "real", age_s=600)
     link = Link(weir, here, topic).create()
@@ -106,10 +125,11 @@ def test_values_that_the_drill_has_compacted_away_return(weir, here):
     put(here, "key", "test", age_s=600)
     # This record ends the active segment.
     put(here, "last", "last")
-    eventually(lambda: read(here, topic) == [b"test", b"last"])
+    eventually(lambda: read(here, topic) == [b"test", b"last"] and replicas_with(b"real") == 0)
     link.command("rewind", "--yes")
     link.has_copied(topic)
     assert read(here, topic) == [b"real"]
+    eventually(lambda: (replicas_with(b"real"), replicas_with(b"test")) == (3, 0))
 
 
 @pytest.mark.parametrize("nodes", [1, 3])

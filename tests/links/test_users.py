@@ -41,6 +41,8 @@ def test_users_follow_the_source_until_the_promotion_and_local_ones_stay(locked,
     link.create()
     eventually(lambda: safe.weir("consume", topic, "--from", "earliest", "--max", 1, user=ann))
     link.left_behind(f"user {theirs.name}", "password of its own")
+    locked.weir("user", "key", "create", ann.name)
+    link.left_behind(f"the access keys of {ann.name}", "weir user key create")
     assert logs_in(safe, ours) and not logs_in(safe, theirs)
     assert logs_in(safe, safe.admin) and not logs_in(safe, locked.admin)
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use weir_client::{Admin, ClientError};
 use weir_controller::decide::LinkChange;
 use weir_controller::record::UserScramCredentialRecord;
+use weir_private::accounts::{AccountsRequest, AccountsResponse};
 use weir_private::numbers::CREDENTIALS_TAG;
 use weir_protocol::link::Extra;
 use weir_protocol::messages::DescribeUserScramCredentialsRequest;
@@ -63,6 +64,17 @@ pub(super) async fn copy(linked: Linked<'_>, is_preview: bool) -> Outcome {
         let next =
             format!("none, unless it should follow the source: then run `weir user delete {}` here", quoted(&user));
         outcome.leave(format!("user {user}"), of_controller(error).message, next);
+    }
+    if let Ok(AccountsResponse::AccessKeys(keys)) = source.client.ask_accounts(&AccountsRequest::ListAccessKeys).await {
+        let image = links.image();
+        let mut users = keys.into_iter().map(|key| key.user).into_set();
+        for key in image.accounts().access_keys() {
+            users.remove(&*key.user);
+        }
+        for user in users {
+            let next = format!("`weir user key create {}` issues one here", quoted(&user));
+            outcome.leave(format!("the access keys of {user}"), "their secrets never leave the source", next);
+        }
     }
     outcome
 }
