@@ -50,6 +50,9 @@ def write(client, shape, request):
         serializer = kind(schema_registry_client=client, schema_str=schema, conf=conf)
     context = SerializationContext(shape["topic"], MessageField.VALUE, {})
     payload = serializer(value, context)
+    if shape["format"] == "PROTOBUF":
+        # A program that reads what it writes has one client, whose cache now has the answer to the registration.
+        ProtobufDeserializer(type(value), {}, client)(payload, context)
     header = context.headers.get(HEADER)
     return {"payload": b64encode(payload).decode(), "header": header and b64encode(header).decode()}
 
