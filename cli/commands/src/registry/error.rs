@@ -90,6 +90,9 @@ impl Failure for Failed {
                 "`weir schema diff SUBJECT FILE` shows the change, and `weir schema config SUBJECT` the level"
             }
             RegistryError::Refused { code: code::NOT_PERMITTED, .. } => "`weir schema config` shows and sets the mode",
+            RegistryError::Refused { code: code::INVALID_SCHEMA, message, .. } if message.contains("import") => {
+                "`weir schema register` with -I FOLDER also registers the .proto files that a schema imports"
+            }
             error if error.is_absence() => "`weir schema list --all` shows what there is",
             _ => return None,
         };

@@ -57,6 +57,7 @@ fn nothing_of_a_tree_is_registered_if_one_file_is_invalid_or_incompatible() {
     let (_broker, shell) = start();
     write_tree(&shell);
     shell.weir("schema register proto").failed(1, &["bill.proto imports base/money.proto", "-I FOLDER"]);
+    shell.weir("schema register s proto/shop/line.proto").failed(1, &["base/money.proto", "-I FOLDER"]);
     shell.weir("schema register proto -I missing").failed(1, &["cannot read missing"]);
     shell.weir("schema register s proto").failed(2, &["takes no subject"]);
     shell.weir("schema register s 1.avsc -I proto").failed(2, &["only for Protobuf"]);
