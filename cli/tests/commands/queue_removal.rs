@@ -25,7 +25,7 @@ fn a_purge_drops_the_records_of_one_queue_while_its_consumer_runs() {
     broker.produce("jobs", b"next\n").printed("");
     assert_eq!(consumer.read(1), ["next"]);
     broker.until_queue_has("jobs", [0; 4]);
-    assert_eq!(consumer.interrupt().code, Some(0));
+    consumer.interrupt().printed("");
 
     assert_eq!(broker.weir("queue create audit --lock 1m -o json").json()["topic"], "jobs");
     broker.weir("consume --queue audit -e").printed("dead\ndelayed\ndone\nnext\n");

@@ -265,9 +265,9 @@ fn a_letter_without_a_copy_does_not_stand_for_a_record_of_a_topic_that_was_creat
 fn the_dead_letter_topic_takes_what_the_queues_topic_takes_and_each_has_its_retention() {
     let broker = Broker::start();
     broker.weir("topic create jobs -c max.message.bytes=3000000 -o json").json();
-    broker.weir("queue create jobs --retention 1d --dead-letter-retention 30d -o json").json();
+    broker.weir("queue create jobs --retention 2d --dead-letter-retention 30d -o json").json();
     let configs = |topic| broker.weir(&format!("topic describe {topic} -o json")).json().to_string();
-    assert!(configs("jobs").contains("86400000"));
+    assert!(configs("jobs").contains("172800000"));
     assert!(["2592000000", "3004096"].iter().all(|value| configs("dlq.jobs").contains(value)));
     broker.weir("config set topic dlq.jobs max.message.bytes=5000000 -o json").json();
     broker.weir("queue create jobs -o json").json();

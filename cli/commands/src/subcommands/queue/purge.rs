@@ -1,5 +1,7 @@
 //! `weir queue purge`: moves a queue's start to the end of its topics. It deletes no record, so it concerns no other reader.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 use serde::Serialize;
 use weir_admin::finding::counted;
@@ -9,9 +11,14 @@ use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::topics::lookup::partitions_of;
 use weir_client::{Admin, CommittedOffsets, Isolation};
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
+use weir_protocol::messages::share_fetch_request::{FetchPartition, FetchTopic};
+use weir_protocol::messages::{GroupId, ShareFetchRequest, StrBytes};
 use weir_protocol::ordered::Ordered;
+use weir_protocol::share::OPENING_EPOCH;
 
 use super::lookup;
+use crate::admin::topic_lookup;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
@@ -51,7 +58,7 @@ struct Purge {
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let name = &arguments.name;
-    lookup::existing(admin, name).await?;
+    let has_consumers = !lookup::existing(admin, name).await?.members.is_empty();
     let (purge, word) = if arguments.dead_letters {
         (of_letters(admin, name).await?, "dead letter")
     } else {
@@ -66,6 +73,9 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         let hint = is_in_use.then(|| "this cluster purges only a queue without consumers: stop them first".to_owned());
         CommandError::client(format!("purge queue {name}"), error).with_hint(hint)
     })?;
+    if has_consumers && !arguments.dead_letters {
+        wake_leaders(admin, name, &purge.ends).await;
+    }
     match format {
         Format::Json => output::print_json(&Purged { name, purged }),
         Format::Table => output::print(&format!("purged {what}")),
@@ -91,4 +101,30 @@ async fn of_letters(admin: &Admin, name: &str) -> Result<Purge, CommandError> {
     let count = dead_letters::count(&letters);
     let ends = letters.into_iter().map(|(partition, offsets)| (partition, offsets.end)).into_map();
     Ok(Purge { group: owner.bookmark_group(), ends, count })
+}
+
+/// Makes the leaders notice the new start. A leader does so at its next write, and a new member's first fetch causes one. The
+/// fetch does not wait for that write, so it gets no record. A leader that is not reached notices within 10 s.
+async fn wake_leaders(admin: &Admin, name: &str, ends: &CommittedOffsets) {
+    let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
+    for topic in ends.keys().map(|partition| &partition.topic).into_set() {
+        let Ok(found) = topic_lookup::find(admin, topic).await else { continue };
+        for (index, partition) in &found.partitions {
+            let (Some(id), Some(leader)) = (found.id, partition.leader) else { continue };
+            let partitions = vec![FetchPartition::default().with_partition_index(index.get())];
+            let asked = FetchTopic::default().with_topic_id(id).with_partitions(partitions);
+            by_leader.entry(leader).or_default().push(asked);
+        }
+    }
+    for (leader, topics) in by_leader {
+        let request = ShareFetchRequest::default()
+            .with_group_id(Some(GroupId(StrBytes::from_string(name.to_owned()))))
+            .with_member_id(Some(StrBytes::from_string(uuid::Uuid::new_v4().to_string())))
+            .with_share_session_epoch(OPENING_EPOCH)
+            .with_max_wait_ms(0)
+            .with_max_bytes(1)
+            .with_max_records(1)
+            .with_topics(topics);
+        let _ = admin.client().ask_broker(leader, &request).await;
+    }
 }
