@@ -29,8 +29,7 @@ enum Bound {
 }
 
 /// Values with which a node does not start. Its error names the key.
-const REJECTED: &[(&str, Bound)] =
-    &[("log.cleaner.dedupe.buffer.size", Lowest), ("log.cleaner.min.compaction.lag.ms", Highest)];
+const REJECTED: &[(&str, Bound)] = &[("log.cleaner.dedupe.buffer.size", Lowest), ("max.connections.per.ip", Lowest)];
 
 /// Values that keep an internal topic from being created, with that topic. `weir health` names it.
 const UNHEALTHY: &[(&str, Bound, &str)] = &[
@@ -39,12 +38,8 @@ const UNHEALTHY: &[(&str, Bound, &str)] = &[
 ];
 
 /// Limits that admit no client at all.
-const CLOSED: &[(&str, Bound)] = &[
-    ("max.connection.creation.rate", Lowest),
-    ("max.connections", Lowest),
-    ("max.connections.per.ip", Lowest),
-    ("socket.request.max.bytes", Lowest),
-];
+const CLOSED: &[(&str, Bound)] =
+    &[("max.connection.creation.rate", Lowest), ("max.connections", Lowest), ("socket.request.max.bytes", Lowest)];
 
 /// Limits and timeouts that no ordinary client can meet. The client gets an error, so only their arrival is checked.
 const STRICT: &[(&str, Bound)] = &[
@@ -159,7 +154,7 @@ fn a_node_works_with_every_key_at_its_highest() {
 fn a_cluster_with_a_bucket_works_with_every_64_bit_key_at_its_highest() {
     let dir = TempDir::new().expect("a directory");
     let mut values = all_at(Highest);
-    values.retain(|name, value| *value == i64::MAX.to_string() && !REJECTED.contains(&(*name, Highest)));
+    values.retain(|_, value| *value == i64::MAX.to_string());
     values.insert("bucket.url", dir.path().join("bucket").display().to_string());
     values.insert("offsets.topic.num.partitions", "1".to_owned());
     std::fs::create_dir(&values["bucket.url"]).expect("a directory");

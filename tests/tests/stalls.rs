@@ -26,7 +26,7 @@ const COMMITTED: i64 = 5;
 
 /// Three nodes with ten records and a committed offset, a consumer that knows its coordinator, and that node's place.
 fn consuming(dir: &TempDir) -> (Cluster, BaseConsumer<Quiet>, usize) {
-    let settings = ["offsets.topic.num.partitions=1", "default.replication.factor=3"].map(str::to_owned);
+    let settings = ["offsets.topic.num.partitions=1".to_owned()];
     let cluster = Cluster::start(dir.path(), 3, &settings).expect("the cluster starts");
     let connect = |place: usize| Wire::connect(&cluster.nodes()[place].options().bootstrap()).expect("connected");
     connect(0).create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");

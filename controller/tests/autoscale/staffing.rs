@@ -1,5 +1,7 @@
 //! The stages and zones of added brokers.
 
+use std::sync::Arc;
+
 use weir_controller::autoscale::{ProvisionerCall, StartingZones};
 use weir_controller::image::ConfigResource;
 use weir_protocol::ids::BrokerId;
@@ -51,7 +53,7 @@ fn a_starting_broker_keeps_its_zone_beside_a_lower_id_and_under_a_new_controller
     (rig.policy.zones, rig.policy.floor, rig.boots) = (vec!["a".into(), "b".into(), "c".into()], 2, false);
     rig.run(5).policy.floor = 3;
     let start = |id, zone: &str| ProvisionerCall::Start(BrokerId(id), Some(zone.into()));
-    let shown = ["a", "c", "b"].map(|zone| Some(zone.into()));
+    let shown = ["a", "c", "b"].map(|zone| Some(Arc::<str>::from(zone)));
     assert_eq!(rig.run(5).shown_zones(), shown);
     assert_eq!(rig.replace_controller().run(5).shown_zones(), shown);
     let starts: Vec<_> = rig.calls.iter().map(|(_, call)| call.clone()).filter(is_start).collect();
