@@ -2,14 +2,18 @@
 //!
 //! A schema counts only under a subject that a serializer would choose for the topic, and that the user may read.
 //! Otherwise a user could write the id of another schema into a record, and learn that schema from the searches that match.
+//! A schema of AWS Glue may have any name, so only the right to read it counts. So it is for records without an id.
 
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use ahash::HashMap;
-use weir_admin::records::payload::write_json;
+use tokio::time::timeout;
+use weir_admin::records::payload;
+use weir_client::naming::Naming;
 use weir_private::search::{self, Decoding, Part, TopicRights};
 use weir_protocol::records::RecordView;
+use weir_schema::frame::bare::{Choice, Versions};
 use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
 use weir_schema::limits::STACK_BYTES;
 use weir_schema::{JsonStyle, Schema};
@@ -34,12 +38,24 @@ impl search::Schemas for Schemas {
         STACK_BYTES
     }
 
-    fn decoder(&self, topic: &str, rights: TopicRights) -> Box<dyn search::Decoder> {
+    fn decoder(
+        &self,
+        topic: &str,
+        bare_subjects: &[Option<String>; 2],
+        rights: TopicRights,
+    ) -> Box<dyn search::Decoder> {
+        let namings = payload::Part::BOTH.map(|part| self.registry.naming(topic, part));
+        let bare = std::array::from_fn(|index| {
+            let subject = bare_subjects[index].as_ref().or(namings[index].bare_subject.as_ref())?;
+            Some(Bare { choice: Choice::parse(subject), versions: None })
+        });
         Box::new(Decoder {
             schemas: self.clone(),
             topic: topic.to_owned(),
             rights,
             known: HashMap::default(),
+            namings,
+            bare,
             has_caught_up: false,
         })
     }
@@ -59,7 +75,16 @@ struct Decoder {
     topic: String,
     rights: TopicRights,
     known: HashMap<(Part, SchemaId), Option<Arc<Schema>>>,
+    namings: [Naming; 2],
+    /// For keys and for values, if they have no id.
+    bare: [Option<Bare>; 2],
     has_caught_up: bool,
+}
+
+struct Bare {
+    choice: Choice,
+    /// Set at the first record. The inner `None` means that the user gets no version.
+    versions: Option<Option<Versions>>,
 }
 
 impl search::Decoder for Decoder {
@@ -69,24 +94,49 @@ impl search::Decoder for Decoder {
             Part::Value => (record.value, VALUE_HEADER),
         };
         let Some(data) = data else { return Decoding::Plain };
+        let start = json.len();
+        let has_subject = self.bare[part as usize].is_some();
+        if has_subject {
+            if contain(|| self.versions(part)?.decode(data, JsonStyle::Plain, json).ok().map(drop)).flatten().is_some()
+            {
+                return Decoding::Json;
+            }
+            json.truncate(start);
+        }
         let tag = record.headers().filter(|(name, _)| *name == header.as_bytes()).last().and_then(|(_, tag)| tag);
         // No schema has the id 0, which each small number of eight bytes would name.
         let frame = Frame::read(tag, data).filter(|frame| frame.id != SchemaId::Number(0));
-        let Some(frame) = frame else { return Decoding::Plain };
-        let decode = || write_json(frame, tag.is_none(), self.schema(part, frame)?, JsonStyle::Plain, json).ok();
+        let Some(frame) = frame else { return if has_subject { Decoding::Failed } else { Decoding::Plain } };
+        let decode = || frame.decode(self.schema(part, frame)?, JsonStyle::Plain, json).ok();
         contain(decode).flatten().map_or(Decoding::Failed, |()| Decoding::Json)
     }
 }
 
 impl Decoder {
+    fn versions(&mut self, part: Part) -> Option<&Versions> {
+        let Bare { choice, versions } = self.bare[part as usize].as_mut()?;
+        let load = || {
+            let registry = self.schemas.registry.clone();
+            let choice = choice.clone();
+            let versions = self.schemas.wait_for(async move {
+                // The versions that this node has are better than none.
+                let _ = timeout(REGISTRY_TIMEOUT / 2, registry.catch_up()).await;
+                registry.applied_bare_versions(&choice).await.ok()
+            });
+            versions.filter(|versions| may_read(versions.subject(), &self.rights))
+        };
+        versions.get_or_insert_with(load).as_ref()
+    }
+
     fn schema(&mut self, part: Part, frame: Frame<'_>) -> Option<&Schema> {
         if !self.known.contains_key(&(part, frame.id)) {
-            let subject = format!("{}-{}", self.topic, if part == Part::Key { "key" } else { "value" });
+            let subject = self.namings[part as usize].subject(&self.topic, None);
             if self.known.len() >= MAX_IDS && !self.schemas.registry.has(&subject, frame.id) {
                 return None;
             }
-            let schema =
-                self.load(&subject, frame).or_else(|| self.catch_up().and_then(|()| self.load(&subject, frame)));
+            let schema = self
+                .load(part, &subject, frame)
+                .or_else(|| self.catch_up().and_then(|()| self.load(part, &subject, frame)));
             self.known.insert((part, frame.id), schema);
         }
         self.known.get(&(part, frame.id))?.as_deref()
@@ -101,13 +151,25 @@ impl Decoder {
         self.schemas.wait_for(async move { registry.catch_up().await.ok() })
     }
 
-    fn load(&self, subject: &str, frame: Frame<'_>) -> Option<Arc<Schema>> {
-        let (registry, id, in_subject) = (self.schemas.registry.clone(), frame.id, subject.to_owned());
-        let schema = self.schemas.wait_for(async move { registry.parsed(id, &in_subject).await.ok() })?;
+    fn load(&self, part: Part, subject: &str, frame: Frame<'_>) -> Option<Arc<Schema>> {
+        let id = frame.id;
+        if frame.is_glue() {
+            return self.parsed(id, &self.schemas.registry.subject_with(id, |it| may_read(it, &self.rights))?);
+        }
+        let schema = self.parsed(id, subject)?;
         let has = |subject: &str| self.schemas.registry.has(subject, id) && may_read(subject, &self.rights);
-        let record_name = frame.content(schema.format()).ok().and_then(|(message, _)| schema.record_name(&message));
-        let is_of_topic =
-            has(subject) || record_name.is_some_and(|name| has(&name) || has(&format!("{}-{name}", self.topic)));
+        let record_name = frame.content(&schema).ok().and_then(|content| schema.record_name(&content.message));
+        let is_of_topic = has(subject)
+            || record_name.is_some_and(|name| {
+                let names = [format!("{}-{name}", self.topic), name];
+                names.into_iter().any(|name| has(&self.namings[part as usize].in_context(name)))
+            });
         is_of_topic.then_some(schema)
+    }
+
+    fn parsed(&self, id: SchemaId, subject: &str) -> Option<Arc<Schema>> {
+        let registry = self.schemas.registry.clone();
+        let subject = subject.to_owned();
+        self.schemas.wait_for(async move { registry.parsed(id, &subject).await.ok() })
     }
 }

@@ -37,7 +37,7 @@ impl Schemas for DeliverySchemas {
                 (if it.is_own { Tie::Own } else { subjects.tie(it.name(), &schema, it.is_referenced) }, &it.subject)
             });
             let (tie, subject) = ties.max().expect("an id has a subject");
-            // A GUID is the hash of its schema, so it means the same in every topic and registry.
+            // A GUID means the same in every topic and registry.
             let tie = if matches!(id, SchemaId::Guid(_)) { tie.max(Tie::Accepted) } else { tie };
             let is_of_other_topics = holders.iter().all(|it| {
                 !it.is_own && !it.is_referenced && ["-key", "-value"].iter().any(|suffix| it.subject.ends_with(suffix))

@@ -177,6 +177,12 @@ install_schemas() {
     from_pip tests/schemas/python schemas-python
 }
 
+part glue "python3 java javac mvn" "pytest, moto, and AWS's serializer for Glue (pip, Maven)"
+install_glue() {
+  from_pip tests/glue glue --no-warn-conflicts && from_maven tests/glue/pom.xml glue-java &&
+    compile_java glue-java .classes tests/glue/Serializer.java
+}
+
 part console "python3 npm" "pytest, a browser's driver and axe (pip, npm)"
 install_console() { from_npm tests/console console-node && from_pip tests/console console; }
 

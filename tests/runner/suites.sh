@@ -93,6 +93,9 @@ run_console() {
   run_pytest console console "${2:-}" "${options[@]}"
 }
 
+suite glue run_glue glue
+run_glue() { run_pytest glue glue "${2:-}"; }
+
 suite deliveries run_deliveries deliveries seaweedfs
 run_deliveries() { run_pytest deliveries deliveries "${2:-}"; }
 

@@ -155,6 +155,8 @@ pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
         "Redpanda's name for schema.validation.value.strategy."),
     key("remote.log.msk.disable.policy", OneOfAnyCase(&["None", "Delete"]), "None", &[],
         "Amazon MSK's key: Delete means the same as remote.log.delete.on.disable=true."),
+    key("schema.key.subject", Kind::String, "", &[],
+        "Like schema.value.subject, for keys."),
     key(REGISTRY_FORMAT_KEY, Int(0, MAX_INT), "0", &[],
         "Set by Weir's schema registry on a _schemas that it has created: the version of the topic's format."),
     key("schema.validation.context", Kind::String, "default", &[],
@@ -167,6 +169,8 @@ pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
         "Validation of each record's value. id rejects a schema that is not in its subject. payload also rejects bytes that do not decode. count counts both cases and rejects nothing."),
     key("schema.validation.value.strategy", OneOf(STRATEGIES), "TopicNameStrategy", &[],
         "Subject that must have the schema of a value: TOPIC-value, the record's full name, or TOPIC- and that name."),
+    key("schema.value.subject", Kind::String, "", &[],
+        "Subject of values that have no schema id, such as plain JSON: SUBJECT[:VERSION][#MESSAGE]. They are decoded and validated with its newest version that fits."),
     key("serverless.retention.min.ms", Long(-1, MAX_LONG), "-1", &[],
         "In serverless mode, the age at which segments are deleted on a broker whose disk runs full, in milliseconds; -1 means \
          never before retention.ms."),

@@ -2,7 +2,8 @@
 //!
 //! Confluent's and Redpanda's keys count where Weir's own key is not set.
 
-use weir_client::validator::{Field, NameStrategy, Rule};
+use weir_client::naming::Naming;
+use weir_client::validator::{Field, Rule};
 
 /// The values of `schema.validation.key` and `schema.validation.value`.
 pub(super) const MODES: &[&str] = &["off", "count", "id", "payload"];
@@ -18,16 +19,12 @@ pub(super) const STRATEGY_CLASSES: &[&str] = &[
     "io.confluent.kafka.serializers.subject.TopicRecordNameStrategy",
 ];
 
-const CONTEXT: [&str; 2] = ["schema.validation.context", "confluent.schema.validation.context.name"];
-
 /// The keys for one field of a record.
 struct Keys {
     field: Field,
     mode: &'static str,
     /// If either is true, the mode is `id`.
     switches: [&'static str; 2],
-    /// The first that is set counts.
-    strategy: [&'static str; 3],
 }
 
 const KEYS: [Keys; 2] = [
@@ -35,21 +32,11 @@ const KEYS: [Keys; 2] = [
         field: Field::Key,
         mode: "schema.validation.key",
         switches: ["confluent.key.schema.validation", "redpanda.key.schema.id.validation"],
-        strategy: [
-            "schema.validation.key.strategy",
-            "confluent.key.subject.name.strategy",
-            "redpanda.key.subject.name.strategy",
-        ],
     },
     Keys {
         field: Field::Value,
         mode: "schema.validation.value",
         switches: ["confluent.value.schema.validation", "redpanda.value.schema.id.validation"],
-        strategy: [
-            "schema.validation.value.strategy",
-            "confluent.value.subject.name.strategy",
-            "redpanda.value.subject.name.strategy",
-        ],
     },
 ];
 
@@ -66,7 +53,7 @@ impl SchemaRules {
     /// `set` gives the checked value of a key, if the topic sets it.
     pub(super) fn read(set: impl Fn(&'static str) -> Option<String>) -> Self {
         let mut rules = Self::default();
-        for Keys { field, mode, switches, strategy } in KEYS {
+        for Keys { field, mode, switches } in KEYS {
             let is_switched_on = switches.into_iter().filter_map(&set).any(|it| it.eq_ignore_ascii_case("true"));
             let (list, decodes) = match set(mode).as_deref() {
                 Some("count") => (&mut rules.counted, true),
@@ -75,19 +62,8 @@ impl SchemaRules {
                 None if is_switched_on => (&mut rules.enforced, false),
                 _ => continue,
             };
-            let strategy = match strategy.into_iter().find_map(&set).unwrap_or_default().rsplit('.').next() {
-                Some("RecordNameStrategy") => NameStrategy::Record,
-                Some("TopicRecordNameStrategy") => NameStrategy::TopicRecord,
-                _ => NameStrategy::Topic,
-            };
-            let context = CONTEXT.into_iter().find_map(&set).filter(|name| name != "default").unwrap_or_default();
-            let context = context.trim_matches(':');
-            list.push(Rule {
-                field,
-                strategy,
-                context: context.strip_prefix('.').unwrap_or(context).to_owned(),
-                decodes,
-            });
+            let Naming { strategy, context, bare_subject, .. } = Naming::read(field, &set);
+            list.push(Rule { field, strategy, context, decodes, bare_subject });
         }
         rules
     }
@@ -100,6 +76,8 @@ impl SchemaRules {
 
 #[cfg(test)]
 mod tests {
+    use weir_client::validator::NameStrategy;
+
     use super::super::topic_keys::topic_key;
     use super::*;
 
@@ -111,7 +89,7 @@ mod tests {
     }
 
     fn rule(field: Field, strategy: NameStrategy, decodes: bool) -> Rule {
-        Rule { field, strategy, context: String::new(), decodes }
+        Rule { field, strategy, context: String::new(), decodes, bare_subject: None }
     }
 
     #[test]
@@ -138,9 +116,18 @@ mod tests {
     }
 
     #[test]
+    fn a_subject_for_records_without_an_id_belongs_to_one_field_and_switches_nothing_on() {
+        let subject = ("schema.value.subject", " orders:2 ");
+        assert!(read(&[subject]).is_empty());
+        let modes = [("schema.validation.key", "id"), ("schema.validation.value", "payload")];
+        let rules = read(&[modes[0], modes[1], subject, ("schema.key.subject", "")]).enforced;
+        assert_eq!([rules[0].bare_subject.as_deref(), rules[1].bare_subject.as_deref()], [None, Some("orders:2")]);
+    }
+
+    #[test]
     fn a_context_has_several_spellings() {
         for (given, context) in [("eu", "eu"), (".eu", "eu"), (":.eu:", "eu"), (".", ""), ("default", "")] {
-            for key in CONTEXT {
+            for key in ["schema.validation.context", "confluent.schema.validation.context.name"] {
                 assert_eq!(read(&[("schema.validation.key", "id"), (key, given)]).enforced[0].context, context);
             }
         }

@@ -1,4 +1,4 @@
-//! The subjects in which a topic keeps its schemas, as its `schema.validation.*` keys say.
+//! The subjects in which a topic keeps its schemas, as its `schema.*` keys say.
 //!
 //! Validation, writers and readers all go by these, because each context of a registry has its own ids. Confluent's and
 //! Redpanda's keys count where Weir's own key is not set.
@@ -23,6 +23,8 @@ pub struct Naming {
     pub strategy: NameStrategy,
     /// The context of the subject, without its leading dot; empty for the default context.
     pub context: String,
+    /// `SUBJECT[:VERSION][#MESSAGE]` with its context, if the keys or values have no schema id.
+    pub bare_subject: Option<String>,
 }
 
 impl Naming {
@@ -36,7 +38,11 @@ impl Naming {
         };
         let context = CONTEXT.into_iter().find_map(&set).filter(|name| name.trim() != "default").unwrap_or_default();
         let context = context.trim().trim_matches(':');
-        Self { field, strategy, context: context.strip_prefix('.').unwrap_or(context).to_owned() }
+        let context = context.strip_prefix('.').unwrap_or(context).to_owned();
+        let naming = Self { field, strategy, context, bare_subject: None };
+        let bare = set(if field == Field::Key { "schema.key.subject" } else { "schema.value.subject" });
+        let bare = bare.map(|subject| subject.trim().to_owned()).filter(|subject| !subject.is_empty());
+        Self { bare_subject: bare.map(|subject| naming.in_context(subject)), ..naming }
     }
 
     /// Whether the subject depends on the name of the record.
@@ -90,8 +96,10 @@ mod tests {
         let set = |key: &str| match key {
             "schema.validation.context" => Some(".eu".to_owned()),
             "schema.validation.value.strategy" => Some("TopicRecordNameStrategy".to_owned()),
+            "schema.key.subject" => Some("k:2".to_owned()),
             _ => None,
         };
+        assert_eq!(Naming::read(Field::Key, set).bare_subject.as_deref(), Some(":.eu:k:2"));
         assert_eq!(Naming::read(Field::Key, set).subject("t", Some("a.B")), ":.eu:t-key");
         let values = Naming::read(Field::Value, set);
         assert_eq!([Some("a.B"), None].map(|name| values.subject("t", name)), [":.eu:t-a.B", ":.eu:t-value"]);

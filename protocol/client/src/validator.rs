@@ -27,6 +27,8 @@ pub struct Rule {
     pub context: String,
     /// Whether the payload must decode, too.
     pub decodes: bool,
+    /// Set if the field has no id, and must be a value of this `SUBJECT[:VERSION][#MESSAGE]`. The three above do not apply then.
+    pub bare_subject: Option<String>,
 }
 
 /// A field of a record.

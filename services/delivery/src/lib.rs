@@ -53,3 +53,5 @@ mod source;
 mod state;
 pub mod tables;
 mod topics;
+
+pub use outbound::aws_host;

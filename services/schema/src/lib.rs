@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `terms`, `limits` | the arguments and results that all formats share; the bounds of their input |
 //! | `ordered_json` | JSON that keeps the order of its keys |
-//! | `frame` | the id of a schema in a record |
+//! | `frame` | the id of a schema in a record, in Confluent's and AWS Glue's wire formats; records without one |
 //! | `shape` | a schema as a tree of types, in the same terms for all formats |
 //! | `logical` | the logical types of Kafka Connect and Debezium |
 //! | `avro`, `protobuf`, `json` | one format each: its text, its rules of compatibility, its payloads |

@@ -8,6 +8,8 @@ pub const MAX_IMPORTS: usize = 1000;
 pub const MAX_IMPORTED_BYTES: usize = 8 * MAX_SCHEMA_BYTES;
 /// The deepest nesting of a payload.
 pub const MAX_PAYLOAD_DEPTH: usize = 100;
+/// The largest payload that is decompressed.
+pub const MAX_INFLATED_BYTES: usize = 16 << 20;
 /// The largest JSON text that is made from one payload.
 pub const MAX_JSON_BYTES: usize = 32 << 20;
 /// The most incompatibilities that one comparison names.

@@ -11,6 +11,7 @@
 //! | `proposals` | the steps of a registration, a look-up and a test |
 //! | `routes` | HTTP |
 //! | `subjects`, `holders` | the calls of the console; those of deliveries |
+//! | `bare` | the versions for records without an id |
 //!
 //! # A registration
 //!
@@ -21,6 +22,7 @@
 //! 4. The client gets its answer once the records are replicated and this node has replayed them.
 
 mod api;
+mod bare;
 mod cache;
 mod decide;
 mod errors;
@@ -210,6 +212,12 @@ impl Registry {
     /// Whether `subject` has a version with `id`, live or soft-deleted, by what this node has applied. Quick, from any thread.
     pub(crate) fn has(&self, subject: &str, id: SchemaId) -> bool {
         self.store.holds(|state| state.holder_in(&state.unalias(subject), id).is_some())
+    }
+
+    /// A subject that `is_wanted` and has a version with `id`, by what this node has applied.
+    pub(crate) fn subject_with(&self, id: SchemaId, is_wanted: impl Fn(&str) -> bool) -> Option<Arc<str>> {
+        let state = self.store.state().ok()?;
+        state.find(id, "").map(|entry| &entry.subject).find(|subject| is_wanted(subject)).cloned()
     }
 
     /// The schema with `id` in the context of `subject`, by what this node has applied.

@@ -13,7 +13,9 @@ use bytes::Bytes;
 use serde::de::IgnoredAny;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::coop::consume_budget;
+use weir_admin::records::payload::Part;
 use weir_protocol::records::RecordView;
+use weir_schema::frame::bare::{Choice, Versions};
 use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
 use weir_schema::{JsonStyle, Schema};
 
@@ -34,13 +36,25 @@ pub(super) struct View {
     pub(super) caller: Arc<dyn Caller>,
     pub(super) memory: Memory,
     registry: Arc<Registry>,
+    /// The subjects of keys and of values without an id.
+    bare_subjects: [Option<Choice>; 2],
 }
 
 impl View {
     pub(super) fn new(call: &Call<'_>, topic: &str) -> Result<Self, Refusal> {
+        let formats = Formats::wanted(call.request)?;
+        let bare_subject = |part: Part, format| {
+            let given = call.request.parameter(&format!("{part}_subject")).as_deref().map(Choice::parse);
+            match format {
+                Embedded::Schema(_) => Ok(given.or_else(|| call.rest.registry.bare_subject(topic, part))),
+                _ if given.is_none() => Ok(None),
+                _ => Err(Refusal::coded(400, format!("{part}_subject needs the format schema for the {part}"))),
+            }
+        };
         Ok(Self {
             topic: topic.to_owned(),
-            formats: Formats::wanted(call.request)?,
+            formats,
+            bare_subjects: [bare_subject(Part::Key, formats.key)?, bare_subject(Part::Value, formats.value)?],
             caller: call.request.caller.clone(),
             memory: call.memory.clone(),
             registry: call.rest.registry.clone(),
@@ -50,7 +64,7 @@ impl View {
     /// An empty page that is full from `max_bytes` on.
     pub(super) fn page(&self, max_bytes: usize) -> Result<Page<'_>, Refusal> {
         let text = Text { bytes: Vec::new(), charge: self.memory.charge(0)? };
-        Ok(Page { view: self, text, max_bytes, entries: 0, schemas: HashMap::new() })
+        Ok(Page { view: self, text, max_bytes, entries: 0, schemas: HashMap::new(), versions: [None, None] })
     }
 }
 
@@ -61,6 +75,8 @@ pub(super) struct Page<'a> {
     max_bytes: usize,
     entries: usize,
     schemas: HashMap<SchemaId, Result<Arc<Schema>, String>>,
+    /// The versions of the view's subjects, once a record has needed them.
+    versions: [Option<Result<Versions, String>>; 2],
 }
 
 struct Text {
@@ -111,8 +127,8 @@ impl Page<'_> {
         match record {
             Ok(record) => {
                 let tag = |name: &str| record.headers().filter(|header| header.0 == name.as_bytes()).last()?.1;
-                self.add_part("key", formats.key, record.key, tag(KEY_HEADER)).await?;
-                self.add_part("value", formats.value, record.value, tag(VALUE_HEADER)).await?;
+                self.add_part(Part::Key, formats.key, record.key, tag(KEY_HEADER)).await?;
+                self.add_part(Part::Value, formats.value, record.value, tag(VALUE_HEADER)).await?;
                 self.add_headers(record);
             }
             Err(reason) => {
@@ -134,7 +150,7 @@ impl Page<'_> {
 
     async fn add_part(
         &mut self,
-        part: &str,
+        part: Part,
         format: Embedded,
         data: Option<&[u8]>,
         tag: Option<&[u8]>,
@@ -148,21 +164,14 @@ impl Page<'_> {
             }
             (Some(data), Embedded::Text) => utf8(data).map(|text| string(text, &mut self.text.bytes)),
             (Some(data), Embedded::Json) => json_line(data, &mut self.text.bytes),
-            (Some(data), Embedded::Schema(language)) => match Frame::read(tag, data) {
-                Some(frame) => {
-                    // Clients of v2's media type expect Avro's own JSON.
-                    let style = if language.is_some() { JsonStyle::Tagged } else { JsonStyle::Plain };
-                    self.schema(part, frame.id)
-                        .await?
-                        .and_then(|schema| decode(&schema, frame, style, &mut self.text.bytes))
-                }
-                None => Err("It has no id of a schema".to_owned()),
-            },
+            (Some(data), Embedded::Schema(language)) => {
+                // Clients of v2's media type expect Avro's own JSON.
+                let style = if language.is_some() { JsonStyle::Tagged } else { JsonStyle::Plain };
+                self.add_decoded(part, data, tag, style).await?
+            }
         };
         if let Err(reason) = written {
-            // A failed decoding may have written much. That counts, so that a page bounds the work too.
-            self.max_bytes = self.max_bytes.saturating_sub(self.text.bytes.len() - start);
-            self.text.bytes.truncate(start);
+            self.discard_from(start);
             write!(self, r#","{part}_base64":"#);
             self.add_base64(data);
             write!(self, r#","{part}_error":"#);
@@ -171,16 +180,50 @@ impl Page<'_> {
         Ok(())
     }
 
+    /// Adds a part as its subject or its id decodes it, or returns the reason why neither does.
+    async fn add_decoded(
+        &mut self,
+        part: Part,
+        data: &[u8],
+        tag: Option<&[u8]>,
+        style: JsonStyle,
+    ) -> Result<Result<(), String>, Refusal> {
+        let frame = Frame::read(tag, data);
+        if let Some(choice) = &self.view.bare_subjects[part as usize] {
+            let versions = match &mut self.versions[part as usize] {
+                Some(versions) => versions,
+                none => none.insert(certain(self.view.registry.bare_versions(&*self.view.caller, choice).await)?),
+            };
+            let start = self.text.bytes.len();
+            let decoded = versions.as_ref().map_err(String::clone).and_then(|versions| {
+                versions.decode(data, style, &mut self.text.bytes).map(drop).map_err(|cause| format!("It {cause}"))
+            });
+            if decoded.is_ok() || frame.is_none() {
+                return Ok(decoded);
+            }
+            self.discard_from(start);
+        }
+        let Some(frame) = frame else { return Ok(Err("It has no id of a schema".to_owned())) };
+        let schema = self.schema(part, frame.id).await?.map_err(|reason| reason + frame.remedy());
+        Ok(schema.and_then(|schema| {
+            let decoded = frame.decode(&schema, style, &mut self.text.bytes);
+            decoded.map_err(|error| format!("It does not fit schema {}: {error}", frame.id))
+        }))
+    }
+
+    /// A failed decoding may have written much. That counts, so that a page bounds the work too.
+    fn discard_from(&mut self, start: usize) {
+        self.max_bytes = self.max_bytes.saturating_sub(self.text.bytes.len() - start);
+        self.text.bytes.truncate(start);
+    }
+
     /// A schema, or the reason why the caller gets none. Fails if the registry cannot tell now.
-    async fn schema(&mut self, part: &str, id: SchemaId) -> Result<Result<Arc<Schema>, String>, Refusal> {
+    async fn schema(&mut self, part: Part, id: SchemaId) -> Result<Result<Arc<Schema>, String>, Refusal> {
         if let Some(known) = self.schemas.get(&id) {
             return Ok(known.clone());
         }
-        let subject = format!("{}-{part}", self.view.topic);
-        let found = match self.view.registry.by_id(&*self.view.caller, id, &subject).await {
-            Err(refusal) if refusal.status().is_server_error() => return Err(refusal),
-            found => found.map(|registered| registered.schema).map_err(|refusal| refusal.message),
-        };
+        let subject = self.view.registry.naming(&self.view.topic, part).subject(&self.view.topic, None);
+        let found = certain(self.view.registry.by_id(&*self.view.caller, id, &subject).await)?.map(|it| it.schema);
         Ok(self.schemas.entry(id).or_insert(found).clone())
     }
 
@@ -219,10 +262,12 @@ fn json_line(data: &[u8], out: &mut Vec<u8>) -> Result<(), String> {
     Ok(())
 }
 
-fn decode(schema: &Schema, frame: Frame<'_>, style: JsonStyle, out: &mut Vec<u8>) -> Result<(), String> {
-    let decoded =
-        frame.content(schema.format()).and_then(|(message, payload)| schema.decode(&message, payload, style, out));
-    decoded.map_err(|error| format!("It does not fit schema {}: {error}", frame.id))
+/// The registry's answer, or its reason for giving none. Fails if it cannot tell now.
+fn certain<T>(answer: Result<T, Refusal>) -> Result<Result<T, String>, Refusal> {
+    match answer {
+        Err(refusal) if refusal.status().is_server_error() => Err(refusal),
+        answer => Ok(answer.map_err(|refusal| refusal.message)),
+    }
 }
 
 #[cfg(test)]

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use weir_client::validator::{Field, NameStrategy, Rule};
 use weir_protocol::records::RecordView;
-use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
+use weir_schema::frame::bare::{NoVersion, Versions};
+use weir_schema::frame::{Content, Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
 use weir_schema::{BadPayload, Format, Schema};
 
 use crate::threads::contain;
@@ -27,6 +28,9 @@ pub(super) trait Schemas {
 
     /// The schema with this key.
     fn parsed(&self, key: &Key) -> Result<Arc<Schema>, Fault>;
+
+    /// The versions of a rule's subject for records without an id.
+    fn versions(&self, bare_subject: &str) -> Result<Arc<Versions>, Fault>;
 }
 
 /// The reason why a key or a value has not passed.
@@ -40,6 +44,12 @@ pub(super) enum Fault {
     Unchecked(SchemaId),
     /// It does not fit this schema.
     Payload(SchemaId, BadPayload),
+    /// It needs no id, and the rule's subject has no usable version.
+    NoVersion(NoVersion),
+    /// It needs no id, and fits no version of that subject.
+    Misfit(BadPayload),
+    /// It needs no id, and is left to the thorough check.
+    Deferred,
 }
 
 /// A schema that the subject of a field has.
@@ -55,8 +65,10 @@ struct Approval {
 impl Approval {
     #[inline]
     fn covers(&self, field: Field, frame: &Frame<'_>) -> bool {
-        let names = |approved| frame.content(Format::Protobuf).is_ok_and(|(message, _)| &message == approved);
-        self.field == field && self.id == frame.id && self.message.as_ref().is_none_or(names)
+        let names = |(approved, schema): (&Cow<'static, [u32]>, &Arc<Schema>)| {
+            frame.content(schema).is_ok_and(|content| content.message == *approved)
+        };
+        self.field == field && self.id == frame.id && self.message.as_ref().zip(self.schema.as_ref()).is_none_or(names)
     }
 }
 
@@ -65,6 +77,8 @@ pub(super) struct Check<'a, S> {
     schemas: &'a S,
     topic: &'a str,
     approvals: Vec<Approval>,
+    /// The versions for keys and for values without an id.
+    versions: [Option<Arc<Versions>>; 2],
     /// The bytes that a quick check may still decode.
     quick_bytes: Option<usize>,
 }
@@ -72,10 +86,11 @@ pub(super) struct Check<'a, S> {
 impl<'a, S: Schemas> Check<'a, S> {
     /// A check for the threads of services.
     pub(super) fn thorough(schemas: &'a S, topic: &'a str) -> Self {
-        Self { schemas, topic, approvals: Vec::new(), quick_bytes: None }
+        Self { schemas, topic, approvals: Vec::new(), versions: [None, None], quick_bytes: None }
     }
 
-    /// A check for a network thread. It leaves out the payloads of JSON Schema, which may need much time and stack.
+    /// A check for a network thread. It leaves out the payloads of JSON Schema, which may need much time and stack, and
+    /// decompresses none.
     pub(super) fn quick(schemas: &'a S, topic: &'a str) -> Self {
         Self { quick_bytes: Some(MAX_QUICK_BYTES), ..Self::thorough(schemas, topic) }
     }
@@ -88,8 +103,15 @@ impl<'a, S: Schemas> Check<'a, S> {
             Field::Value => (record.value, VALUE_HEADER),
         };
         let Some(data) = data else { return Ok(()) };
+        if let Some(subject) = &rule.bare_subject {
+            return self.bare(rule.field, subject, data);
+        }
         let tag = if record.headers_count() == 0 { None } else { last_header(record, header) };
         let Some(frame) = Frame::read(tag, data) else { return Err(Fault::NoId) };
+        if frame.is_compressed() && self.quick_bytes.is_some() && (rule.decodes || rule.strategy != NameStrategy::Topic)
+        {
+            return Err(Fault::Unchecked(frame.id));
+        }
         let place = match self.approvals.iter().position(|approval| approval.covers(rule.field, &frame)) {
             Some(place) => place,
             None => self.approve(rule, frame)?,
@@ -98,6 +120,18 @@ impl<'a, S: Schemas> Check<'a, S> {
             Some(schema) if rule.decodes => decode(schema, frame, &mut self.quick_bytes),
             _ => Ok(()),
         }
+    }
+
+    fn bare(&mut self, field: Field, subject: &str, payload: &[u8]) -> Result<(), Fault> {
+        let versions = match &mut self.versions[field as usize] {
+            Some(versions) => versions,
+            none => none.insert(self.schemas.versions(subject)?),
+        };
+        if !versions.formats().all(|format| has_time(&mut self.quick_bytes, format, payload)) {
+            return Err(Fault::Deferred);
+        }
+        let failed = || Err(BadPayload("cannot be checked; see the broker's log".to_owned()));
+        contain(|| versions.validate(payload)).unwrap_or_else(failed).map_err(Fault::Misfit)
     }
 
     /// Adds an approval, and returns its place.
@@ -119,7 +153,7 @@ impl<'a, S: Schemas> Check<'a, S> {
             return Ok(Approval { field, id, schema: rule.decodes.then(parsed).transpose()?, message: None });
         }
         let schema = parsed()?;
-        let (message, _) = frame.content(schema.format()).map_err(|_| Fault::NoId)?;
+        let message = frame.content(&schema).map_err(|_| Fault::NoId)?.message;
         // The title of a JSON schema is any text, and must not lead into another context.
         let name =
             schema.record_name(&message).filter(|name| !name.starts_with(':')).ok_or(Fault::NotRegistered(id))?;
@@ -135,14 +169,21 @@ fn last_header<'a>(record: &RecordView<'a>, name: &str) -> Option<&'a [u8]> {
 
 fn decode(schema: &Schema, frame: Frame<'_>, quick_bytes: &mut Option<usize>) -> Result<(), Fault> {
     let bad = |reason| Fault::Payload(frame.id, reason);
-    let (message, payload) = frame.content(schema.format()).map_err(bad)?;
-    if let Some(left) = quick_bytes {
-        if schema.format() == Format::Json || payload.len() > *left {
-            return Err(Fault::Unchecked(frame.id));
-        }
-        *left -= payload.len();
+    let Content { message, payload, .. } = frame.content(schema).map_err(bad)?;
+    if !has_time(quick_bytes, schema.format(), &payload) {
+        return Err(Fault::Unchecked(frame.id));
     }
-    contained(frame.id, || schema.validate(&message, payload).map_err(bad))
+    contained(frame.id, || schema.validate(&message, &payload).map_err(bad))
+}
+
+/// Whether the check may decode `payload`. A quick check is charged for it.
+fn has_time(quick_bytes: &mut Option<usize>, format: Format, payload: &[u8]) -> bool {
+    let Some(left) = quick_bytes else { return true };
+    if format == Format::Json || payload.len() > *left {
+        return false;
+    }
+    *left -= payload.len();
+    true
 }
 
 /// Turns a panic of `work` into a fault of the record.
@@ -181,6 +222,7 @@ mod tests {
     use weir_protocol::compression::Codec;
     use weir_protocol::records::{BatchBuilder, BatchHeader, RecordViews};
     use weir_schema::Origin;
+    use weir_schema::frame::bare::{Choice, Version};
 
     use super::*;
 
@@ -203,6 +245,12 @@ mod tests {
             let (format, text) = if asked == id(JSON) { (Format::Json, "{}") } else { (Format::Avro, r#""int""#) };
             Ok(Arc::new(Schema::parse(format, text, &[], Origin::New).unwrap()))
         }
+
+        /// The subject's name is the id of its one version.
+        fn versions(&self, subject: &str) -> Result<Arc<Versions>, Fault> {
+            let schema = self.parsed(&(String::new(), id(subject.parse().unwrap())))?;
+            Ok(Versions::new(&Choice::parse(subject), vec![Version { number: 1, id: 1, schema }]).unwrap().into())
+        }
     }
 
     fn id(number: u8) -> SchemaId {
@@ -211,11 +259,22 @@ mod tests {
 
     /// Checks a value of one byte that fits both schemas.
     fn value(check: &mut Check<'_, Everything>, id: u8) -> Result<(), Fault> {
+        data(check, None, &[0, 0, 0, 0, id, b'2'])
+    }
+
+    fn data(check: &mut Check<'_, Everything>, bare_subject: Option<u8>, data: &[u8]) -> Result<(), Fault> {
+        let bare_subject = bare_subject.map(|id| id.to_string());
         let mut builder = BatchBuilder::new(Codec::None);
-        builder.append(0, None, Some(&[0, 0, 0, 0, id, b'2']), &[]).unwrap();
+        builder.append(0, None, Some(data), &[]).unwrap();
         let batch = builder.build().unwrap();
         let mut records = RecordViews::new(&BatchHeader::parse(&batch).unwrap(), &batch[BatchHeader::LEN..]);
-        let rule = Rule { field: Field::Value, strategy: NameStrategy::Topic, context: String::new(), decodes: true };
+        let rule = Rule {
+            field: Field::Value,
+            strategy: NameStrategy::Topic,
+            context: String::new(),
+            decodes: true,
+            bare_subject,
+        };
         check.record(&rule, &records.next().unwrap().unwrap())
     }
 
@@ -227,6 +286,19 @@ mod tests {
         assert_eq!(schemas.0.get(), 2);
         (10..100).try_for_each(|id| value(&mut check, id)).unwrap();
         assert_eq!(check.approvals.len(), MAX_APPROVALS);
+    }
+
+    #[test]
+    fn a_value_without_an_id_is_checked_by_the_rules_subject_and_costly_ones_leave_the_network_thread() {
+        let schemas = Everything::default();
+        let thorough = |subject, value: &[u8]| data(&mut Check::thorough(&schemas, "t"), subject, value);
+        let quick = |subject, value: &[u8]| data(&mut Check::quick(&schemas, "t"), subject, value);
+        assert_eq!([thorough(Some(JSON), b"{}"), quick(Some(AVRO), b"2")], [Ok(()), Ok(())]);
+        assert!(matches!(thorough(Some(JSON), &[0, 0, 0, 0, JSON, b'2']), Err(Fault::Misfit(_))));
+        assert_eq!(quick(Some(JSON), b"{}"), Err(Fault::Deferred));
+        let compressed = b"\x03\x05k.....@.\x80.......\x78\x9c\x33\x02\0\0\x33\0\x33";
+        assert_eq!(thorough(None, compressed), Ok(()));
+        assert!(matches!(quick(None, compressed), Err(Fault::Unchecked(_))));
     }
 
     #[test]

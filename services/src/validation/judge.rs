@@ -1,7 +1,8 @@
 //! Gives the verdict on a batch, on the threads of services.
 //!
 //! A pass over the records waits for nothing. It is repeated after the schemas that it lacked are loaded. A producer
-//! registers a schema at any node and writes at once, so no id counts as unknown before this node has caught up.
+//! registers a schema at any node and writes at once, so no id counts as unknown before this node has caught up. Nor does a
+//! record without an id count as invalid before that.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,7 +15,7 @@ use weir_protocol::records::{RecordBuffer, RecordError, RecordViews, batch};
 use weir_schema::frame::SchemaId;
 
 use super::check::{Check, Fault, Key, Schemas, key, subject};
-use super::known::{Known, Loaded};
+use super::known::{Known, Loaded, LoadedVersions};
 
 /// The most schemas that are loaded for one batch.
 const MAX_LOADED: usize = 256;
@@ -36,6 +37,7 @@ struct Inquiry {
     known: Arc<Known>,
     case: Case,
     loaded: HashMap<Key, Loaded>,
+    versions: HashMap<String, LoadedVersions>,
 }
 
 /// The result of one pass.
@@ -43,7 +45,8 @@ struct Inquiry {
 struct Pass {
     findings: Findings,
     to_load: HashSet<Key>,
-    has_unknown_id: bool,
+    /// Whether a record has a fault that a schema which was just registered may fix.
+    may_lack_schema: bool,
     /// Whether a record has a fault that no further schema can mend.
     has_certain_fault: bool,
 }
@@ -67,12 +70,13 @@ pub(super) async fn judge(known: Arc<Known>, case: Case, turns: Arc<Semaphore>) 
         known.catch_up().await?;
         has_caught_up = true;
     }
-    let mut inquiry = Inquiry { known, case, loaded: HashMap::default() };
+    let mut inquiry = Inquiry { known, case, loaded: HashMap::default(), versions: HashMap::default() };
+    inquiry.load_versions().await?;
     loop {
         let turn = turns.clone().acquire_owned().await;
         let pass;
         (pass, inquiry, _) = spawn_blocking(move || (inquiry.pass(), inquiry, turn)).await.map_err(|_| failed())?;
-        let Pass { findings, to_load, has_unknown_id, .. } = pass?;
+        let Pass { findings, to_load, may_lack_schema, .. } = pass?;
         if !to_load.is_empty() {
             for key in to_load {
                 let schema = inquiry.known.load(&key).await?;
@@ -80,7 +84,7 @@ pub(super) async fn judge(known: Arc<Known>, case: Case, turns: Arc<Semaphore>) 
             }
             continue;
         }
-        if has_caught_up || !has_unknown_id {
+        if has_caught_up || !may_lack_schema {
             return Ok(findings);
         }
         inquiry.known.catch_up().await?;
@@ -89,10 +93,18 @@ pub(super) async fn judge(known: Arc<Known>, case: Case, turns: Arc<Semaphore>) 
         }
         has_caught_up = true;
         inquiry.loaded.clear();
+        inquiry.load_versions().await?;
     }
 }
 
 impl Inquiry {
+    async fn load_versions(&mut self) -> Result<(), NoVerdict> {
+        for subject in self.case.rules.iter().filter_map(|rule| rule.bare_subject.as_ref()) {
+            self.versions.insert(subject.clone(), self.known.load_versions(subject).await?);
+        }
+        Ok(())
+    }
+
     fn pass(&self) -> Result<Pass, NoVerdict> {
         let (mut pass, mut buffer, began) = (Pass::default(), RecordBuffer::default(), Instant::now());
         let mut check = Check::thorough(self, &self.case.topic);
@@ -117,13 +129,16 @@ impl Inquiry {
                 pass.to_load.insert(key(&self.case.topic, rule, *id));
                 return;
             }
-            Fault::Payload(..) => pass.findings.bad_payloads += 1,
-            Fault::NoId | Fault::NotRegistered(_) | Fault::Unchecked(_) => pass.findings.bad_ids += 1,
+            Fault::Payload(..) | Fault::Misfit(_) => pass.findings.bad_payloads += 1,
+            Fault::NoId | Fault::NotRegistered(_) | Fault::Unchecked(_) | Fault::NoVersion(_) | Fault::Deferred => {
+                pass.findings.bad_ids += 1
+            }
         }
         pass.has_certain_fault |= matches!(fault, Fault::NoId | Fault::Payload(..));
-        pass.has_unknown_id |= matches!(fault, Fault::NotRegistered(_));
+        pass.may_lack_schema |= matches!(fault, Fault::NotRegistered(_) | Fault::NoVersion(_) | Fault::Misfit(_));
         if pass.findings.named.is_empty() {
-            pass.findings.subject = subject(&self.case.topic, rule, ANY_RECORD_NAME);
+            let of_ids = || subject(&self.case.topic, rule, ANY_RECORD_NAME);
+            pass.findings.subject = rule.bare_subject.clone().unwrap_or_else(of_ids);
         }
         // Without a producer to tell, one example for the log is enough.
         if pass.findings.named.len() < if self.case.is_awaited { MAX_NAMED } else { 1 } {
@@ -141,6 +156,10 @@ impl Schemas for Inquiry {
     fn parsed(&self, key: &Key) -> Loaded {
         self.loaded.get(key).cloned().unwrap_or_else(|| self.known.parsed(key))
     }
+
+    fn versions(&self, bare_subject: &str) -> LoadedVersions {
+        self.versions[bare_subject].clone()
+    }
 }
 
 /// The words for a producer. They tell nothing about a schema that the topic does not take, not even its record's name.
@@ -150,10 +169,15 @@ fn reason(topic: &str, rule: &Rule, fault: &Fault) -> String {
         Fault::NoId => format!("The {field} has no schema id: write it with a serializer of the schema registry"),
         Fault::NotRegistered(id) => {
             let subject = subject(topic, rule, ANY_RECORD_NAME);
-            format!("The {field} has schema {id}, which is not registered under the subject {subject}")
+            let is_of_glue = matches!(id, SchemaId::Guid(guid) if guid.get_version_num() == 4);
+            let remedy = if is_of_glue { "; if it is in AWS Glue, copy it with `weir schema import`" } else { "" };
+            format!("The {field} has schema {id}, which is not registered under the subject {subject}{remedy}")
         }
         Fault::Unchecked(_) => format!("The batch names more than {MAX_LOADED} schemas: lower batch.size"),
         Fault::Payload(id, cause) => format!("The {field} does not fit schema {id}: {cause}"),
+        Fault::NoVersion(cause) => format!("The topic's schema.{field}.subject names no schema: {cause}"),
+        Fault::Misfit(cause) => format!("The {field} {cause}"),
+        Fault::Deferred => format!("The {field} was not checked"),
     }
 }
 

@@ -10,6 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use tokio::time::{Instant, timeout};
 use weir_client::validator::NoVerdict;
 use weir_schema::frame::SchemaId;
+use weir_schema::frame::bare::{Choice, NoVersion, Versions};
 use weir_schema::{BadPayload, Schema};
 
 use super::check::{Fault, Key, Schemas};
@@ -22,9 +23,13 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 const FAILURE_LIFETIME: Duration = Duration::from_secs(1);
 /// The most schemas at hand. At this number all are forgotten.
 const MAX_AT_HAND: usize = 50_000;
+/// The most subjects for records without an id whose versions are kept. At this number all are forgotten.
+const MAX_BARE_SUBJECTS: usize = 1000;
 
 /// A parsed schema, or the fault of every record that names it.
 pub(super) type Loaded = Result<Arc<Schema>, Fault>;
+/// The same for the subject of records without an id.
+pub(super) type LoadedVersions = Result<Arc<Versions>, Fault>;
 
 pub(super) struct Known {
     registry: Arc<Registry>,
@@ -33,6 +38,8 @@ pub(super) struct Known {
     last_failure: Mutex<Option<(Instant, NoVerdict)>>,
     /// Parsed schemas, each with the only revision in which it counts. The registry owns their memory.
     at_hand: RwLock<HashMap<Key, (u64, Weak<Schema>)>>,
+    /// The versions for records without an id, each with the only revision in which they count.
+    bare: RwLock<HashMap<String, (u64, Arc<Versions>)>>,
 }
 
 impl Known {
@@ -42,6 +49,7 @@ impl Known {
             has_caught_up: AtomicBool::new(false),
             last_failure: Mutex::default(),
             at_hand: RwLock::default(),
+            bare: RwLock::default(),
         }
     }
 
@@ -87,6 +95,25 @@ impl Known {
             Err(refusal) => Err(NoVerdict(refusal.message)),
         }
     }
+
+    /// Parses the versions for records without an id unless they are at hand, and keeps them so.
+    pub(super) async fn load_versions(&self, subject: &str) -> Result<LoadedVersions, NoVerdict> {
+        if let Ok(versions) = self.versions(subject) {
+            return Ok(Ok(versions));
+        }
+        let revision = self.registry.revision();
+        let versions = match self.registry.applied_bare_versions(&Choice::parse(subject)).await {
+            Ok(versions) => Arc::new(versions),
+            Err(refusal) if refusal.status().is_server_error() => return Err(NoVerdict(refusal.message)),
+            Err(refusal) => return Ok(Err(Fault::NoVersion(NoVersion(refusal.message)))),
+        };
+        let mut bare = self.bare.write();
+        if bare.len() >= MAX_BARE_SUBJECTS {
+            bare.clear();
+        }
+        bare.insert(subject.to_owned(), (revision, versions.clone()));
+        Ok(Ok(versions))
+    }
 }
 
 impl Schemas for Known {
@@ -98,5 +125,11 @@ impl Schemas for Known {
         let at_hand = self.at_hand.read();
         let current = at_hand.get(key).filter(|(revision, _)| Some(*revision) == self.revision());
         current.and_then(|(_, schema)| schema.upgrade()).ok_or(Fault::Unchecked(key.1))
+    }
+
+    fn versions(&self, bare_subject: &str) -> LoadedVersions {
+        let bare = self.bare.read();
+        let current = bare.get(bare_subject).filter(|(revision, _)| Some(*revision) == self.revision());
+        current.map(|(_, versions)| versions.clone()).ok_or(Fault::Deferred)
     }
 }

@@ -51,7 +51,8 @@ impl Job {
         let is_late = || Instant::now() >= deadline;
         let max_read_bytes = self.allowed_bytes.unwrap_or(u64::MAX).clamp(1, MAX_STEP_BYTES);
         let turn_bytes = max_read_bytes.div_ceil(step.spans.len().max(1) as u64);
-        let mut matcher = Matcher::new(&step.filter, schemas.decoder(&step.topic, self.rights));
+        let decoder = schemas.decoder(&step.topic, &step.filter.bare_subjects, self.rights);
+        let mut matcher = Matcher::new(&step.filter, decoder);
         let (mut buffers, mut room_bytes) = (Buffers::default(), step.max_bytes.min(MAX_ANSWER_BYTES));
         let (mut answer, mut read_bytes, mut sent_bytes) = (StepAnswer::default(), 0, Vec::new());
         for (&span, partition) in step.spans.iter().zip(&self.partitions) {

@@ -244,12 +244,12 @@ pub(super) fn is_iam(properties: &Properties) -> bool {
 }
 
 /// The keys in the variables of AWS. No profile and no role is looked up.
-pub(super) fn aws_keys() -> Option<AwsKeys> {
+pub(crate) fn aws_keys() -> Option<AwsKeys> {
     let (id, secret) = variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY"))?;
     Some(AwsKeys { id, secret: Secret::new(secret), token: variable("AWS_SESSION_TOKEN").map(Secret::new) })
 }
 
-pub(super) fn aws_region() -> Option<String> {
+pub(crate) fn aws_region() -> Option<String> {
     variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"))
 }
 

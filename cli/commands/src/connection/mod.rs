@@ -14,7 +14,7 @@ mod source;
 mod tls;
 
 pub(crate) use config_file::ConfigFile;
-pub(crate) use login::LoginOptions;
+pub(crate) use login::{LoginOptions, aws_keys, aws_region};
 pub(crate) use options::{BOOTSTRAP_VARIABLE, CONTEXT_VARIABLE, ClusterOptions, ConnectionOptions};
 pub(crate) use properties::Properties;
 pub(crate) use registry::{RegistryAccess, RegistryLogin, RegistryOptions};

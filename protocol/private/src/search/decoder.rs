@@ -12,8 +12,9 @@ pub trait Schemas: Send + Sync + 'static {
     /// The stack that a thread needs to run a decoder.
     fn stack_bytes(&self) -> usize;
 
-    /// A decoder for one step in `topic`. It costs nothing until a record names a schema.
-    fn decoder(&self, topic: &str, rights: TopicRights) -> Box<dyn Decoder>;
+    /// A decoder for one step in `topic`. It costs nothing until a record needs a schema. `bare_subjects` are
+    /// [those of the filter](super::Filter::bare_subjects).
+    fn decoder(&self, topic: &str, bare_subjects: &[Option<String>; 2], rights: TopicRights) -> Box<dyn Decoder>;
 }
 
 /// Decodes the records of one topic.

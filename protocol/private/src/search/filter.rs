@@ -23,12 +23,19 @@ pub struct Filter {
     pub headers: Vec<HeaderCondition>,
     /// Conditions on fields of the value.
     pub fields: Vec<FieldCondition>,
+    /// The subjects of keys and of values without a schema id, in place of the topic's.
+    #[serde(default, skip_serializing_if = "has_none")]
+    pub bare_subjects: [Option<String>; 2],
+}
+
+fn has_none(subjects: &[Option<String>; 2]) -> bool {
+    *subjects == [None, None]
 }
 
 impl Filter {
     /// Whether every record matches.
     pub fn is_empty(&self) -> bool {
-        *self == Self::default()
+        self.key.is_none() && self.text.is_none() && self.headers.is_empty() && self.fields.is_empty()
     }
 
     /// Refuses a filter beyond the limits.
@@ -38,7 +45,8 @@ impl Filter {
         }
         let headers = self.headers.iter().flat_map(|header| header.value.iter().chain([&header.name]));
         let fields = self.fields.iter().flat_map(|field| [&field.path, &field.value]);
-        if headers.chain(fields).chain(&self.key).chain(&self.text).any(|text| text.len() > MAX_TEXT_BYTES) {
+        let others = [&self.key, &self.text].into_iter().chain(&self.bare_subjects).flatten();
+        if headers.chain(fields).chain(others).any(|text| text.len() > MAX_TEXT_BYTES) {
             return Err(format!("a search takes texts of at most {MAX_TEXT_BYTES} bytes: search for a part"));
         }
         Ok(())

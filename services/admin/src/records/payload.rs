@@ -8,8 +8,9 @@ use bytes::Bytes;
 use serde_json::Value;
 use weir_client::validator::Field;
 use weir_protocol::records::Record;
+use weir_schema::frame::bare::{Version, Versions};
 use weir_schema::frame::{FIRST_MESSAGE, Frame, KEY_HEADER, SchemaId, VALUE_HEADER, write_tag};
-use weir_schema::{Format, JsonStyle, Schema};
+use weir_schema::{BadPayload, JsonStyle, Schema};
 
 /// A part of a record that may have a schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -29,11 +30,6 @@ impl Part {
         [KEY_HEADER, VALUE_HEADER][self as usize]
     }
 
-    /// Its usual subject.
-    pub fn subject(self, topic: &str) -> String {
-        format!("{topic}-{self}")
-    }
-
     /// Its bytes; `None` if it is null.
     pub fn of(self, record: &Record) -> Option<&Bytes> {
         [&record.key, &record.value][self as usize].as_ref()
@@ -48,31 +44,22 @@ impl Part {
     pub fn decode(self, record: &Record, schema: &Schema, style: JsonStyle) -> Result<Bytes, String> {
         let frame = self.frame(record).ok_or("it names no schema")?;
         let mut json = Vec::new();
-        write_json(frame, self.tag(record).is_none(), schema, style, &mut json).map(|()| json.into())
+        frame.decode(schema, style, &mut json).map(|()| json.into()).map_err(|error| error.0)
+    }
+
+    /// The JSON of a part without an id, and the version that has decoded it. `None` if it is null.
+    pub fn decode_bare<'a>(
+        self,
+        record: &Record,
+        versions: &'a Versions,
+        style: JsonStyle,
+    ) -> Option<Result<(&'a Version, Bytes), BadPayload>> {
+        let mut json = Vec::new();
+        Some(versions.decode(self.of(record)?, style, &mut json).map(|version| (version, json.into())))
     }
 
     fn tag(self, record: &Record) -> Option<&[u8]> {
         record.headers.iter().rfind(|(name, _)| name == self.header())?.1.as_deref()
-    }
-}
-
-/// Replaces `json` by the JSON of a payload. `is_prefix` tells that its id precedes it, and is not in a header.
-pub fn write_json(
-    frame: Frame<'_>,
-    is_prefix: bool,
-    schema: &Schema,
-    style: JsonStyle,
-    json: &mut Vec<u8>,
-) -> Result<(), String> {
-    let mut framed_as = |format| {
-        let (message, payload) = frame.content(format)?;
-        json.clear();
-        schema.decode(&message, payload, style, json)
-    };
-    match framed_as(schema.format()) {
-        // The client of kafkajs writes no path of a message. A path up to three deep cannot be mistaken for a field.
-        Err(error) if is_prefix && schema.format() == Format::Protobuf => framed_as(Format::Avro).or(Err(error.0)),
-        outcome => outcome.map_err(|error| error.0),
     }
 }
 

@@ -54,7 +54,7 @@ pub(crate) fn aws_region<'a>(node: &'a Node, aws: &'a Aws) -> Result<&'a str, Ha
 }
 
 /// The public host of a service.
-pub(crate) fn aws_host(service: &str, region: &str) -> String {
+pub fn aws_host(service: &str, region: &str) -> String {
     format!("{service}.{region}.amazonaws.com{}", if region.starts_with("cn-") { ".cn" } else { "" })
 }
 

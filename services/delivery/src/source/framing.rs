@@ -3,7 +3,8 @@
 //! Any bytes may begin like a tag. They count as one only if the schema belongs to the topic and, for a key, the payload
 //! fits. Eight bytes may be a long from 16,777,216 upwards, so they need a closer [`Tie`]: a schema that is registered
 //! for something else then changes no key. A tag in a header is no accident, so a wrong id there makes the record bad.
-//! In a keyed target, the [`KeyForms`] overrule the ties.
+//! In a keyed target, the [`KeyForms`] overrule the ties. A value in AWS Glue's format is no accident either: until the
+//! record's schemas are imported, no filter or mask lets it out.
 
 use std::sync::Arc;
 
@@ -12,10 +13,10 @@ use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use weir_protocol::records::Record;
-use weir_schema::frame::{Frame, KEY_HEADER, SchemaId, VALUE_HEADER};
+use weir_schema::frame::{Content, Frame, KEY_HEADER, SchemaId, VALUE_HEADER, payload_at};
 use weir_schema::{Format, Schema};
 use weir_table::entry::{BadRecord, Entry, Framing, Part};
-use weir_table::mask::{Mask, SchemaRule};
+use weir_table::mask::{Mask, Rule, SchemaRule};
 
 use crate::halt::Halt;
 use crate::job::{Found, KeyForms, KeyTag, SchemaError, Tie};
@@ -26,6 +27,8 @@ const MAX_KEPT: usize = 64;
 const MAX_LOOKUPS: usize = 256;
 /// The highest id that a registry is expected to reach. Random keys mostly look like higher ones.
 const MAX_LIKELY_ID: i32 = 1 << 24;
+/// The one tag of all keys in AWS Glue's format. No schema has its number.
+const GLUE_KEYS: KeyTag = (-1, false);
 
 /// The registry's answer for an id.
 pub(super) type Lookup<'a> = BoxFuture<'a, Result<Found, SchemaError>>;
@@ -151,8 +154,12 @@ impl Framer {
         let was_decoded = self.earlier_keys.as_ref().and_then(|forms| forms.decodes(key_tag(header, data)?));
         let Some((framing, tie)) = self.read(header, data, mask) else {
             if was_decoded == Some(true) {
-                let cause = "the key names a schema that has decoded earlier keys, and that is deleted or not readable";
-                return Err(BadRecord(cause.to_owned()));
+                let cause = "earlier keys were decoded, but the schema of this key is unknown, deleted or not readable";
+                return Err(BadRecord(format!("{cause}{}", Frame::read(header, data).map_or("", |it| it.remedy()))));
+            }
+            let of_glue = |data| Frame::read(header, data).filter(Frame::is_glue);
+            if let Some(frame) = of_glue(data).filter(|_| entry.record.value.as_deref().and_then(of_glue).is_some()) {
+                return self.without_glue_schema(frame, mask);
             }
             let unknown = || BadRecord(format!("the header of the {part}'s schema names none that the registry has"));
             return if header.is_some() { Err(unknown()) } else { Ok(false) };
@@ -181,11 +188,25 @@ impl Framer {
         Ok(false)
     }
 
+    /// The outcome of [`Self::attach`] for a part in Glue's format that has got no schema.
+    fn without_glue_schema(&self, frame: Frame<'_>, mask: &Mask) -> Result<bool, BadRecord> {
+        let part = self.part;
+        let id = frame.id;
+        if let Some(cause) = self.schemas.get(&id).and_then(|known| frame.content(&known.schema).err()) {
+            return Err(BadRecord(format!("the {part} does not fit schema {id}: {cause}")));
+        }
+        if part.may_be_masked(mask) && !matches!(part.rule(mask), Rule::Omit | Rule::Hash) {
+            return Err(BadRecord(format!("the {part} cannot be masked without schema {id}{}", frame.remedy())));
+        }
+        Ok(true)
+    }
+
     /// The tag of a key, and whether its schema decodes keys, unless the earlier keys have settled that.
     pub(super) fn new_reading(&self, record: &Record) -> Option<(KeyTag, bool)> {
         let earlier_keys = self.earlier_keys.as_ref()?;
-        let tag @ (id, may_be_long) = key_tag(header_tag(Part::Key, record), record.key.as_ref()?)?;
-        let known = self.schemas.get(&SchemaId::Number(id));
+        let key = record.key.as_ref()?;
+        let tag @ (_, may_be_long) = key_tag(header_tag(Part::Key, record), key)?;
+        let known = self.schemas.get(&Frame::read(None, key)?.id);
         let decodes = known.is_some_and(|known| is_used(known.tie, Part::Key, may_be_long));
         earlier_keys.decodes(tag).is_none().then_some((tag, decodes))
     }
@@ -209,23 +230,28 @@ impl Framer {
         let frame = Frame::read(header, data)?;
         let known = self.schemas.get(&frame.id)?;
         let Known { schema, tie, .. } = &**known;
-        let framed_as = |format| {
-            let (message, payload) = frame.content(format).ok()?;
-            let payload_start = data.len() - payload.len();
-            Some(Framing { id: frame.id, schema: schema.clone(), message, payload_start, rule: None })
+        let framing_of = |Content { message, start, .. }: Content<'_>| Framing {
+            id: frame.id,
+            schema: schema.clone(),
+            message,
+            payload_start: start,
+            rule: None,
         };
+        let framed = || frame.content(schema).ok().map(framing_of);
         let with_rule =
             |framing: Framing| Arc::new(Framing { rule: known.rule(mask, self.part, &framing.message), ..framing });
         let has_message =
             |it: &Framing| schema.format() != Format::Protobuf || schema.record_name(&it.message).is_some();
-        let Some(framing) = framed_as(schema.format()).filter(has_message).map(with_rule) else {
-            // The client of kafkajs writes no path of a message.
-            let bare = || framed_as(Format::Avro).filter(|_| header.is_none());
-            let framing = bare().filter(|it| fits(it, data)).or_else(|| framed_as(schema.format())).or_else(bare)?;
+        let Some(framing) = framed().filter(has_message).map(with_rule) else {
+            let pathless = || frame.without_path().map(framing_of);
+            let framing = pathless().filter(|it| fits(it, data)).or_else(framed).or_else(pathless)?;
             return Some((with_rule(framing), *tie));
         };
-        let tag = Bytes::copy_from_slice(header.unwrap_or(&data[..framing.payload_start]));
-        self.last = Some((tag, framing.clone(), *tie));
+        // The next compressed record may be corrupt, or be another message.
+        if !frame.is_compressed() {
+            let tag = Bytes::copy_from_slice(header.unwrap_or(&data[..framing.payload_start]));
+            self.last = Some((tag, framing.clone(), *tie));
+        }
         Some((framing, *tie))
     }
 }
@@ -234,10 +260,12 @@ fn may_be_long(header: Option<&[u8]>, data: &[u8]) -> bool {
     header.is_none() && data.len() == size_of::<i64>()
 }
 
-/// `None` for a key that is always decoded, because its tag is a header or a GUID, and for one that never is.
+/// `None` for a key that is always decoded, because its tag is a header or Confluent's GUID, and for one that never is.
 fn key_tag(header: Option<&[u8]>, key: &[u8]) -> Option<KeyTag> {
-    match Frame::read(None, key)?.id {
-        SchemaId::Number(id @ 1..=MAX_LIKELY_ID) if header.is_none() => Some((id, may_be_long(None, key))),
+    let frame = Frame::read(None, key).filter(|_| header.is_none())?;
+    match frame.id {
+        SchemaId::Number(id @ 1..=MAX_LIKELY_ID) => Some((id, may_be_long(None, key))),
+        _ if frame.is_glue() => Some(GLUE_KEYS),
         _ => None,
     }
 }
@@ -252,7 +280,9 @@ fn is_used(tie: Tie, part: Part, may_be_long: bool) -> bool {
 }
 
 fn fits(framing: &Framing, data: &[u8]) -> bool {
-    framing.schema.validate(&framing.message, &data[framing.payload_start..]).is_ok()
+    payload_at(data, framing.payload_start)
+        .and_then(|payload| framing.schema.validate(&framing.message, &payload))
+        .is_ok()
 }
 
 fn header_tag(part: Part, record: &Record) -> Option<&[u8]> {

@@ -9,6 +9,7 @@
 
 use bytes::Bytes;
 use weir_json::{Json, Kind};
+use weir_schema::frame::Frame;
 use weir_table::change::{Action, action_in};
 use weir_table::connect::Wrapper;
 use weir_table::entry::{BadRecord, Entry, Part, PartFormat};
@@ -61,7 +62,8 @@ pub(super) fn select(
         Verdict::Match => Ok(true),
         Verdict::NoMatch => Ok(false),
         Verdict::Unreadable(part) if is_undecoded[part as usize] => Err(BadRecord(format!(
-            "the filter cannot read the {part}, whose schema is not registered for the topic: see --schema-subject"
+            "the filter cannot read the {part}, whose schema is not registered for the topic: see --schema-subject{}",
+            part.of(&entry.record).and_then(|data| Frame::read(None, data)).map_or("", |frame| frame.remedy())
         ))),
         Verdict::Unreadable(_) if matches!(target, Target::Http(_) | Target::Lambda(_)) => Ok(true),
         Verdict::Unreadable(Part::Value) if removal(parts.value) == Some(Removal::Null) => Ok(false),

@@ -111,6 +111,7 @@ fn look_up(id: SchemaId) -> Lookup<'static> {
         SchemaId::Number(3) => string(Tie::Topic),
         SchemaId::Number(4 | 6) => string(Tie::Shared),
         SchemaId::Number(5) => string(Tie::Foreign),
+        SchemaId::Guid(guid) if guid.as_bytes()[0] == b'k' => string(Tie::Accepted),
         SchemaId::Number(0 | 9) => Err(SchemaError::Away(String::new())),
         _ => Err(SchemaError::Unknown(String::new())),
     }))
@@ -157,6 +158,31 @@ fn a_key_keeps_the_form_that_its_tag_has_had() {
     assert_eq!(read(b"\0\0\0\0\x01\x02a"), Some((true, Some(((1, false), true)))));
     assert_eq!(read(b"\0\0\0\0\x08\x04ab"), Some((false, Some(((8, true), false)))));
     assert_eq!(read(b"\0\0\0\0\0\0\0\x01"), Some((false, None)));
+}
+
+#[test]
+fn a_value_of_glue_is_decoded_or_undecoded_or_bad_and_its_keys_keep_one_form() {
+    const KNOWN: &[u8] = b"\x03\0k.....@.\x80.......\x02a";
+    const UNKNOWN: &[u8] = b"\x03\0u.....@.\x80.......\x02a";
+    assert_eq!(framed(Part::Value, None, KNOWN), Ok(Some(18)));
+    assert_eq!(framed(Part::Value, None, UNKNOWN), Err("undecoded"));
+    assert_eq!(
+        framed(Part::Value, None, b"\x03\x05k.....@.\x80.......\x78\x9c\x63\x4a\x04\0\0\x67\0\x64"),
+        Ok(Some(18))
+    );
+    assert_eq!(framed(Part::Value, None, b"\x03\x05k.....@.\x80.......\x02a"), Err("bad"));
+
+    let read = |forms: &KeyForms, key: &'static [u8]| {
+        let mut entries = [Entry::new(Record { key: Some(key.into()), ..record(0, b"") }, TimestampType::CreateTime)];
+        let mut framer = SchemaCache::new(Part::Key).framer_for(&entries, look_up).now_or_never().unwrap().unwrap();
+        framer.earlier_keys = Some(Arc::new(forms.clone()));
+        framer.attach(&mut entries[0], &Mask::default()).ok()?;
+        Some((entries[0].key_schema.is_some(), framer.new_reading(&entries[0].record)))
+    };
+    let Some((false, Some((tag, false)))) = read(&KeyForms::default(), UNKNOWN) else { panic!("it stays bytes") };
+    assert_eq!(read(&KeyForms { bytes: [tag].into(), ..KeyForms::default() }, KNOWN), Some((false, None)));
+    assert_eq!(read(&KeyForms::default(), KNOWN), Some((true, Some((tag, true)))));
+    assert_eq!(read(&KeyForms { decoded: [tag].into(), ..KeyForms::default() }, UNKNOWN), None);
 }
 
 #[test]

@@ -20,7 +20,8 @@ pub(super) fn well_known(path: &str) -> Option<FileDescriptorProto> {
     Some(file)
 }
 
-/// The text of a file of `google/type` or `confluent`, or of one with the features of a language.
+/// The text of a file of `google/type` or `confluent`, of one with the features of a language, or of one that AWS Glue's
+/// converter for Kafka Connect imports.
 pub(super) fn text(path: &str) -> Option<String> {
     let (folder, name) = path.strip_suffix(".proto")?.rsplit_once('/')?;
     let declarations = match (folder, name) {
@@ -29,6 +30,13 @@ pub(super) fn text(path: &str) -> Option<String> {
         ("confluent/type", "variant") => "message Variant { bytes metadata = 1; bytes value = 2; }",
         // Older Python clients know the decimal under this path.
         ("confluent/types", "decimal") => "import public 'confluent/type/decimal.proto';",
+        ("additionalTypes", "decimal") => {
+            "message Decimal { int64 units = 1; int32 fraction = 2; uint32 precision = 3; int32 scale = 4; }"
+        }
+        ("metadata", "metadata") => {
+            "import 'google/protobuf/descriptor.proto';
+             extend google.protobuf.FieldOptions { string metadata_key = 50001; string metadata_value = 50002; }"
+        }
         ("google/type", _) => GOOGLE_TYPES.iter().find(|(file, _)| *file == name)?.1,
         _ => return declarations::language_file(path),
     };

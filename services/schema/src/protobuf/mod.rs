@@ -10,6 +10,7 @@
 //! | `print`, `normalize` | the texts that a registry stores and compares |
 //! | `compatibility` | the rules for a reader and a writer |
 //! | `tables`, `validate`, `json`, `any` | payloads |
+//! | `sorted` | the messages as AWS Glue counts them |
 //! | `unfold`, `wire`, `walk` | shapes, and typed values |
 //!
 //! A descriptor is printed and then read as text. So `prost-reflect`, which trusts its descriptors, gets only what `protox`
@@ -28,6 +29,7 @@ mod literal;
 mod normalize;
 mod options;
 mod print;
+mod sorted;
 mod source;
 mod tables;
 #[cfg(test)]
@@ -38,6 +40,8 @@ mod unfold;
 mod validate;
 mod walk;
 mod wire;
+
+use std::sync::OnceLock;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::FileDescriptor;
@@ -60,6 +64,8 @@ pub(crate) struct ProtobufSchema {
     /// The file with only the facts that payloads depend on.
     linked: FileDescriptor,
     tables: Tables,
+    /// The paths of its messages in the order of their names, once a record needs them.
+    sorted: OnceLock<Vec<Option<Vec<u32>>>>,
 }
 
 impl ProtobufSchema {
@@ -75,7 +81,7 @@ impl ProtobufSchema {
             // The names of custom options are known only now.
             written = source.read(Some(linked.parent_pool()))?;
         }
-        let schema = Self { tables: Tables::new(&linked), written, linked };
+        let schema = Self { tables: Tables::new(&linked), written, linked, sorted: OnceLock::new() };
         if origin == Origin::New {
             check::reservations(&schema.written)?;
             // Printing can take a schema beyond a limit, and the registry must be able to read what it stores.

@@ -34,7 +34,11 @@ pub(crate) fn judge(candidate: &Candidate<'_>) -> Result<Verdict, Refusal> {
     annotations::check_size(candidate.content.extras())?;
     let wrong_mode = |fault| Err(errors::not_permitted(format!("Subject {subject} is not in {fault}")));
     match (mode, id) {
-        (Mode::Import, Some(id)) => judge_import(candidate, *id).map(Verdict::New),
+        (Mode::Import, Some(id)) => judge_import(candidate, Some(*id)).map(Verdict::New),
+        // AWS Glue has no ids, and its records name a schema by its GUID alone.
+        (Mode::Import, None) if candidate.proposal.body.guid.is_some() => {
+            judge_import(candidate, None).map(Verdict::New)
+        }
         (Mode::Import, None) => wrong_mode("read-write mode: an import needs an id"),
         (_, Some(_)) => wrong_mode("import mode: leave out the id"),
         (_, None) => judge_successor(candidate).map(Verdict::New),
@@ -61,18 +65,20 @@ fn judge_successor(candidate: &Candidate<'_>) -> Result<Admission, Refusal> {
     Ok(Admission { version, id: deleted.map(|entry| entry.id), content })
 }
 
-fn judge_import(candidate: &Candidate<'_>, id: i32) -> Result<Admission, Refusal> {
+fn judge_import(candidate: &Candidate<'_>, id: Option<i32>) -> Result<Admission, Refusal> {
     let survey = candidate.survey;
-    let content = match &survey.holder {
+    let content = match survey.holder.as_ref().zip(id) {
         None => candidate.content.clone(),
-        Some(holder) if candidate.equals(holder) => holder.content.clone(),
-        Some(_) => return Err(errors::not_permitted(format!("Overwrite new schema with id {id} is not permitted."))),
+        Some((holder, _)) if candidate.equals(holder) => holder.content.clone(),
+        Some((_, id)) => {
+            return Err(errors::not_permitted(format!("Overwrite new schema with id {id} is not permitted.")));
+        }
     };
     let version = candidate.proposal.version().map_or_else(|| survey.next_version(), Ok)?;
-    match survey.versions.iter().find(|entry| entry.version == version && entry.id != id) {
-        None => Ok(Admission { version, id: Some(id), content }),
-        Some(taken) if candidate.equals(taken) => Err(errors::other_id(taken.id, id)),
-        Some(_) => Err(errors::not_permitted(format!("Version {version} has another schema: delete it permanently"))),
+    match (survey.versions.iter().find(|entry| entry.version == version && Some(entry.id) != id), id) {
+        (None, _) => Ok(Admission { version, id, content }),
+        (Some(taken), Some(id)) if candidate.equals(taken) => Err(errors::other_id(taken.id, id)),
+        _ => Err(errors::not_permitted(format!("Version {version} has another schema: delete it permanently"))),
     }
 }
 

@@ -97,7 +97,7 @@ impl Classifier {
     /// Returns the effect of a record and its stamp, and sets [`Entry::is_event`]. The thread needs
     /// [`weir_schema::limits::STACK_BYTES`].
     pub fn classify(&mut self, entry: &mut Entry) -> (Result<Action, BadRecord>, Stamp) {
-        let fields = match (entry.payload(Part::Value), entry.framing(Part::Value)) {
+        let fields = match (entry.payload(Part::Value).as_deref(), entry.framing(Part::Value)) {
             (None, _) => Fields { is_deleted: true, ..Fields::default() },
             (Some(payload), Some(framing)) if framing.schema.format() != Format::Json => {
                 self.layouts.read(framing, payload)

@@ -29,7 +29,7 @@ static TRACES: LazyLock<[Finder<'static>; 5]> = LazyLock::new(|| {
 pub fn unchanged_fields(entry: &Entry, mask: &Mask) -> Result<Vec<String>, BadRecord> {
     let mut fields = Vec::new();
     let payload = entry.payload(Part::Value).unwrap_or_default();
-    if TRACES.iter().all(|trace| trace.find(payload).is_none()) {
+    if TRACES.iter().all(|trace| trace.find(&payload).is_none()) {
         return Ok(fields);
     }
     let plain = entry.unmasked_text(Part::Value)?.unwrap_or_default();

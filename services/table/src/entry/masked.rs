@@ -87,8 +87,9 @@ impl Entry {
     /// Notes the paths that match a value of Avro or Protobuf, for a caller that applies [`Self::value_rule`] itself.
     pub(crate) fn note_typed_matches(&self, mask: &Mask) {
         let bound = self.schema_rule(Part::Value, mask).filter(|bound| self.matches.is_some() && !bound.is_keep());
-        if let (Some(bound), Some(framing), Some(payload)) =
-            (bound, self.framing(Part::Value), self.payload(Part::Value))
+        if let Some(bound) = bound
+            && let Some(framing) = self.framing(Part::Value)
+            && let Some(payload) = self.payload(Part::Value).as_deref()
         {
             let reading = Walker::reading(&framing.schema, &framing.message, payload);
             self.note(&bound.matched(&Rewrite { mask, schema: Some(&framing.schema) }, reading, payload));

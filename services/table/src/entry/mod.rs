@@ -21,7 +21,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use weir_protocol::records::{Header, Record, TimestampType};
 use weir_schema::Schema;
-use weir_schema::frame::SchemaId;
+use weir_schema::frame::{SchemaId, payload_at};
 
 pub use self::format::PartFormat;
 pub use crate::mask::Part;
@@ -62,7 +62,7 @@ pub struct Framing {
     pub schema: Arc<Schema>,
     /// The path of the Protobuf message.
     pub message: Cow<'static, [u32]>,
-    /// The number of bytes before the payload: 0 if the tag is in a header.
+    /// The number of bytes before the payload, once that is decompressed: 0 if the tag is in a header.
     pub payload_start: usize,
     /// The delivery's mask for this schema. Without it, fields are masked by the names in the paths alone.
     pub rule: Option<Arc<SchemaRule>>,
@@ -119,10 +119,11 @@ impl Entry {
         [&self.key_schema, &self.value_schema][part as usize].as_deref()
     }
 
-    /// A part without its tag, unmasked.
+    /// A part without its tag, unmasked. A compressed part gets a schema only if it can be decompressed. That is done again at
+    /// each call, so that the entries of a chunk take no more memory than they have been charged for.
     #[inline]
-    pub fn payload(&self, part: Part) -> Option<&[u8]> {
-        part.of(&self.record)?.get(self.framing(part).map_or(0, |framing| framing.payload_start)..)
+    pub fn payload(&self, part: Part) -> Option<Cow<'_, [u8]>> {
+        payload_at(part.of(&self.record)?, self.framing(part).map_or(0, |framing| framing.payload_start)).ok()
     }
 
     /// The memory that it takes, with its content.
@@ -158,7 +159,7 @@ impl Entry {
     }
 
     fn decode(&self, part: Part, framing: &Framing, json: &mut Vec<u8>) -> Result<(), BadRecord> {
-        let decoded = framing.schema.decode_fields(&framing.message, self.payload(part).unwrap_or_default(), json);
+        let decoded = framing.schema.decode_fields(&framing.message, &self.payload(part).unwrap_or_default(), json);
         decoded.map_err(|cause| BadRecord(format!("the {part} does not fit schema {}: {cause}", framing.id)))
     }
 }

@@ -170,7 +170,7 @@ impl ValueReader {
         mask: &Mask,
     ) -> Result<Meaning, BadRecord> {
         let Framing { schema, message, .. } = framing;
-        let payload = entry.payload(Part::Value).unwrap_or_default();
+        let payload = &*entry.payload(Part::Value).unwrap_or_default();
         let (walker, targets) =
             self.plans.bound(schema, message, payload, entry.is_event, row.tree, entry.value_rule(mask))?;
         row.follow_tree();
@@ -194,7 +194,7 @@ impl ValueReader {
 fn is_delete(entry: &Entry) -> bool {
     entry.format(Part::Value).may_be_object()
         && entry.framing(Part::Value).is_none_or(|framing| framing.schema.format() == Format::Json)
-        && entry.payload(Part::Value).is_some_and(|payload| connect::is_null(without_mark(payload)))
+        && entry.payload(Part::Value).is_some_and(|payload| connect::is_null(without_mark(&payload)))
 }
 
 /// Reads the payload of a wrapper that is masked already, with its schema.

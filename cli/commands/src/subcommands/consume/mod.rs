@@ -19,7 +19,9 @@ mod printer;
 mod queue;
 mod record_format;
 mod record_text;
+mod requests;
 mod search;
+mod subjects;
 mod topics;
 mod writer;
 
@@ -53,6 +55,7 @@ use printer::{Field, Layout, Printer};
 use queue::{QueuePlan, Worker};
 use record_format::RecordFormat;
 use search::SearchOptions;
+use subjects::SubjectOptions;
 use writer::Writer;
 
 /// Longest wait of one poll.
@@ -129,6 +132,8 @@ pub(crate) struct Arguments {
     #[arg(long, requires = "decode")]
     tagged_unions: bool,
     #[command(flatten)]
+    subjects: SubjectOptions,
+    #[command(flatten)]
     search: SearchOptions,
     #[command(flatten)]
     patience: Patience,
@@ -186,7 +191,7 @@ struct Reading {
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let (layout, queue, query) = (arguments.layout()?, arguments.queue_plan()?, search::query(&arguments)?);
     let client = arguments.cluster.connect_with(|config| arguments.patience.adapt(config)).await?;
-    let decoder = arguments.decoder(&layout).await?;
+    let decoder = arguments.decoder(&client, &layout).await?;
     if let Some(plan) = queue {
         let worker = match &arguments.exec {
             Some(line) => Worker::running(line, arguments.time_limit, decoder)?,
@@ -245,14 +250,14 @@ impl Arguments {
         Ok(Some(QueuePlan { group, selection, max_records: self.max, stops_at_end: self.exit_at_end }))
     }
 
-    async fn decoder(&self, layout: &Layout) -> Result<Option<Decoder>, CommandError> {
+    async fn decoder(&self, client: &Client, layout: &Layout) -> Result<Option<Decoder>, CommandError> {
         if !self.decode {
             return Ok(None);
         }
         let registry = Registry::new(self.cluster.registry()?).waiting(self.patience.timeout());
         let style = if self.tagged_unions { JsonStyle::Tagged } else { JsonStyle::Plain };
         let hides_keys = self.exec.is_none() && matches!(layout, Layout::Line(fields) if !fields.contains(&Field::Key));
-        Decoder::start(registry, style, !hides_keys).await.map(Some)
+        Decoder::start(registry, Admin::new(client.clone()), &self.subjects, style, !hides_keys).await.map(Some)
     }
 
     fn selection(&self) -> Selection {

@@ -113,6 +113,7 @@ pub(super) fn query(arguments: &Arguments) -> Result<Option<Query>, CommandError
             text: options.contains.clone(),
             headers: options.headers.clone(),
             fields: options.fields.clone(),
+            bare_subjects: [arguments.subjects.key_subject.clone(), arguments.subjects.value_subject.clone()],
         },
         direction: if options.newest_first { Direction::NewestFirst } else { Direction::OldestFirst },
         from,

@@ -53,7 +53,7 @@ pub(super) struct Content {
     pub(super) kind: Kind,
     /// The stored bytes, or their JSON for people.
     pub(super) bytes: Bytes,
-    /// The reason why the schema that it names was not used.
+    /// The reason why its schema was not used, or the version that has decoded it without an id.
     pub(super) remark: Option<String>,
 }
 
@@ -65,9 +65,16 @@ impl Content {
         if view != View::Decoded || content.bytes.len() < size_bytes {
             return Some(content);
         }
+        let misfit = match schemas.decode_bare(record, part) {
+            Some(Ok((version, bytes))) => {
+                let remark = format!("Decoded by version {} of the topic's schema.{part}.subject", version.number);
+                return Some(Self { kind: Kind::Json, bytes, remark: Some(remark) });
+            }
+            undecoded => undecoded.and_then(Result::err),
+        };
         Some(match schemas.decode(record, part) {
             Some(Ok((registered, bytes))) => Self { kind: Kind::Schema(registered.clone()), bytes, remark: None },
-            undecoded => Self { remark: undecoded.and_then(Result::err), ..content },
+            undecoded => Self { remark: misfit.or(undecoded.and_then(Result::err)), ..content },
         })
     }
 

@@ -66,14 +66,17 @@ impl Draft {
         let content = part.of(record).and_then(|it| Content::of(record, part, it.len(), View::Decoded, schemas));
         // Without a schema, the user edits the stored bytes.
         let stored = || part.of(record).map(|bytes| Content::plain(bytes.clone(), View::Text));
-        let content = content.filter(|it| matches!(it.kind, Kind::Schema(_)));
+        // JSON would be sent in Confluent's format, which Glue's deserializers cannot read.
+        let is_of_glue = part.frame(record).is_some_and(|frame| frame.is_glue());
+        let content = content.filter(|it| matches!(it.kind, Kind::Schema(_)) && !is_of_glue);
         let content = content.map(|it| with_branches(&it, record, part).unwrap_or(it)).or_else(stored);
         (draft.encoding, draft.text) = match &content {
             None => (if part == Part::Key { Encoding::Text } else { Encoding::Null }, String::new()),
             Some(content) if content.bytes.len() > MAX_EDITED_BYTES => (Encoding::Kept, String::new()),
             Some(content @ Content { kind: Kind::Schema(registered), .. }) => {
-                let framed = part.frame(record).and_then(|frame| frame.content(registered.schema.format()).ok());
-                draft.schema = Some((registered.clone(), framed.map_or(FIRST_MESSAGE.into(), |it| it.0).into_owned()));
+                let framed = part.frame(record).and_then(|frame| frame.content(&registered.schema).ok());
+                draft.schema =
+                    Some((registered.clone(), framed.map_or(FIRST_MESSAGE.into(), |it| it.message).into_owned()));
                 (Encoding::Schema, escaped_json(&String::from_utf8_lossy(&content.lines(usize::MAX))))
             }
             // A browser would change other bytes, such as zero and carriage return.

@@ -16,7 +16,6 @@ use weir_admin::records::{csv, line};
 use weir_admin::search::Found;
 use weir_client::host::Caller;
 use weir_protocol::ids::TopicPartition;
-use weir_schema::frame::Frame;
 use weir_services::pool::{Lease, Purpose};
 use weir_services::threads::compute;
 use weir_services::web::{self, Memory, Response};
@@ -136,9 +135,7 @@ impl Export {
     fn write(&self, out: &mut impl Write, Found { partition, mut record, .. }: Found) -> io::Result<()> {
         let (partition, mut decoded) = (TopicPartition::new(self.topic.clone(), partition), Decoded::default());
         for part in Part::BOTH {
-            if let Some(Frame { id, .. }) = part.frame(&record)
-                && let Some(Ok((_, json))) = self.schemas.decode(&record, part)
-            {
+            if let Some((id, json)) = self.schemas.json(&record, part) {
                 decoded.replace(&mut record, part, id, json);
             }
         }

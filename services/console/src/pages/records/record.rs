@@ -71,8 +71,7 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
     let _charge = visit.memory.charge(3 * MAX_DECODED_BYTES as usize)?;
     let facts = facts(visit, &found);
     let schemas = Schemas::for_page(visit, topic, vec![&found.record]).await;
-    let sheet =
-        Sheet { found, view, schemas, topic: topic.to_owned(), here: here.clone(), subjects: visit.link("schemas") };
+    let sheet = Sheet { found, view, schemas, here: here.clone(), subjects: visit.link("schemas") };
     let chosen = visit.field("as").unwrap_or_default();
     let views = View::CHOICES.map(|(word, label)| (label, here.clone().with("as", word), word == chosen));
     let export = topic_page(visit, "export").with("partition", partition).with("uncommitted", "on");
@@ -111,7 +110,6 @@ struct Sheet {
     found: Found,
     view: View,
     schemas: Schemas,
-    topic: String,
     here: Link,
     subjects: Link,
 }
@@ -159,7 +157,7 @@ impl Sheet {
                 Kind::Schema(registered) => {
                     (registered.schema.format().name()) " schema " (registered.id)
                     @if let Some(version) = registered.version {
-                        @let subject = self.subjects.clone().join(part.subject(&self.topic));
+                        @let subject = self.subjects.clone().join(self.schemas.subject(part));
                         ", " a href=(subject.with("version", version)) { "version " (version) }
                     }
                 },

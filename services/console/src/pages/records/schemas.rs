@@ -11,6 +11,7 @@ use weir_client::host::Caller;
 use weir_protocol::records::Record;
 use weir_schema::JsonStyle;
 use weir_schema::frame::SchemaId;
+use weir_schema::frame::bare::{Version, Versions};
 use weir_services::registry::{Registered, Registry};
 use weir_services::web::Refusal;
 
@@ -28,12 +29,14 @@ pub(super) struct Schemas {
     topic: String,
     /// Each schema, or the reason why the user gets none.
     known: HashMap<(Part, SchemaId), Result<Registered, String>>,
+    /// The same for keys and for values, if the topic names a subject for those without an id.
+    bare: [Option<Result<Versions, String>>; 2],
 }
 
 impl Schemas {
     pub(super) fn new(visit: &Visit, topic: &str) -> Self {
         let (registry, caller) = (visit.node.registry.clone(), visit.caller.clone());
-        Self { registry, caller, topic: topic.to_owned(), known: HashMap::new() }
+        Self { registry, caller, topic: topic.to_owned(), known: HashMap::new(), bare: [None, None] }
     }
 
     /// The schemas for a page, which can do without them.
@@ -48,22 +51,34 @@ impl Schemas {
         if self.known.len() > MAX_KNOWN_IDS {
             self.known.clear();
         }
+        for part in Part::BOTH.into_iter().filter(|part| records.iter().any(|record| part.of(record).is_some())) {
+            if let Some(choice) = self.registry.bare_subject(&self.topic, part) {
+                self.bare[part as usize] = Some(answer(self.registry.bare_versions(&*self.caller, &choice)).await?);
+            }
+        }
         for record in records {
             for part in Part::BOTH {
                 let Some(id) = id_in(record, part).filter(|id| !self.known.contains_key(&(part, *id))) else {
                     continue;
                 };
-                let found = answer(self.registry.by_id(&*self.caller, id, &part.subject(&self.topic))).await?;
+                let found = answer(self.registry.by_id(&*self.caller, id, &self.subject(part))).await?;
                 self.known.insert((part, id), found);
             }
         }
         Ok(())
     }
 
-    /// The latest schema of a part of the topic's records, if it has one.
+    /// The usual subject of a part, in the topic's context.
+    pub(super) fn subject(&self, part: Part) -> String {
+        self.registry.naming(&self.topic, part).subject(&self.topic, None)
+    }
+
+    /// The latest schema of a part of the topic's records, if it has one and they have ids.
     pub(super) async fn latest(&self, part: Part) -> Result<Option<Registered>, Problem> {
-        let subject = self.registry.naming(&self.topic, part).subject(&self.topic, None);
-        Ok(answer(self.registry.by_version(&*self.caller, &subject, None)).await?.ok())
+        if self.registry.bare_subject(&self.topic, part).is_some() {
+            return Ok(None);
+        }
+        Ok(answer(self.registry.by_version(&*self.caller, &self.subject(part), None)).await?.ok())
     }
 
     /// The schema and the JSON of a part, or the reason why it is not decoded. `None` if it names no schema.
@@ -71,7 +86,26 @@ impl Schemas {
         let id = id_in(record, part)?;
         let registered = self.known.get(&(part, id))?.as_ref().map_err(String::clone);
         let decoded = registered.and_then(|it| Ok((it, part.decode(record, &it.schema, JsonStyle::Plain)?)));
-        Some(decoded.map_err(|reason| format!("It seems to name schema {id}, but is not decoded: {reason}")))
+        let remedy = part.frame(record).filter(|_| self.known[&(part, id)].is_err()).map_or("", |it| it.remedy());
+        Some(decoded.map_err(|reason| format!("It seems to name schema {id}, but is not decoded: {reason}{remedy}")))
+    }
+
+    /// The same by the topic's subject for parts without an id. `None` if it has no such subject.
+    pub(super) fn decode_bare(&self, record: &Record, part: Part) -> Option<Result<(&Version, Bytes), String>> {
+        match self.bare[part as usize].as_ref()? {
+            Ok(versions) => {
+                Some(part.decode_bare(record, versions, JsonStyle::Plain)?.map_err(|it| format!("It {it}")))
+            }
+            Err(reason) => Some(Err(format!("It is not decoded by the topic's schema.{part}.subject: {reason}"))),
+        }
+    }
+
+    /// The JSON of a part and the id of its schema, if it is decoded in either way.
+    pub(super) fn json(&self, record: &Record, part: Part) -> Option<(SchemaId, Bytes)> {
+        match self.decode_bare(record, part) {
+            Some(Ok((version, json))) => Some((SchemaId::Number(version.id), json)),
+            _ => Some((id_in(record, part)?, self.decode(record, part)?.ok()?.1)),
+        }
     }
 }
 
@@ -80,9 +114,7 @@ fn id_in(record: &Record, part: Part) -> Option<SchemaId> {
     Some(part.frame(record)?.id).filter(|id| !matches!(id, SchemaId::Number(..=0)))
 }
 
-async fn answer(
-    question: impl Future<Output = Result<Registered, Refusal>>,
-) -> Result<Result<Registered, String>, Problem> {
+async fn answer<T>(question: impl Future<Output = Result<T, Refusal>>) -> Result<Result<T, String>, Problem> {
     match timeout(PATIENCE, question).await {
         Err(_) => Err(Problem::coded(None, "The schema registry does not answer.")),
         Ok(Err(refusal)) if refusal.status().is_server_error() => Err(refusal.into()),

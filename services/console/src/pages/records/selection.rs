@@ -43,6 +43,7 @@ pub(super) fn query(visit: &Visit, order: Order) -> Result<Query, Problem> {
         text: visit.field("text").map(str::to_owned),
         headers: visit.parsed("header", str::parse)?.into_iter().collect(),
         fields: visit.parsed("field", str::parse)?.into_iter().collect(),
+        ..Filter::default()
     };
     Ok(Query {
         partitions: partition(visit)?.into_iter().collect(),

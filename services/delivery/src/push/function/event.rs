@@ -61,7 +61,7 @@ fn write_part(
     let (bytes, described) = match (format, framing) {
         (SchemaFormat::Raw, _) | (_, None) => (entry.bytes(part, mask)?, None),
         (SchemaFormat::Source, Some(framing)) if entry.is_kept(part, mask) => (
-            entry.payload(part).map(|payload| without_id(framing, payload)),
+            entry.payload(part).map(|payload| without_id(framing, &payload)),
             Some((framing.schema.format().name(), framing.id)),
         ),
         // Powertools chooses its decoder by the format, so that names the bytes as they are sent.

@@ -4,18 +4,22 @@
 //! survey.rs: both registries ──► plan.rs: what is missing, and conflicts ──► write.rs ──► survey and plan again
 //! ```
 //!
+//! `glue` surveys a registry of AWS Glue. Its versions have GUIDs and no ids, so they never conflict.
+//!
 //! Nothing is written if there is a conflict. The source is only read, and gets no credential of the cluster. A run keeps no
 //! state, so the next one goes on after any failure.
 //!
 //! The user needs AlterConfigs and DescribeConfigs on the cluster, and the rights to write, delete and configure each
 //! subject. The global config is not copied if this registry has subjects that the source lacks.
 
+mod glue;
 mod plan;
 mod survey;
 mod write;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::str::FromStr;
 
 use clap::Args;
 use serde_json::json;
@@ -24,7 +28,7 @@ use crate::connection::{RegistryAccess, RegistryUrl};
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, or_dash, remark, words};
-use crate::registry::{Registry, RegistryError};
+use crate::registry::{Registry, RegistryError, Stored};
 use plan::Plan;
 use survey::Survey;
 
@@ -32,20 +36,67 @@ use survey::Survey;
 #[command(after_help = examples![
     "weir schema import http://old.example:8081 --dry-run",
     "weir schema import http://old.example:8081",
+    "weir schema import glue:default-registry --region eu-west-1",
 ])]
 pub(super) struct Arguments {
-    /// The registry to copy from.
+    /// The URL of the registry to copy from, or glue:NAME for a registry of AWS Glue. Glue is read with the keys in
+    /// AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
     #[arg(value_name = "URL")]
-    source: RegistryUrl,
+    source: Source,
     /// A client file with its login and TLS settings: basic.auth.user.info, schema.registry.ssl.*.
     #[arg(long, value_name = "FILE")]
     source_config: Option<PathBuf>,
+    /// Glue's region; by default AWS_REGION.
+    #[arg(long)]
+    region: Option<String>,
+    /// Name each subject as its schema in Glue, and do not append -value.
+    #[arg(long)]
+    keep_names: bool,
     /// Put its default context into this context of the registry, which has ids of its own.
     #[arg(long, value_name = "CONTEXT", value_parser = context)]
     into: Option<String>,
     /// Show the changes and conflicts, and write nothing.
     #[arg(long)]
     dry_run: bool,
+}
+
+#[derive(Clone, Debug)]
+enum Source {
+    Url(RegistryUrl),
+    /// The name of a registry of AWS Glue.
+    Glue(String),
+}
+
+impl FromStr for Source {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let is_name = |name: &str| name.chars().all(|it| it.is_ascii_alphanumeric() || "-_$#.".contains(it));
+        match text.strip_prefix("glue:") {
+            Some(name) if is_name(name) && !name.is_empty() => Ok(Self::Glue(name.to_owned())),
+            None if !text.starts_with("arn:") => text.parse().map(Self::Url),
+            _ => Err("write glue: and the name of the registry, such as glue:default-registry"),
+        }
+    }
+}
+
+impl Arguments {
+    async fn survey(&self) -> Result<Survey, CommandError> {
+        let usage = |text: &str| Err(CommandError::Usage(text.to_owned()));
+        match &self.source {
+            Source::Glue(_) if self.source_config.is_some() => {
+                usage("Glue takes no --source-config: set AWS's variables")
+            }
+            Source::Glue(name) => glue::survey(name, self.region.as_deref(), self.keep_names).await,
+            Source::Url(_) if self.region.is_some() || self.keep_names => {
+                usage("--region and --keep-names need glue:NAME")
+            }
+            Source::Url(url) => {
+                let source = Registry::new(RegistryAccess::apart(url.clone(), self.source_config.as_deref())?);
+                Survey::of(&source).await.map_err(unreadable_source)
+            }
+        }
+    }
 }
 
 /// The prefix of the subjects in a context.
@@ -76,16 +127,14 @@ impl Failure for ImportError {
 }
 
 pub(super) async fn run(target: &Registry, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let source = Registry::new(RegistryAccess::apart(arguments.source.clone(), arguments.source_config.as_deref())?);
-    let mut wanted = Survey::of(&source).await.map_err(unreadable_source)?;
+    let mut wanted = arguments.survey().await?;
     if let Some(context) = &arguments.into {
         wanted = wanted.moved_into(context)?;
     }
-    let plan_now = async || match Survey::of(target).await {
-        Ok(present) => Ok(Plan::new(&wanted, &present)),
-        Err(error) => Err(error.at("read the registry")),
-    };
-    let plan = plan_now().await?;
+    let present = async || Survey::of(target).await.map_err(|error| error.at("read the registry"));
+    let before = present().await?;
+    let placed = wanted.placed_beside(&before);
+    let plan = Plan::new(&placed, &before);
     if plan.keeps_global_config {
         remark(
             "the source has another global config, which is not copied: it would also apply to the subjects that are only here",
@@ -96,7 +145,8 @@ pub(super) async fn run(target: &Registry, arguments: &Arguments, format: Format
     if writes {
         write::run(target, &plan).await?;
         if !plan.has_all_versions() {
-            verify(&plan_now().await?)?;
+            let after = present().await?;
+            verify(&Plan::new(&wanted.placed_beside(&after), &after))?;
         }
     }
     match format {
@@ -152,10 +202,11 @@ fn text(plan: &Plan<'_>, is_written: bool) -> String {
     if is_written {
         return format!("imported {counts}");
     }
-    let copies = plan
-        .copies
-        .iter()
-        .map(|(at, it)| row(&at.subject, Some(at.version), &format!("copy with id {}", or_dash(it.id))));
+    let copy = |stored: &Stored| match (stored.id, &stored.guid) {
+        (None, Some(guid)) => format!("copy with GUID {guid}"),
+        (id, _) => format!("copy with id {}", or_dash(id)),
+    };
+    let copies = plan.copies.iter().map(|(at, it)| row(&at.subject, Some(at.version), &copy(it)));
     let deletes = plan.deletes.iter().map(|at| row(&at.subject, Some(at.version), "soft-delete"));
     let configs = plan.configs.iter().map(|(scope, it)| row(scope.unwrap_or("-"), None, &format!("set {}", json!(it))));
     format!("{}\n\nwould import {counts}", table("CHANGE", copies.chain(deletes).chain(configs).collect()))

@@ -20,6 +20,8 @@ const IMPORT: &str = "IMPORT";
 
 #[derive(Serialize)]
 struct Imported<'a> {
+    /// Without one, the registry gives the next id.
+    #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<i32>,
     version: i32,
     /// Registries compute GUIDs differently, and records may carry this one.
