@@ -155,7 +155,7 @@ def test_a_forced_promotion_says_what_a_lost_source_had_beyond_the_copy(new_sour
     assert marker.is_marker and promotion["aborted_transactions"] == 1
     assert promotion["missing"] == {f"{topic}-0": [copied[-1].last + 1, 2000]}
     assert "last answered" in promotion["remarks"][0]["reason"]
-    assert promotion["remarks"][1]["subject"] == f"transactions in {topic}"
+    assert promotion["remarks"][1]["subject"] == "transactions"
     assert committed(here, group, topic)[0] <= marker.base
     assert write_error(here, topic) is None and b"open" not in read(here, topic)
     eventually(lambda: here.weir("health", check=False).returncode == 0)

@@ -76,8 +76,6 @@ pub(crate) struct Report {
     pub(super) end: Option<Offset>,
     /// The first offset of the oldest open transaction.
     pub(super) oldest_open: Option<Offset>,
-    /// Whether a transactional producer has written to it recently.
-    pub(super) has_transactions: bool,
     /// The time of the last append, while the copy is not being fetched.
     pub(super) last_write_ms: Option<i64>,
     pub(super) standing: Standing,
@@ -229,10 +227,9 @@ fn report(Led { partition, leader_epoch, .. }: &Led, standing: Option<Standing>)
     let end = partition.check_leadership(*leader_epoch).and_then(|_| partition.readable_end(reader)).ok();
     let start = end.and_then(|_| WholeLog::new(partition, None).offsets().ok()).map(|offsets| offsets.start);
     let oldest_open = partition.oldest_open_transaction();
-    let has_transactions = partition.has_transactions();
     let standing = standing.unwrap_or_default();
     let last_write_ms = (!standing.is_verified).then(|| partition.last_write_ms()).flatten();
-    (partition.key(), Report { start, end, oldest_open, has_transactions, last_write_ms, standing })
+    (partition.key(), Report { start, end, oldest_open, last_write_ms, standing })
 }
 
 async fn seal_here(led: Vec<Led>) -> Option<Vec<(PartitionKey, Result<Seal, String>)>> {

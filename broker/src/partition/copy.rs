@@ -77,12 +77,6 @@ impl Partition {
         log.open_transactions().ok()?.iter().map(|open| open.current_transaction_first_offset).min()
     }
 
-    /// Whether a transactional producer has written to it recently.
-    pub(crate) fn has_transactions(&self) -> bool {
-        let producers = self.opened_log().and_then(|log| log.active_producers().ok()).unwrap_or_default();
-        producers.iter().any(|it| it.coordinator_epoch >= 0 || it.current_transaction_first_offset != Offset::NONE)
-    }
-
     /// The holds that keep its start from following the source's. A disk that is nearly full has none.
     pub(crate) fn holds_of_copy(&self) -> Vec<RetentionHold> {
         let log = self.opened_log().filter(|log| !log.context().is_tight());

@@ -224,7 +224,12 @@ fn outcome(
         remarks.extend(view.topic_problems.iter().map(|(_, remark)| remark.clone()));
     }
     if request.force && (is_lost || !promotion.missing.is_empty() || topics.iter().any(|it| is_unseen(&it))) {
-        remarks.extend(torn_transactions(topics, view));
+        // A copy forgets a producer at its marker, so only the source knows whether a transaction is torn.
+        remarks.push(Remark::new(
+            "transactions",
+            "each partition is copied on its own, so a transaction may be committed in one, and missing or aborted in another",
+            "if producers use transactions, check the last ones in all partitions that they write",
+        ));
     }
     remarks.extend(view.groups.left_behind.iter().cloned());
     remarks.extend(some_names(view.standby.deliveries.copied.iter().map(String::as_str)).map(|names| {
@@ -249,17 +254,4 @@ fn silence(view: &View) -> String {
         }
         None => format!("{silent}, so an unknown number of records and offsets of groups are missing"),
     }
-}
-
-/// The warning for an incomplete copy of topics that have transactions. Only the source knows which of them are torn.
-fn torn_transactions(topics: &[Arc<Topic>], view: &View) -> Option<Remark> {
-    let has_transactions = |topic: &&Arc<Topic>| {
-        topic.partitions().any(|(index, _)| view.copies.get(&(topic.id, index)).is_some_and(|it| it.has_transactions))
-    };
-    let topics = some_names(topics.iter().filter(has_transactions).map(|topic| &*topic.name))?;
-    Some(Remark::new(
-        format!("transactions in {topics}"),
-        "each partition is copied on its own, so a transaction may be committed in one, and missing or aborted in another",
-        "check the last transactions of these topics against the other topics that their producers write",
-    ))
 }
