@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use hyper::StatusCode;
+use weir_admin::records::payload::Part;
 use weir_delivery::job::{Found, SchemaError, Schemas, Subjects, Tie};
 use weir_protocol::acl::Operation;
 use weir_schema::Schema;
@@ -23,6 +24,15 @@ type Lookup<'a, T> = BoxFuture<'a, Result<T, SchemaError>>;
 
 pub(crate) struct DeliverySchemas(pub(crate) Arc<Registry>);
 
+impl DeliverySchemas {
+    /// [`Subjects::own`], with the first in the topic's context. Keys and values have the same context.
+    fn own(&self, subjects: &Subjects) -> Vec<String> {
+        let mut own = subjects.own.clone();
+        own[0] = self.0.naming(&subjects.topic, Part::Value).in_context(own[0].clone());
+        own
+    }
+}
+
 impl Schemas for DeliverySchemas {
     fn find<'a>(
         &'a self,
@@ -32,7 +42,7 @@ impl Schemas for DeliverySchemas {
         needs_versions: bool,
     ) -> Lookup<'a, Found> {
         Box::pin(async move {
-            let (schema, holders) = self.0.holders(id, &subjects.own).await.map_err(error_of)?;
+            let (schema, holders) = self.0.holders(id, &self.own(subjects)).await.map_err(error_of)?;
             let ties = holders.iter().map(|it| {
                 (if it.is_own { Tie::Own } else { subjects.tie(it.name(), &schema, it.is_referenced) }, &it.subject)
             });
@@ -58,7 +68,8 @@ impl Schemas for DeliverySchemas {
 
     fn of_topic<'a>(&'a self, owner: &'a dyn Caller, subjects: &'a Subjects) -> Lookup<'a, Vec<Arc<Schema>>> {
         Box::pin(async move {
-            let found = self.0.subjects_like(&subjects.own, |name| subjects.record_in(name).is_some()).await;
+            let own = self.own(subjects);
+            let found = self.0.subjects_like(&own, |name| subjects.record_in(name).is_some()).await;
             let mut found = found.map_err(error_of)?;
             found.retain(|it| Rights(owner).may(Operation::Read, &it.subject));
             found.sort_by_key(|it| !it.is_own);
@@ -76,8 +87,9 @@ impl Schemas for DeliverySchemas {
         })
     }
 
-    fn latest<'a>(&'a self, owner: &'a dyn Caller, subject: &'a str) -> Lookup<'a, Arc<Schema>> {
-        Box::pin(async move { Ok(self.0.by_version(owner, subject, None).await.map_err(error_of)?.schema) })
+    fn latest<'a>(&'a self, owner: &'a dyn Caller, topic: &'a str) -> Lookup<'a, Arc<Schema>> {
+        let subject = self.0.naming(topic, Part::Value).subject(topic, None);
+        Box::pin(async move { Ok(self.0.by_version(owner, &subject, None).await.map_err(error_of)?.schema) })
     }
 }
 

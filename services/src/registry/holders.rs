@@ -40,7 +40,7 @@ impl Holder {
 
 impl Registry {
     /// The schema with `id`, and the subjects that have it, also in soft-deleted versions. If one of `own` has it, only
-    /// that subject is returned, and decides the context.
+    /// that subject is returned, and decides the context. Otherwise the context is that of the first of `own`.
     pub(crate) async fn holders(
         self: &Arc<Self>,
         id: SchemaId,
@@ -53,9 +53,10 @@ impl Registry {
             let entry = own.iter().filter_map(first).find(|entry| is_among(state, &entry.subject, own))?;
             Some((entry.clone(), vec![Holder::of(state, &entry, own)]))
         };
+        let context = names::qualify(own.first().map_or(DEFAULT_CONTEXT, |subject| names::context_of(subject)), "");
         let anywhere = |state: &State| {
-            let entry = state.find(id, "").next().ok_or_else(|| errors::no_id(id))?;
-            Ok((entry.clone(), state.find(id, "").map(|entry| Holder::of(state, entry, own)).collect()))
+            let entry = state.find(id, &context).next().ok_or_else(|| errors::no_id(id))?;
+            Ok((entry.clone(), state.find(id, &context).map(|entry| Holder::of(state, entry, own)).collect()))
         };
         // An own subject may have got the id a moment ago, so only a hit needs no request.
         let hit = self.store.state().ok().and_then(|state| in_own(&state));

@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use weir_client::naming::Naming;
 use weir_client::validator::{Field, NameStrategy, Rule};
 use weir_protocol::records::RecordView;
 use weir_schema::frame::bare::{NoVersion, Versions};
@@ -194,25 +195,19 @@ fn contained<T>(id: SchemaId, work: impl FnOnce() -> Result<T, Fault>) -> Result
 
 /// The subject in which `rule` looks for a schema with `record_name`.
 pub(super) fn subject(topic: &str, rule: &Rule, record_name: &str) -> String {
-    let name = match rule.strategy {
-        NameStrategy::Topic => [topic, "-", rule.field.name()].concat(),
-        NameStrategy::Record => record_name.to_owned(),
-        NameStrategy::TopicRecord => [topic, "-", record_name].concat(),
-    };
-    in_context(&rule.context, name)
+    naming(rule).subject(topic, Some(record_name))
 }
 
 /// The key of a schema. Only the schema itself tells a subject that depends on the record's name.
 pub(super) fn key(topic: &str, rule: &Rule, id: SchemaId) -> Key {
     match rule.strategy {
         NameStrategy::Topic => (subject(topic, rule, ""), id),
-        NameStrategy::Record | NameStrategy::TopicRecord => (in_context(&rule.context, String::new()), id),
+        NameStrategy::Record | NameStrategy::TopicRecord => (naming(rule).in_context(String::new()), id),
     }
 }
 
-/// The qualified name of a subject.
-fn in_context(context: &str, subject: String) -> String {
-    if context.is_empty() { subject } else { [":.", context, ":", &subject].concat() }
+fn naming(rule: &Rule) -> Naming {
+    Naming { field: rule.field, strategy: rule.strategy, context: rule.context.clone(), bare_subject: None }
 }
 
 #[cfg(test)]

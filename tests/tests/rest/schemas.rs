@@ -90,7 +90,19 @@ fn a_write_follows_the_context_and_the_strategy_of_its_topic() {
     for (topic, query) in [("t", "format=schema"), ("named", "format=schema&value_message=Pair")] {
         ok(web.post(&format!("/topics/{topic}?{query}"), &body));
         assert_eq!(read(&web, topic, "format=binary")[0]["value"], "AAAAAAECBA==");
+        assert_eq!(read(&web, topic, "format=schema")[0]["value"], body["records"][0]["value"]);
     }
     assert_refused(web.post("/topics/named?format=schema", &body), 404, "needs the record's full name");
     assert_refused(web.post("/topics/t?format=schema&value_subject=:.:t-value", &body), 422, "context .eu");
+}
+
+#[test]
+fn a_topic_whose_records_have_no_id_is_written_without_one() {
+    let (site, web) = Site::start(1, &[]);
+    site.weir("topic create t --config schema.validation.value=payload --config schema.value.subject=t-value");
+    ok(web.post("/subjects/t-value/versions", &json!({ "schemaType": "JSON", "schema": JSON })));
+    let value = json!({ "id": 7 });
+    ok(web.post("/topics/t?format=schema", &json!({ "records": [{ "value": value }] })));
+    ok(web.post(&v3_path(&web, "t"), &json!({ "value": { "data": value } })));
+    assert_eq!(each(&read(&web, "t", "format=json"), "value"), json!([value, value]));
 }

@@ -106,7 +106,7 @@ fn a_queue_and_a_group_keep_their_records_while_the_registry_fails() {
 }
 
 #[test]
-fn a_writer_follows_the_context_and_the_strategy_of_its_topic() {
+fn writers_and_readers_follow_the_context_and_the_strategy_of_their_topic() {
     let (_broker, shell) = start();
     let settings = "-p 1 --config schema.validation.value=payload --config schema.validation.context=.eu";
     shell.prepare(&[
@@ -120,6 +120,21 @@ fn a_writer_follows_the_context_and_the_strategy_of_its_topic() {
         r#"produce named --schema 1.avsc -v '{"id":3}'"#,
         r#"produce named --schema latest --message Order -v '{"id":4}'"#,
     ]);
+    shell.weir(&format!("{READ} --decode")).printed("{\"id\":1}\n{\"id\":2}\n");
+    shell.weir(&format!("{READ} --decode --field id=2")).printed("{\"id\":2}\n");
+    shell.weir("consume named --from earliest -e --decode --field id=4").printed("{\"id\":4}\n");
     shell.weir("produce t --schema latest --subject :.:t-value -v {}").failed(2, &["schema.validation.context .eu"]);
     shell.weir("produce named --schema latest -v {}").failed(1, &["--message"]);
+}
+
+#[test]
+fn a_topic_whose_records_have_no_id_is_written_without_one() {
+    let (_broker, shell) = start();
+    shell.prepare(&[
+        "schema register orders 1.avsc",
+        "schema register orders 2.avsc",
+        "topic create t -p 1 --config schema.validation.value=payload --config schema.value.subject=orders:1",
+        r#"produce t --schema latest -v '{"id":32}'"#,
+    ]);
+    shell.weir(READ).printed("@\n");
 }

@@ -94,10 +94,18 @@ impl From<Part> for Field {
     }
 }
 
-/// The bytes of `json` as the `message` of the schema with `id`, or the reason why it does not fit.
-pub fn encode(id: i32, schema: &Schema, message: &[u32], json: &str, style: JsonStyle) -> Result<Bytes, String> {
+/// The bytes of `json` as the `message` of `schema`, or the reason why it does not fit. They begin with the `id`, if any.
+pub fn encode(
+    id: Option<i32>,
+    schema: &Schema,
+    message: &[u32],
+    json: &str,
+    style: JsonStyle,
+) -> Result<Bytes, String> {
     let mut bytes = Vec::with_capacity(json.len());
-    write_tag(id, schema.format(), message, &mut bytes);
+    if let Some(id) = id {
+        write_tag(id, schema.format(), message, &mut bytes);
+    }
     schema.encode(message, json, style, &mut bytes).map_err(|error| error.0)?;
     Ok(bytes.into())
 }

@@ -28,9 +28,8 @@ pub trait Schemas: Send + Sync + 'static {
         subjects: &'a Subjects,
     ) -> BoxFuture<'a, Result<Vec<Arc<Schema>>, SchemaError>>;
 
-    /// The latest version of `subject`.
-    fn latest<'a>(&'a self, owner: &'a dyn Caller, subject: &'a str)
-    -> BoxFuture<'a, Result<Arc<Schema>, SchemaError>>;
+    /// The latest version of the subject of a topic's values.
+    fn latest<'a>(&'a self, owner: &'a dyn Caller, topic: &'a str) -> BoxFuture<'a, Result<Arc<Schema>, SchemaError>>;
 }
 
 /// The reason why there is no schema.
@@ -74,7 +73,8 @@ pub enum Tie {
 pub struct Subjects {
     /// `TOPIC-key` or `TOPIC-value`, and then the subjects that the user has named.
     pub own: Vec<String>,
-    topic: String,
+    /// The topic.
+    pub topic: String,
     part: Part,
     takes_any: bool,
 }

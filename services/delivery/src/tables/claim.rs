@@ -133,7 +133,7 @@ async fn declare(table: &Table) -> Result<(), Halt> {
         return Ok(());
     }
     let mut rows = new_rows(base.schema(), &job.settings);
-    if let Ok(schema) = job.node.schemas.latest(&*job.caller, &format!("{}-value", job.definition.topic)).await
+    if let Ok(schema) = job.node.schemas.latest(&*job.caller, &job.definition.topic).await
         // Only a record tells which message of a Protobuf file the topic holds.
         && schema.format() != Format::Protobuf
         && rows.declare(&schema, &[]).is_ok()

@@ -51,3 +51,14 @@ fn only_an_empty_context_is_deleted_and_its_ids_stay_used() {
     assert_eq!(node.get("/contexts"), json!(["."]));
     assert_eq!(node.add(":.c:s", numbered(2)), (2, 1));
 }
+
+#[test]
+fn a_delivery_finds_an_id_in_the_context_of_its_topic() {
+    let node = Node::new();
+    assert_eq!([node.add("t-value", numbered(1)).0, node.add(":.eu:R", numbered(2)).0], [1, 1]);
+    for (own, expected) in [("t-value", "t-value"), (":.eu:t-value", ":.eu:R")] {
+        let own = [own.to_owned()];
+        let found = node.runtime.block_on(node.registry.holders(weir_schema::frame::SchemaId::Number(1), &own));
+        assert_eq!(&*found.unwrap().1[0].subject, expected);
+    }
+}

@@ -31,13 +31,19 @@ pub(super) enum Encoding {
     Binary,
     Json,
     Text,
-    /// With the path of the message.
-    Schema(Registered, Arc<[u32]>, JsonStyle),
+    Schema {
+        registered: Registered,
+        /// The path of the message.
+        message: Arc<[u32]>,
+        style: JsonStyle,
+        /// Whether the bytes begin with the schema's id.
+        has_id: bool,
+    },
 }
 
 impl Encoding {
     pub(super) fn schema(&self) -> Option<&Registered> {
-        if let Self::Schema(registered, ..) = self { Some(registered) } else { None }
+        if let Self::Schema { registered, .. } = self { Some(registered) } else { None }
     }
 
     /// Encodes one valid JSON value.
@@ -47,10 +53,10 @@ impl Encoding {
             Self::Json => Ok(json),
             Self::Text => string(&json).ok_or_else(|| expected("a string")),
             Self::Binary => string(&json).and_then(|text| base64(&text)).ok_or_else(|| expected("a string of base64")),
-            Self::Schema(Registered { id, schema, .. }, message, style) => {
+            Self::Schema { registered: Registered { id, schema, .. }, message, style, has_id } => {
                 let misfit = |error| Refusal::coded(MISFIT, format!("The {part} does not fit schema {id}: {error}"));
                 let json = str::from_utf8(&json).map_err(|_| expected("UTF-8"))?;
-                payload::encode(*id, schema, message, json, *style).map_err(misfit)
+                payload::encode(has_id.then_some(*id), schema, message, json, *style).map_err(misfit)
             }
         }
     }

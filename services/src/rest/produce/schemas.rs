@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Deserialize;
 use weir_admin::records::payload::{self, Part};
 use weir_client::validator::NameStrategy;
-use weir_schema::frame::{FIRST_MESSAGE, SchemaId};
+use weir_schema::frame::{FIRST_MESSAGE, SchemaId, bare};
 use weir_schema::{Format, JsonStyle, Origin, Schema};
 
 use super::encode::Encoding;
@@ -62,7 +62,8 @@ pub(super) struct Schemas<'a> {
 }
 
 impl Schemas<'_> {
-    /// Returns the subject, and the encoding by a schema that Weir may write with.
+    /// Returns the subject, and the encoding by a schema that Weir may write with. If the topic names a subject for records
+    /// without an id, and the request names no other schema, the bytes get no id.
     pub(super) async fn find(
         &self,
         part: Part,
@@ -72,8 +73,13 @@ impl Schemas<'_> {
         let mut naming = self.registry.naming(self.topic, part);
         naming.strategy = choice.strategy.map_or(naming.strategy, NameStrategy::from);
         let unfit = |reason: &dyn Display| Refusal::coded(422, format!("The schema of the {part}: {reason}"));
+        let is_topics_own = *choice == Choice { format: choice.format, version: choice.version, ..Choice::default() };
+        let bare = naming.bare_subject.as_deref().filter(|_| is_topics_own).map(bare::Choice::parse);
+        let version = choice.version.or(bare.as_ref().and_then(|bare| bare.version));
+        let message = bare.as_ref().map_or(&choice.message, |bare| &bare.message);
         let (subject, lacks_name) = match &choice.subject {
             Some(subject) => (naming.named(subject).map_err(|error| unfit(&error))?, false),
+            None if let Some(bare) = &bare => (bare.subject.clone(), false),
             None if naming.needs_name() => {
                 let name = self.record_name(choice, &naming.subject(self.topic, None)).await?;
                 (naming.subject(self.topic, name.as_deref()), name.is_none())
@@ -86,7 +92,7 @@ impl Schemas<'_> {
         let found = match (choice.id, &choice.text) {
             (Some(id), _) => self.registry.by_id(self.caller, SchemaId::Number(id), &subject).await,
             (None, Some(text)) => self.registry.register(self.caller, &subject, language(choice)?, text).await,
-            (None, None) => self.registry.by_version(self.caller, &subject, choice.version).await,
+            (None, None) => self.registry.by_version(self.caller, &subject, version).await,
         };
         let found = found.map_err(|refusal| {
             // The registry's longer codes mean other things on these routes.
@@ -100,8 +106,8 @@ impl Schemas<'_> {
         if let Some(named) = choice.format.filter(|named| *named != format) {
             return Err(Refusal::coded(422, format!("Schema {} is {}, not {}", found.id, format.name(), named.name())));
         }
-        let message = payload::message(&found.schema, choice.message.as_deref()).map_err(|error| unfit(&error))?;
-        Ok((subject, Encoding::Schema(found, message.into(), style)))
+        let message = payload::message(&found.schema, message.as_deref()).map_err(|error| unfit(&error))?;
+        Ok((subject, Encoding::Schema { registered: found, message: message.into(), style, has_id: bare.is_none() }))
     }
 
     /// The name of the record, if the request tells it. `subject` gives the context of an id.

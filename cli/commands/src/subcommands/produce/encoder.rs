@@ -7,12 +7,13 @@ use clap::{Args, ValueHint};
 use weir_admin::records::payload::{self, Part};
 use weir_client::naming::Naming;
 use weir_client::{Admin, Client, NewRecord};
+use weir_schema::frame::bare;
 use weir_schema::{JsonStyle, Schema};
 
 use super::Arguments;
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
-use crate::registry::{FileOptions, Registry, SchemaChoice, TopicSettings, subject_candidates};
+use crate::registry::{FileOptions, Registry, SchemaChoice, Stored, TopicSettings, Version, subject_candidates};
 
 const HELP_HEADING: &str = "Schemas";
 const NEEDS_NAME: &str =
@@ -76,6 +77,8 @@ pub(super) struct Encoder {
 #[derive(Debug)]
 struct Encoding {
     id: i32,
+    /// Whether the bytes begin with the id.
+    has_id: bool,
     schema: Schema,
     message: Vec<u32>,
 }
@@ -123,7 +126,21 @@ struct Wish<'a> {
 }
 
 impl Wish<'_> {
+    /// If the topic names a subject for records without an id, and the options name no other schema, the bytes get no id.
     async fn encoding(&self, registry: &Registry, naming: &Naming, topic: &str) -> Result<Encoding, CommandError> {
+        let (Some(bare), SchemaChoice::Version(version), None, None) =
+            (&naming.bare_subject, self.choice, self.subject, self.message)
+        else {
+            return self.with_id(registry, naming, topic).await;
+        };
+        let bare = bare::Choice::parse(bare);
+        let pinned = bare.version.filter(|_| *version == Version::Latest).map(Version::Number);
+        let stored = registry.chosen_version(&bare.subject, pinned.unwrap_or(*version)).await?;
+        let encoding = Encoding::new(registry, &bare.subject, stored, bare.message.as_deref()).await?;
+        Ok(Encoding { has_id: false, ..encoding })
+    }
+
+    async fn with_id(&self, registry: &Registry, naming: &Naming, topic: &str) -> Result<Encoding, CommandError> {
         let mut subject = match self.subject {
             Some(subject) => naming.named(subject).map_err(usage)?,
             None => naming.subject(topic, self.message),
@@ -133,37 +150,44 @@ impl Wish<'_> {
             let is_version = matches!(self.choice, SchemaChoice::Version(_));
             if lacks_name && is_version { error.with_hint(Some(NEEDS_NAME.to_owned())) } else { error }
         })?;
-        let id = match stored.id {
-            Some(id) => id,
-            None => {
-                let schema = registry.parsed(&subject, &stored.definition).await?;
-                // A mistyped name must leave no new version behind.
-                let message = payload::message(&schema, self.message).map_err(usage)?;
-                if lacks_name {
-                    subject = naming.subject(topic, schema.record_name(&message).as_deref());
-                }
-                let done = registry.register(&subject, &stored.definition, false).await;
-                let done = done.map_err(|error| error.at(format!("register the schema in {subject}")))?;
-                if done.is_new {
-                    remark(&format!("registered the schema in {subject} with id {}", done.id));
-                }
-                // Readers go by the registry's text, in which messages may stand in another order.
-                stored = registry.chosen(&subject, &SchemaChoice::Id(done.id), &FileOptions::default()).await?;
-                done.id
+        if stored.id.is_none() {
+            let schema = registry.parsed(&subject, &stored.definition).await?;
+            // A mistyped name must leave no new version behind.
+            let message = payload::message(&schema, self.message).map_err(usage)?;
+            if lacks_name {
+                subject = naming.subject(topic, schema.record_name(&message).as_deref());
             }
-        };
-        payload::check_writable(id, stored.definition.rule_set.as_ref()).map_err(usage)?;
-        let schema = registry.parsed(stored.subject.as_deref().unwrap_or(&subject), &stored.definition).await?;
-        Ok(Encoding { id, message: payload::message(&schema, self.message).map_err(usage)?, schema })
+            let done = registry.register(&subject, &stored.definition, false).await;
+            let done = done.map_err(|error| error.at(format!("register the schema in {subject}")))?;
+            if done.is_new {
+                remark(&format!("registered the schema in {subject} with id {}", done.id));
+            }
+            // Readers go by the registry's text, in which messages may stand in another order.
+            stored = registry.chosen(&subject, &SchemaChoice::Id(done.id), &FileOptions::default()).await?;
+        }
+        Encoding::new(registry, &subject, stored, self.message).await
     }
 }
 
 impl Encoding {
+    async fn new(
+        registry: &Registry,
+        subject: &str,
+        stored: Stored,
+        message: Option<&str>,
+    ) -> Result<Self, CommandError> {
+        let id =
+            stored.id.ok_or_else(|| usage(format_args!("the registry has told no id for the schema of {subject}")))?;
+        payload::check_writable(id, stored.definition.rule_set.as_ref()).map_err(usage)?;
+        let schema = registry.parsed(stored.subject.as_deref().unwrap_or(subject), &stored.definition).await?;
+        Ok(Self { id, has_id: true, message: payload::message(&schema, message).map_err(usage)?, schema })
+    }
+
     fn encode(&self, json: &[u8]) -> Result<Bytes, String> {
         // JSON has no zero byte, and UTF-16 has many.
         let json = str::from_utf8(json).ok().filter(|json| !json.contains('\0'));
         let json = json.ok_or("it is not text in UTF-8: convert it with iconv")?;
-        payload::encode(self.id, &self.schema, &self.message, json, JsonStyle::Plain)
+        payload::encode(self.has_id.then_some(self.id), &self.schema, &self.message, json, JsonStyle::Plain)
     }
 }
 

@@ -158,7 +158,7 @@ impl Draft {
             }
             (Encoding::Schema, _) if text.is_empty() => Err(format!("Write the {part} as JSON.")),
             (Encoding::Schema, Some((Registered { id, schema, .. }, message))) => {
-                payload::encode(*id, schema, message, text, JsonStyle::Plain)
+                payload::encode(Some(*id), schema, message, text, JsonStyle::Plain)
                     .map_err(|reason| format!("The {part} does not fit schema {id}: {reason}"))
             }
             (Encoding::Hex, _) => hex::parse(text)
@@ -194,8 +194,9 @@ fn with_branches(plain: &Content, record: &Record, part: Part) -> Option<Content
         return None;
     }
     let tagged = part.decode(record, schema, JsonStyle::Tagged).ok()?;
-    let encoded =
-        |json: &[u8]| payload::encode(*id, schema, FIRST_MESSAGE, str::from_utf8(json).ok()?, JsonStyle::Plain).ok();
+    let encoded = |json: &[u8]| {
+        payload::encode(Some(*id), schema, FIRST_MESSAGE, str::from_utf8(json).ok()?, JsonStyle::Plain).ok()
+    };
     let differs = Some(encoded(&tagged)?) != encoded(&plain.bytes);
     differs.then(|| Content { kind: Kind::Schema(registered.clone()), bytes: tagged, remark: None })
 }

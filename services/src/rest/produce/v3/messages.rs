@@ -143,7 +143,7 @@ impl Data {
             Encoding::Binary => Embedded::Binary,
             Encoding::Json => Embedded::Json,
             Encoding::Text => Embedded::Text,
-            Encoding::Schema(registered, ..) => Embedded::Schema(Some(registered.schema.format())),
+            Encoding::Schema { registered, .. } => Embedded::Schema(Some(registered.schema.format())),
         };
         let (r#type, schema) = (TYPES.iter().find(|it| it.1 == embedded).map(|it| it.0), encoding.schema());
         Self {
