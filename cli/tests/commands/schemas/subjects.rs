@@ -36,6 +36,24 @@ fn a_subject_is_registered_shown_compared_and_deleted() {
 }
 
 #[test]
+fn a_changed_decimal_and_an_unchecked_pattern_pass_with_a_warning() {
+    let (_broker, shell) = start();
+    let decimal = |scale| json!({"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": scale});
+    for (kind, old, new, warning) in [
+        ("avro", decimal(2), decimal(4), "warning: at /, decimal(9, 2) becomes decimal(9, 4)"),
+        ("json", json!({"pattern": r"(a)\1", "title": "old"}), json!({"pattern": r"(a)\1"}), r"'(a)\1' is not checked"),
+    ] {
+        shell.write("file", old.to_string());
+        shell.prepare(&[&format!("schema register {kind} file --type {kind}")]);
+        shell.write("file", new.to_string());
+        for command in ["check", "diff", "register"] {
+            let output = shell.weir(&format!("schema {command} {kind} file --type {kind}"));
+            assert!(output.code == Some(0) && output.err.contains(warning), "{command}: {output:?}");
+        }
+    }
+}
+
+#[test]
 fn a_check_follows_the_level_and_tells_a_no_from_a_failure() {
     let (_broker, shell) = start();
     shell.write("invalid.avsc", r#"{"type":"nothing"}"#);

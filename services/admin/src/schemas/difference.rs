@@ -49,6 +49,8 @@ pub struct Difference {
     pub breaks_backward: Vec<String>,
     /// The reasons why the old schema cannot read new records.
     pub breaks_forward: Vec<String>,
+    /// What the verdicts do not say about the new schema, such as that a decimal's scale has changed.
+    pub warnings: Vec<String>,
 }
 
 impl Difference {
@@ -58,6 +60,7 @@ impl Difference {
             lines: changes(&old.lines(), &new.lines()),
             breaks_backward: new.faults_as_reader_of(old),
             breaks_forward: old.faults_as_reader_of(new),
+            warnings: new.schema.warnings(Some(&old.schema)),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Compares a candidate with earlier versions, for a registration and for a test alike.
 
-use weir_schema::{Incompatibility, Policy, Schema};
+use weir_schema::{Incompatibility, Policy, RESERVED_PROPERTY, Schema};
 
 use super::candidate::Candidate;
 use crate::registry::errors;
@@ -13,17 +13,29 @@ impl Candidate<'_> {
         let is_registered = self.registered().is_some();
         match (version, &self.flaw) {
             (_, Some(flaw)) if !is_registered => Err(errors::invalid_schema(flaw)),
-            (Some(version), _) => Ok(self.objections_of(version)),
+            (Some(version), _) => Ok([self.reservation_breaches(Some(version)), self.objections_of(version)].concat()),
             (None, _) if is_registered => Ok(Vec::new()),
             (None, _) => Ok(self.objections()),
         }
     }
 
-    /// The reasons of the latest version that has any, among those that the level names.
+    /// The breaches of reserved names, and the reasons of the latest version that has any, among those that the level names.
     pub(super) fn objections(&self) -> Vec<String> {
         let count = if self.level().is_transitive() { usize::MAX } else { 1 };
         let compared = self.survey.live().filter(|entry| self.shares_group_with(entry)).take(count);
-        compared.map(|entry| self.objections_of(entry)).find(|reasons| !reasons.is_empty()).unwrap_or_default()
+        let reasons = compared.map(|entry| self.objections_of(entry)).find(|reasons| !reasons.is_empty());
+        let latest = self.survey.live().next().map(|entry| &**entry);
+        [self.reservation_breaches(latest), reasons.unwrap_or_default()].concat()
+    }
+
+    /// `validateFields` applies at every level, and across compatibility groups.
+    fn reservation_breaches(&self, previous: Option<&Entry>) -> Vec<String> {
+        if self.survey.config.validate_fields != Some(true) {
+            return Vec::new();
+        }
+        let reserved = self.content.extras().property(RESERVED_PROPERTY).unwrap_or_default();
+        let before = previous.and_then(|entry| entry.property(RESERVED_PROPERTY)).unwrap_or_default();
+        self.schema.reservation_breaches(reserved, before).iter().map(as_reason).collect()
     }
 
     fn objections_of(&self, entry: &Entry) -> Vec<String> {
@@ -70,8 +82,12 @@ impl Candidate<'_> {
     }
 }
 
-fn describe(Incompatibility { rule, path, description }: &Incompatibility, reader: &str) -> String {
-    let description = format!("{description} (the reader is the {reader} schema)");
+fn describe(found: &Incompatibility, reader: &str) -> String {
+    let description = format!("{} (the reader is the {reader} schema)", found.description);
+    as_reason(&Incompatibility { description, ..found.clone() })
+}
+
+fn as_reason(Incompatibility { rule, path, description }: &Incompatibility) -> String {
     format!("{{errorType:'{rule}', description:'{description}', additionalInfo:'{path}'}}")
 }
 

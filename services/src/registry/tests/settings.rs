@@ -61,6 +61,22 @@ fn a_config_can_let_a_refused_schema_pass() {
 }
 
 #[test]
+fn validate_fields_enforces_reserved_names_at_any_level() {
+    let reserving = |body, names| with(body, json!({"metadata": {"properties": {"confluent:reserved": names}}}));
+    let node = Node::new();
+    node.add("lax", reserving(numbered(1), "f1"));
+    node.put("/config/s", json!({"validateFields": true, "compatibility": "NONE"}));
+    assert_refused(node.offer("s", reserving(numbered(1), "f1")), 40901, "conflicts with the reserved field f1");
+    node.add("s", reserving(numbered(1), "f2, old"));
+    assert_refused(node.offer("s", numbered(2)), 40901, "conflicts with the reserved field f2");
+    assert_refused(node.offer("s", reserving(numbered(1), "f2")), 40901, "reserved field old removed");
+    for route in ["/compatibility/subjects/s/versions", "/compatibility/subjects/s/versions/1"] {
+        assert_eq!(node.post(route, numbered(2))["is_compatible"], false);
+    }
+    assert_eq!(node.add("s", reserving(numbered(1), "f2, old, older")).1, 2);
+}
+
+#[test]
 fn metadata_and_rules_are_part_of_a_schema_and_are_inherited() {
     let node = Node::new();
     let rules = json!({"domainRules": [{"name": "hide", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": "ENCRYPT"}]});

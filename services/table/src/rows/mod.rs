@@ -11,7 +11,6 @@
 //! | `plan`, `plans`, `typed` | the columns of a schema; the values of Avro and Protobuf |
 //! | `wrappers`, `payload` | the schemas and the values of Kafka Connect's JSON |
 //! | `convert` | logical types, and values for a column of another type |
-//! | `surrogates` | the replacement of lone surrogates in JSON |
 //! | `value` | the choice between schema, JSON and bytes |
 //!
 //! A bad record leaves no value and no column behind. Rows know no ids of columns: a catalog gives those later.
@@ -44,7 +43,6 @@ mod plans;
 mod rest;
 mod row;
 mod scanner;
-mod surrogates;
 #[cfg(test)]
 mod tests;
 mod times;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weir_json::{Json, Kind as JsonKind};
+use weir_json::{Json, Kind as JsonKind, surrogates};
 use weir_schema::shape::{Form, ROOT, Value};
 use weir_schema::{Format, Schema, Walker};
 
@@ -12,7 +12,7 @@ use super::plans::Plans;
 use super::row::{Bypass, Row};
 use super::tree::{Kind, ROW, Tree};
 use super::wrappers::{ConnectSchema, Wrappers};
-use super::{json, surrogates, typed};
+use super::{json, typed};
 use crate::entry::{BadRecord, Entry, Framing, Part, PartFormat, without_mark};
 use crate::mask::{Mask, Rewrite, Rule, SchemaRule};
 use crate::types::{self, Primitive, Type, names};

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::tree::{self, Input, TreeOptions};
+use super::warnings;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, remark};
@@ -48,6 +49,7 @@ pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Form
         Input::Tree(files) => return tree::check(registry, &files, format).await,
     };
     let schema = options.read(registry, subject, file).await?;
+    warnings::warn(registry, subject, &schema, against.unwrap_or(Version::Latest)).await;
     let Outcome { is_compatible, reasons, is_new } = verdict(registry, subject, &schema, *against).await?;
     if is_new && is_compatible {
         remark(&format!("{subject} has no version yet, so there is nothing to compare with"));

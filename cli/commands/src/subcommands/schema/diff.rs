@@ -7,6 +7,7 @@ use clap::{Args, ValueHint};
 use serde::Serialize;
 use weir_admin::schemas::{Difference, Side};
 
+use super::warnings;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
@@ -52,6 +53,7 @@ pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Form
     let (old, old_side) = side(registry, arguments, &old).await?;
     let (new, new_side) = side(registry, arguments, &new).await?;
     let comparison = Comparison { old, new, difference: Difference::between(&old_side, &new_side) };
+    warnings::show(&comparison.difference.warnings);
     match format {
         Format::Json => output::print_json(&comparison),
         Format::Table => output::print(&comparison.text()),
@@ -92,7 +94,7 @@ async fn side(
 
 impl Comparison {
     fn text(&self) -> String {
-        let Self { old, new, difference: Difference { lines, breaks_backward, breaks_forward } } = self;
+        let Self { old, new, difference: Difference { lines, breaks_backward, breaks_forward, .. } } = self;
         if lines.is_empty() {
             return format!("{old} and {new} are the same");
         }

@@ -9,6 +9,7 @@ mod import;
 mod list;
 mod register;
 mod tree;
+mod warnings;
 
 use clap::{Args, Subcommand};
 

@@ -6,10 +6,11 @@ use clap::Args;
 use serde_json::json;
 
 use super::tree::{self, Input, TreeOptions};
+use super::warnings;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-use crate::registry::{FileOptions, Registry, subject_candidates};
+use crate::registry::{FileOptions, Registry, Version, subject_candidates};
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![
@@ -41,6 +42,7 @@ pub(super) async fn run(registry: &Registry, arguments: &Arguments, format: Form
         Input::Tree(files) => return tree::register(registry, &files, *normalize, format).await,
     };
     let schema = options.read(registry, subject, file).await?;
+    warnings::warn(registry, subject, &schema, Version::Latest).await;
     let done = registry.register(subject, &schema, *normalize).await;
     let done = done.map_err(|error| error.at(format!("register {} in {subject}", file.display())))?;
     let (id, version) = (done.id, done.version.map_or_else(|| "a version".to_owned(), |it| format!("version {it}")));

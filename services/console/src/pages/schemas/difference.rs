@@ -48,6 +48,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
                 (verdict("Backward", &new, &old, &difference.breaks_backward))
                 (verdict("Forward", &old, &new, &difference.breaks_forward))
             }
+            @if !difference.warnings.is_empty() {
+                (parts::notice(Tone::Warning, "Compatibility does not cover this.", reasons(&difference.warnings)))
+            }
         }
         @if !old.is_deleted && !new.is_deleted {
             (Command::new("schema diff").word(&new.subject).word(old.version).word(new.version))

@@ -54,7 +54,7 @@ fn the_scanner_agrees_with_serde() {
         let bytes = damaged(seed.as_bytes(), &mut random);
         let mut table = Table { mode: Mode::Json, ..Table::default() };
         let rows = table.write(&[plain(&bytes)]);
-        let expected = serde_json::from_slice::<Value>(&crate::rows::surrogates::replaced(&bytes));
+        let expected = serde_json::from_slice::<Value>(&weir_json::surrogates::replaced(&bytes));
         assert_eq!(table.refused.is_empty(), expected.is_ok(), "{}", bytes.escape_ascii());
         assert_eq!(rows[0]["s"], expected.unwrap_or_default()["s"]);
     }

@@ -177,6 +177,15 @@ fn joined_messages_of_protobuf_are_merged() {
 }
 
 #[test]
+fn an_edition_has_null_or_a_default_for_an_absent_field_as_its_features_say() {
+    let text = "edition = '2023'; message M { int32 a = 1;
+        int32 b = 2 [features.field_presence = IMPLICIT]; N c = 3 [features.message_encoding = DELIMITED];
+        message N { int32 n = 1; } }";
+    let entry = encoded(&parsed(Format::Protobuf, text), r#"{"c":{"n":0}}"#);
+    assert_eq!(Table::default().write(&[entry]), json!([{"b": 0, "c": {"n": 0}}]));
+}
+
+#[test]
 fn proto2_has_groups_and_extensions_and_null_for_an_absent_field() {
     let text = "syntax = 'proto2'; package p; extend M { optional int32 more = 9; }
         message M { optional int32 a = 1 [default = 5]; repeated group G = 2 { required int32 b = 3; } extensions 9; }";
