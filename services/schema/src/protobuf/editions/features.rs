@@ -97,9 +97,9 @@ pub(in crate::protobuf) fn verifies_utf8(linked: &FieldDescriptorProto) -> bool 
 /// Copies the features of each map to its key and its value, as compilers do.
 pub(in crate::protobuf) fn copy_to_entries(file: &mut FileDescriptorProto) {
     tree::edit_messages(file, |_, message| {
-        let by_type: HashMap<_, _> = message.field.iter().map(|it| (simple_type_name(it), it)).collect();
+        let mut by_type: HashMap<_, _> = message.field.iter().map(|it| (simple_type_name(it), it)).collect();
         for entry in message.nested_type.iter_mut().filter(|it| tree::is_entry(it)) {
-            let Some(map) = by_type.get(entry.name()) else { continue };
+            let Some(map) = by_type.remove(entry.name()) else { continue };
             for feature in options_of!(map).iter().filter(|it| is_feature(it)) {
                 for field in &mut entry.field {
                     field.options.get_or_insert_default().uninterpreted_option.push(feature.clone());
