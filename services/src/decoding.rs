@@ -97,8 +97,7 @@ impl search::Decoder for Decoder {
         let start = json.len();
         let has_subject = self.bare[part as usize].is_some();
         if has_subject {
-            if contain(|| self.versions(part)?.decode(data, JsonStyle::Plain, json).ok().map(drop)).flatten().is_some()
-            {
+            if contain(|| self.versions(part)?.decode(data, JsonStyle::Bare, json).ok().map(drop)).flatten().is_some() {
                 return Decoding::Json;
             }
             json.truncate(start);
@@ -107,7 +106,7 @@ impl search::Decoder for Decoder {
         // No schema has the id 0, which each small number of eight bytes would name.
         let frame = Frame::read(tag, data).filter(|frame| frame.id != SchemaId::Number(0));
         let Some(frame) = frame else { return if has_subject { Decoding::Failed } else { Decoding::Plain } };
-        let decode = || frame.decode(self.schema(part, frame)?, JsonStyle::Plain, json).ok();
+        let decode = || frame.decode(self.schema(part, frame)?, JsonStyle::Bare, json).ok();
         contain(decode).flatten().map_or(Decoding::Failed, |()| Decoding::Json)
     }
 }
