@@ -199,7 +199,9 @@ def tls_users_and_a_bucket(release: Release) -> None:
 def dedicated_controllers_and_two_disks(release: Release) -> None:
     controllers = [f"weir-controller-{it}" for it in range(3)]
     storage = {"disks": 2, "annotations": {"backup": "daily"}}
-    release.deploy(mode="serverless", serverless={"minBrokers": 4}, dedicatedControllers={"enabled": True}, storage=storage)
+    release.deploy(mode="serverless", dedicatedControllers={"enabled": True}, storage=storage)
+    release.settles(controllers=3)
+    release.weir("config", "set", "brokers", "serverless.brokers.min=4")
     release.settles(added=1, controllers=3)
     release.start_load()
     expect(release.selected("service", "weir") == set(FIRST_NODES), "the bootstrap Service has other pods than the first brokers")
