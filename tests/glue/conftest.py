@@ -39,5 +39,7 @@ def serializer(glue):
 
 @pytest.fixture
 def registry(glue, serializer):
-    """A new registry in Glue."""
-    return Registry(glue, serializer)
+    """A new registry in Glue, which allows only ten at a time."""
+    registry = Registry(glue, serializer)
+    yield registry
+    glue.client.delete_registry(RegistryId={"RegistryName": registry.name})
