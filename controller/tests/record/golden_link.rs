@@ -35,6 +35,8 @@ fn a_link_and_its_end() {
         is_promoted: false,
         keeps_own_access: false,
         deleted_topics: [].into(),
+        users: [].into(),
+        own_at_promotion: None,
     };
     let json = concat!(
         r#"{"id":"01020304-0506-0708-0000-000000000001","source_cluster_id":"kafka","#,

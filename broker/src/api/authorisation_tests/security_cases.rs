@@ -8,7 +8,7 @@ use weir_protocol::messages::*;
 
 use super::Answer::{Error, Hides, Shows};
 use super::{Answer, Case, case};
-use crate::security::Operation::{Alter, CreateTokens, Describe, DescribeTokens};
+use crate::security::Operation::{Alter, ClusterAction, CreateTokens, Describe, DescribeTokens};
 use crate::security::ResourceType::{Cluster, DelegationToken, User};
 
 const CLUSTER_DENIED: Answer = Error(31);

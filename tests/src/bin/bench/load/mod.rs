@@ -39,7 +39,7 @@ pub(crate) const VALUE_BYTES: usize = 1024;
 /// Partitions of the topics that are produced to and consumed from.
 pub(crate) const PARTITIONS: u32 = 4;
 /// How long a client waits for one step before it abandons the run.
-const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
 /// The error of a difference between two readings of CPU time in ticks.
 const TICKS_ERROR_SECONDS: f64 = 0.02;
 
