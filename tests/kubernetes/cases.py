@@ -102,6 +102,7 @@ def uninstall_and_install_again(release: Release) -> None:
     claims = release.claims()
     release.helm("uninstall", "weir")
     until("all pods are gone", lambda: not release.uids("pods"))
+    release.refuses("set dedicatedControllers.enabled=false", dedicatedControllers={"enabled": True})
     release.deploy()
     release.settles(added=2)
     expect(release.claims() == claims, "the claims have changed")

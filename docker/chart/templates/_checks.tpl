@@ -164,11 +164,31 @@
 {{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace $unused }}
 {{- fail (printf "The claim %s may have records, and no pod would mount it: raise storage.disks" $unused) }}
 {{- end }}
+{{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) }}
+{{- include "weir.checkKeptControllers" . }}
+{{- end }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name "-added") }}
 {{- if and (eq $values.mode "fixed") (gt (int .spec.replicas) 0) }}
 {{- fail "Added brokers may have replicas: first lower serverless.minBrokers and serverless.maxBrokers to replicas, and wait until they are gone" }}
 {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses an install over kept claims whose voters would be other pods than before. */}}
+{{- define "weir.checkKeptControllers" -}}
+{{- $name := include "weir.name" . }}
+{{- $isDedicated := eq (include "weir.voters" .) "controller" }}
+{{- $wasDedicated := false }}
+{{- range $ordinal := until 5 }}
+{{- with lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-controller-%d" $name $ordinal) }}
+{{- /* Other charts have claims of these names too. */}}
+{{- $program := dig "metadata" "labels" "app.kubernetes.io/name" "" . }}
+{{- if or $isDedicated (has $program (list "weir" (print $name "-controller"))) }}{{ $wasDedicated = true }}{{ end }}
+{{- end }}
+{{- end }}
+{{- if ne $isDedicated $wasDedicated }}
+{{- fail (printf "The claim data-%s-0 is of a cluster whose controllers cannot move to other pods: set dedicatedControllers.enabled=%t, or delete that cluster's claims" $name $wasDedicated) }}
 {{- end }}
 {{- end }}
 
