@@ -201,7 +201,7 @@
 {{- end }}
 {{- $claims := .set.spec.volumeClaimTemplates }}
 {{- if ne (len $claims) (.storage.disks | default 1 | int) }}
-{{- fail (printf "Kubernetes cannot change the volumes of a set: set %s.disks=%d. To add disks, uninstall and install again: the volumes stay" .path (len $claims)) }}
+{{- fail (printf "Kubernetes cannot change the volumes of a set: set %s.disks=%d. To add disks, let the cluster remove its added brokers, then uninstall and install again: the volumes stay" .path (len $claims)) }}
 {{- end }}
 {{- $class := (first $claims).spec.storageClassName | default "" }}
 {{- if ne $class .storage.className }}
