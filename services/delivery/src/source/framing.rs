@@ -100,7 +100,12 @@ impl SchemaCache {
                 return Err(Halt::wait(cause, "allow Read on the topic that has the name of the schema's subject"));
             }
         }
-        Ok(Framer { part: self.part, schemas, last: None, earlier_keys: None })
+        let has_known_glue_key = |entry: &Entry| {
+            let frame = entry.record.key.as_deref().and_then(|key| Frame::read(None, key)).filter(Frame::is_glue);
+            frame.is_some_and(|it| header_tag(Part::Key, &entry.record).is_none() && schemas.contains_key(&it.id))
+        };
+        let knows_glue_key = self.part == Part::Key && entries.iter().any(has_known_glue_key);
+        Ok(Framer { part: self.part, schemas, last: None, earlier_keys: None, knows_glue_key })
     }
 
     /// The ids that are not `kept`, each with whether all its records may be longs.
@@ -143,6 +148,9 @@ pub(super) struct Framer {
     last: Option<(Bytes, Arc<Framing>, Tie)>,
     /// The forms that keys must keep.
     pub(super) earlier_keys: Option<Arc<KeyForms>>,
+    /// Whether some key of the chunk is in Glue's format and has a schema. All such keys share one form, so none of the
+    /// others may be delivered as bytes.
+    knows_glue_key: bool,
 }
 
 impl Framer {
@@ -151,7 +159,10 @@ impl Framer {
         let part = self.part;
         let Some(data) = part.of(&entry.record) else { return Ok(false) };
         let header = header_tag(part, &entry.record);
-        let was_decoded = self.earlier_keys.as_ref().and_then(|forms| forms.decodes(key_tag(header, data)?));
+        let was_decoded = self.earlier_keys.as_ref().and_then(|forms| {
+            let tag = key_tag(header, data)?;
+            forms.decodes(tag).or((tag == GLUE_KEYS && self.knows_glue_key).then_some(true))
+        });
         let Some((framing, tie)) = self.read(header, data, mask) else {
             if was_decoded == Some(true) {
                 let cause = "earlier keys were decoded, but the schema of this key is unknown, deleted or not readable";

@@ -186,6 +186,17 @@ fn a_value_of_glue_is_decoded_or_undecoded_or_bad_and_its_keys_keep_one_form() {
 }
 
 #[test]
+fn the_first_keys_of_glue_get_one_form_although_only_some_have_a_schema() {
+    let keys: [&'static [u8]; 2] = [b"\x03\0u.....@.\x80.......\x02a", b"\x03\0k.....@.\x80.......\x02a"];
+    let mut entries =
+        keys.map(|key| Entry::new(Record { key: Some(key.into()), ..record(0, b"") }, TimestampType::CreateTime));
+    let mut framer = SchemaCache::new(Part::Key).framer_for(&entries, look_up).now_or_never().unwrap().unwrap();
+    framer.earlier_keys = Some(Arc::new(KeyForms::default()));
+    assert!(framer.attach(&mut entries[0], &Mask::default()).is_err(), "as bytes, it would get a second row");
+    assert!(framer.attach(&mut entries[1], &Mask::default()).is_ok() && entries[1].key_schema.is_some());
+}
+
+#[test]
 fn only_data_that_cannot_be_a_long_shows_that_a_topic_uses_another_subject() {
     let shows = |value: &'static [u8]| {
         let entries = [Entry::new(record(0, value), TimestampType::CreateTime)];
