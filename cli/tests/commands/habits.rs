@@ -4,6 +4,7 @@
 use std::fs::File;
 use std::io::{Read, Write};
 use std::net::TcpListener;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -12,6 +13,7 @@ use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 use weir_wait::{matching, until};
 
+use super::queues::broker_with_jobs;
 use crate::broker::Broker;
 use crate::commands::{CommandOutput, weir_with};
 
@@ -61,6 +63,27 @@ fn shown_until_the_end(mut terminal: File, mut command: Command) -> String {
     let _ = terminal.read_to_end(&mut shown);
     child.wait().expect("the command ends");
     String::from_utf8(shown).expect("text").replace("\r\n", "\n")
+}
+
+#[test]
+fn a_purge_brings_back_no_record_that_was_finished_during_its_question() {
+    let broker = broker_with_jobs("-p 1", "a\n");
+    let (mut terminal, inner) = open_terminal(80);
+    let mut purge = command(&[("WEIR_BOOTSTRAP", broker.address())], "queue purge jobs");
+    purge.process_group(0).stdin(inner.try_clone().expect("a copy")).stdout(Stdio::null()).stderr(inner);
+    let mut child = purge.spawn().expect("the command starts");
+    drop(purge);
+    let mut shown = Vec::new();
+    while !shown.ends_with(b"[y/N] ") {
+        let mut byte = [0_u8];
+        terminal.read_exact(&mut byte).expect("a question");
+        shown.extend(byte);
+    }
+    broker.produce("jobs", b"b\n").printed("");
+    broker.weir("consume --queue jobs -e").printed("a\nb\n");
+    terminal.write_all(b"y\n").expect("an answer");
+    assert!(child.wait().expect("the command ends").success());
+    broker.until_queue_has("jobs", [0; 4]);
 }
 
 #[test]

@@ -53,32 +53,36 @@ struct Purged<'a> {
 struct Purge {
     group: String,
     ends: CommittedOffsets,
-    count: i64,
+    count: usize,
 }
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let name = &arguments.name;
-    let has_consumers = !lookup::existing(admin, name).await?.members.is_empty();
-    let (purge, word) = if arguments.dead_letters {
+    let mut group = lookup::existing(admin, name).await?;
+    let (mut purge, word) = if arguments.dead_letters {
         (of_letters(admin, name).await?, "dead letter")
     } else {
         (of_records(admin, name).await?, "record")
     };
-    let purged = usize::try_from(purge.count).unwrap_or(0);
-    let what = format!("{} of queue {name}", counted(purged, word));
-    arguments.confirmation.ask(&format!("purge {what}?"))?;
+    let what = |count: usize| format!("{} of queue {name}", counted(count, word));
+    arguments.confirmation.ask(&format!("purge {}?", what(purge.count)))?;
+    if arguments.confirmation.will_ask() && !arguments.dead_letters {
+        // Consumers may have passed the old ends meanwhile, and would get their finished records again.
+        group = lookup::existing(admin, name).await?;
+        purge = of_records(admin, name).await?;
+    }
     let answers = admin.force_share_offsets(&purge.group, &purge.ends).await;
     answers.and_then(|answers| answers.into_iter().try_for_each(|(_, answer)| answer)).map_err(|error| {
         let is_in_use = error.code() == Some(ErrorCode::NonEmptyGroup);
         let hint = is_in_use.then(|| "this cluster purges only a queue without consumers: stop them first".to_owned());
         CommandError::client(format!("purge queue {name}"), error).with_hint(hint)
     })?;
-    if has_consumers && !arguments.dead_letters {
+    if !group.members.is_empty() && !arguments.dead_letters {
         wake_leaders(admin, name, &purge.ends).await;
     }
     match format {
-        Format::Json => output::print_json(&Purged { name, purged }),
-        Format::Table => output::print(&format!("purged {what}")),
+        Format::Json => output::print_json(&Purged { name, purged: purge.count }),
+        Format::Table => output::print(&format!("purged {}", what(purge.count))),
     }
 }
 
@@ -90,7 +94,8 @@ async fn of_records(admin: &Admin, name: &str) -> Result<Purge, CommandError> {
         partitions.extend(partitions_of(admin, topic).await?);
     }
     let ends = log_position::resolve(admin.client(), &partitions, LogPosition::Latest, Isolation::ReadUncommitted);
-    let count = offsets.values().filter_map(|progress| progress.lag).sum();
+    let lag: i64 = offsets.values().filter_map(|progress| progress.lag).sum();
+    let count = usize::try_from(lag).unwrap_or(0);
     Ok(Purge { group: name.to_owned(), ends: ends.await?, count })
 }
 
@@ -98,7 +103,7 @@ async fn of_letters(admin: &Admin, name: &str) -> Result<Purge, CommandError> {
     let topic = lookup::dead_letter_topic(admin, name).await?;
     let owner = Owner::Queue(name);
     let letters = dead_letters::letters(admin, owner, &partitions_of(admin, &topic).await?).await?;
-    let count = dead_letters::count(&letters);
+    let count = usize::try_from(dead_letters::count(&letters)).unwrap_or(0);
     let ends = letters.into_iter().map(|(partition, offsets)| (partition, offsets.end)).into_map();
     Ok(Purge { group: owner.bookmark_group(), ends, count })
 }
