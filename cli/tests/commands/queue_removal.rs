@@ -72,3 +72,13 @@ fn a_deletion_keeps_each_topic_that_something_else_uses() {
     assert_eq!(kept("jobs"), json!({"jobs": "group billing reads it", "dlq.jobs": "delivery pager reads it"}));
     broker.weir("consume --queue jobs -e").printed("a\n");
 }
+
+#[test]
+fn a_deletion_keeps_the_topics_that_a_delivery_writes_to() {
+    let broker = broker_with_jobs("-p 1", "a\n");
+    broker.weir("topic create orders -o json").json();
+    let delivery = broker.weir("delivery create feed --topic orders --to-topic jobs --dead-letters dlq.jobs --wait 0s");
+    assert_eq!(delivery.code, Some(0), "{delivery:?}");
+    let kept = json!({"jobs": "delivery feed writes to it", "dlq.jobs": "it has the dead letters of delivery feed"});
+    assert_eq!(broker.weir("queue delete jobs -o json").json()["kept_topics"], kept);
+}

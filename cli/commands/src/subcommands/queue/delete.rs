@@ -160,10 +160,19 @@ async fn sees_all_groups(admin: &Admin) -> Result<bool, CommandError> {
 async fn other_uses(admin: &Admin, name: &str) -> Result<BTreeMap<String, String>, CommandError> {
     let mut uses = BTreeMap::new();
     match api::list(admin.client()).await {
-        Ok(listed) => uses.extend(listed.into_iter().map(|it| (it.topic, format!("delivery {} reads it", it.name)))),
+        Ok(listed) => {
+            for delivery in listed {
+                let name = &delivery.name;
+                if let Some(target) = delivery.options.get("to-topic") {
+                    uses.insert(target.to_owned(), format!("delivery {name} writes to it"));
+                }
+                uses.insert(delivery.dead_letter_topic, format!("it has the dead letters of delivery {name}"));
+                uses.insert(delivery.topic, format!("delivery {name} reads it"));
+            }
+        }
         // Other brokers close the connection at Weir's own requests.
         Err(ApiError::Unanswered(Unanswered::Closed)) => {}
-        Err(error) => return Err(deliveries::failed("find the deliveries that read the queue's topics", error)),
+        Err(error) => return Err(deliveries::failed("find the deliveries that use the queue's topics", error)),
     }
     for (group, topics) in readers::other_groups(admin).await? {
         uses.extend(topics.iter().map(|topic| (topic.to_string(), format!("group {group} reads it"))));
