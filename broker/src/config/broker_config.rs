@@ -24,6 +24,9 @@ use super::serverless;
 use super::settings::Settings;
 use super::web::WebConfig;
 
+/// The most network threads. All are started at once, so a far larger number would exhaust the memory before any error.
+const MAX_NETWORK_THREADS: usize = 1024;
+
 /// The configuration that a node is started with.
 #[derive(Clone, Debug)]
 pub struct BrokerConfig {
@@ -109,7 +112,7 @@ impl BrokerConfig {
             listeners: broker,
             inter_broker_listener: inter_broker,
             http_listener: (!http_listener.is_empty()).then(|| http_listener.to_owned()),
-            network_threads: settings.get(key!("num.network.threads")),
+            network_threads: settings.get::<usize>(key!("num.network.threads")).min(MAX_NETWORK_THREADS),
             max_request_bytes: settings.get(key!("socket.request.max.bytes")),
             connections_max_idle: u64::try_from(idle_ms).ok().map(Duration::from_millis),
             cleaner: cleaner_config(Layers::of_settings(&settings))?,
@@ -191,6 +194,12 @@ mod tests {
             "listeners=CONTROLLER://:9093",
         ];
         assert_eq!(config(&[&dirs[..], &controller].concat()).unwrap().data_dirs(), "/c");
+    }
+
+    #[test]
+    fn more_threads_than_are_started_are_accepted() {
+        assert_eq!(config(&["num.network.threads=2000"]).unwrap().network_threads, MAX_NETWORK_THREADS);
+        assert!(config(&["log.cleaner.threads=2000", "log.cleaner.dedupe.buffer.size=4294967296"]).is_ok());
     }
 
     #[test]

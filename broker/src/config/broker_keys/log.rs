@@ -3,7 +3,7 @@
 use super::super::definition::Definition;
 use super::super::definition::Kind::{Boolean, Double, Int, IntOr, List, ListOf, Long, OneOf, String};
 use super::super::definition::Update::{ClusterWide, PerBroker, ReadOnly};
-use super::row::{ANY_DOUBLE, ANY_INT, ANY_LONG, MAX_INT, MAX_LONG, MAX_THREADS, key};
+use super::row::{ANY_DOUBLE, ANY_INT, ANY_LONG, MAX_INT, MAX_LONG, key};
 use super::why::{CLEANER, LZ4};
 
 #[rustfmt::skip]
@@ -38,8 +38,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Fraction of a compacted log that must be dirty before it is cleaned."),
     key("log.cleaner.min.compaction.lag.ms", Long(0, MAX_LONG), Some("0"), ClusterWide,
         "Minimum time until a record is compacted, in milliseconds."),
-    key("log.cleaner.threads", Int(0, MAX_THREADS), Some("1"), ClusterWide,
-        "Number of cleaner threads; with 0, no topic is compacted."),
+    key("log.cleaner.threads", Int(0, MAX_INT), Some("1"), ClusterWide,
+        "Number of cleaner threads; with 0, no topic is compacted. At most 256 are started."),
     key("log.cleanup.policy", ListOf(&["compact", "delete"]), Some("delete"), ClusterWide,
         "Treatment of old data: delete removes segments past retention, compact keeps the last record of each key; both can be set."),
     key("log.dir", List, Some("./weir-data"), ReadOnly,

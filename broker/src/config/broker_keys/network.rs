@@ -3,7 +3,7 @@
 use super::super::definition::Definition;
 use super::super::definition::Kind::{Boolean, Class, Int, List, Long, OneOf, String};
 use super::super::definition::Update::{ClusterWide, PerBroker, ReadOnly};
-use super::row::{ANY_INT, ANY_LONG, MAX_INT, MAX_LONG, MAX_THREADS, key};
+use super::row::{ANY_INT, ANY_LONG, MAX_INT, MAX_LONG, key};
 use super::why::{DEADLINES, JVM, METRICS};
 
 #[rustfmt::skip]
@@ -84,8 +84,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Length of a metric's samples, in milliseconds.").without_effect(METRICS),
     key("num.io.threads", Int(1, MAX_INT), Some("8"), ClusterWide,
         "Number of threads that handle requests.").without_effect("requests are handled on the network threads"),
-    key("num.network.threads", Int(1, MAX_THREADS), Some("2"), ReadOnly,
-        "Number of threads that serve connections."),
+    key("num.network.threads", Int(1, MAX_INT), Some("2"), ReadOnly,
+        "Number of threads that serve connections. At most 1024 are started."),
     key("principal.builder.class", Class, Some("org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"), PerBroker,
         "Class that derives a client's principal from its credentials.").without_effect(JVM),
     key("queued.max.request.bytes", Long(-1, MAX_LONG), Some("-1"), ReadOnly,

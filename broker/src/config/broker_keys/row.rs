@@ -7,9 +7,6 @@ pub(super) const MAX_SHORT: i64 = i16::MAX as i64;
 pub(super) const MAX_INT: i64 = i32::MAX as i64;
 pub(super) const MAX_LONG: i64 = i64::MAX;
 
-/// The most threads of a pool that starts all of them. A far larger number would exhaust the memory before any error.
-pub(super) const MAX_THREADS: i64 = 1024;
-
 pub(super) const ANY_SHORT: Kind = Short(i16::MIN as i64, MAX_SHORT);
 pub(super) const ANY_INT: Kind = Int(i32::MIN as i64, MAX_INT);
 pub(super) const ANY_LONG: Kind = Long(i64::MIN, MAX_LONG);
