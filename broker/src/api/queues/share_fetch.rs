@@ -180,7 +180,8 @@ impl Fetch {
         let mut watch = node.partitions.local().committed().watch_each();
         watch.add(self.queues.iter().map(|queue| queue.partition.key()));
         // A record wakes every member that waits for its partition, and each of them may have thousands of other partitions.
-        let mut changed = AHashSet::new();
+        // The first look is at all of them: a full purgatory watches only some.
+        let mut changed: AHashSet<_> = self.queues.iter().map(|queue| queue.partition.key()).collect();
         while matches!(self.outdated.has_changed(), Ok(false)) {
             // After this process was suspended, another broker may lead.
             let presence = node.lifecycle.presence();
