@@ -279,6 +279,23 @@ def test_a_key_with_a_new_scale_is_the_same_key_and_a_notice_is_no_row(laptop, o
     assert sql(feed, f"SELECT {'v' if options else 'after.v'} FROM {feed.name}_latest") == [("new",)] * 8
 
 
+@pytest.mark.parametrize(
+    ("key", "old", "new"),
+    [
+        ('{"serverName":"web1"}', {"ts_ms": 1, "load": 2}, {"ts_ms": 2, "load": 3}),
+        ('{"id":"a"}', {"id": "a", "status": "OPEN", "event_count": 1}, {"id": "a", "status": "END", "event_count": 2}),
+        ('{"id":"a"}', {"status": "OPEN", "event_count": 1, "user": "ann"}, {"status": "END", "event_count": 2, "user": "ann"}),
+    ],
+    ids=["heartbeat", "marker", "marker-with-more"],
+)
+def test_the_latest_view_keeps_a_row_that_only_resembles_a_notice(laptop, key, old, new):
+    feed = Feed(laptop, partitions=1)
+    laptop.produce(feed.topic, [{"key": key, "value": json.dumps(value)} for value in (old, new)])
+    feed.create()
+    rig.described(laptop, feed.topic, lambda it: it["counts"]["records"] == 2)
+    assert sql(feed, f"SELECT _offset FROM {feed.name}_latest") == [(1,)]
+
+
 @pytest.mark.debug_build
 def test_a_node_is_killed_at_each_step_of_a_commit_and_of_a_rewrite(new_cluster):
     feed = Feed(new_cluster(), partitions=2)

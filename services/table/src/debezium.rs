@@ -23,14 +23,23 @@ const NOTICES: [(Notice, &[&str], &[&str]); 3] = [
 
 /// A record of a connector that concerns no row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Notice {
+pub enum Notice {
     /// Its value is only a time, so its key must confirm it.
     Heartbeat,
+    /// The beginning or the end of a transaction.
     Transaction,
+    /// A statement that has changed a table.
     SchemaChange,
 }
 
 impl Notice {
+    /// Whether Debezium writes an outermost field of this name into it.
+    pub fn may_have(self, name: &str) -> bool {
+        NOTICES
+            .iter()
+            .any(|(it, required, optional)| *it == self && (required.contains(&name) || optional.contains(&name)))
+    }
+
     /// The notice whose outermost fields have the `names`.
     pub(crate) fn of<'a, I: Iterator<Item = &'a str>>(names: impl Fn() -> I) -> Option<Self> {
         let fits = |required: &[&str], optional: &[&str]| {

@@ -3,8 +3,8 @@
 //! Within a partition, the newest row of a key has the highest offset. Between partitions, the later timestamp decides.
 //! So the view is wrong for a table whose topic was created again, because offsets then repeat.
 
-use weir_table::debezium::Outline;
-use weir_table::types::names::{KEY, OFFSET, PARTITION, TIMESTAMP, TOMBSTONE};
+use weir_table::debezium::{Notice, Outline};
+use weir_table::types::names::{KEY, OFFSET, OURS, PARTITION, REST, TIMESTAMP, TOMBSTONE};
 use weir_table::types::{Field, Type};
 
 use super::key;
@@ -17,7 +17,8 @@ pub(super) fn newest_rows(view: &str, columns: &[Field]) -> String {
     let marks = [(op.clone(), "d"), (field(&["__op"]), "d"), (field(&["__deleted"]), "true")].into_iter();
     let is_live =
         marks.filter_map(|(column, mark)| Some(format!(" AND {}::VARCHAR IS DISTINCT FROM '{mark}'", column?)));
-    let no_notice = String::from_iter(notices(&field).map(|is_notice| format!(" AND ({is_notice}) IS NOT TRUE")));
+    let no_notice =
+        String::from_iter(notices(columns, &field).iter().map(|is_notice| format!(" AND ({is_notice}) IS NOT TRUE")));
     // The names have spaces, which no column of a field has.
     let newest = format!(
         "SELECT * EXCLUDE (\"the key\") FROM (SELECT *, {key} AS \"the key\" FROM {view} WHERE {KEY} IS NOT NULL{no_notice} \
@@ -43,14 +44,45 @@ pub(super) fn newest_rows(view: &str, columns: &[Field]) -> String {
 }
 
 /// The conditions for Debezium's heartbeats, transaction markers and schema changes, as far as the columns can hold one.
-fn notices(field: &dyn Fn(&[&str]) -> Option<String>) -> impl Iterator<Item = String> + use<> {
-    let heartbeat = field(&["ts_ms"])
-        .map(|time| format!(r#"{time} IS NOT NULL AND regexp_full_match("the key", '\{{"serverName": ?"[^"]*"\}}')"#));
-    let marker =
-        field(&["event_count"]).and(field(&["status"])).map(|status| format!("{status}::VARCHAR IN ('BEGIN', 'END')"));
+///
+/// An application's records can have the same fields, so a notice must be null in all other columns. A table without other
+/// columns has no rows for a notice to be told from.
+fn notices(columns: &[Field], field: &dyn Fn(&[&str]) -> Option<String>) -> Vec<String> {
+    let keyed_by = |name: &str| format!(r#"regexp_full_match("the key", '\{{"{name}": ?"[^"]*"\}}')"#);
+    let heartbeat = field(&["ts_ms"]).map(|time| format!("{time} IS NOT NULL AND {}", keyed_by("serverName")));
+    let marker = field(&["event_count"])
+        .and(field(&["status"]))
+        .map(|status| format!("{status}::VARCHAR IN ('BEGIN', 'END') AND {}", keyed_by("id")));
     let schema_change =
         field(&["source", "connector"]).and(field(&["databaseName"])).map(|name| format!("{name} IS NOT NULL"));
-    [heartbeat, marker, schema_change].into_iter().flatten()
+    let outermost = outermost_columns(columns);
+    [(Notice::Heartbeat, heartbeat), (Notice::Transaction, marker), (Notice::SchemaChange, schema_change)]
+        .into_iter()
+        .filter_map(|(notice, condition)| {
+            let others = outermost.iter().filter(|(source, _)| !notice.may_have(source));
+            let nulls = String::from_iter(others.map(|(_, column)| format!(" AND {column} IS NULL")));
+            condition.filter(|_| !nulls.is_empty()).map(|condition| format!("{condition}{nulls}"))
+        })
+        .collect()
+}
+
+/// The outermost fields of the values with their columns, which an earlier release has put inside `payload`.
+fn outermost_columns(columns: &[Field]) -> Vec<(&str, String)> {
+    let payload = columns.iter().find(|it| it.source() == "payload" && matches!(it.kind, Type::Struct(_)));
+    let mut found = Vec::new();
+    for field in columns {
+        let is_wrapper = payload.is_some() && matches!(field.source(), "schema" | "payload");
+        if !is_wrapper && field.name != REST && !OURS.contains(&field.source()) {
+            found.push((field.source(), identifier(&field.name)));
+        }
+    }
+    if let Some(payload) = payload {
+        let parent = identifier(&payload.name);
+        found.extend(
+            payload.kind.children().iter().map(|it| (it.source(), format!("{parent}.{}", identifier(&it.name)))),
+        );
+    }
+    found
 }
 
 /// Whether the columns are those of Debezium's envelope, which an earlier release has put inside `payload`.
