@@ -198,3 +198,16 @@ def test_a_table_gets_the_records_that_it_lacks_from_the_topic(new_cluster):
     mirror = Feed(cluster)
     mirror.create("--upsert")
     assert "only an appending table" in mirror.command("redrive", "--from-topic", "1h", check=False).stderr
+
+
+def test_a_rescan_counts_no_record_twice_and_reports_the_letters_that_it_cannot_replace(laptop):
+    feed = Feed(laptop, partitions=1)
+    laptop.produce(feed.topic, [{"key": key, "value": value} for key, value in (("a", "text"), ("b", "{}"), ("c", "{}"), ("a", "{}"))])
+    feed.create(MASK, "--filter", '{"key": ["a"]}')
+    counted(laptop, feed.topic, records=1, filtered=2, dead_letters=1)
+    laptop.weir("topic", "trim", f"{feed.topic}.dead-letters", "--before", "latest", "--yes")
+    laptop.weir("topic", "trim", feed.topic, "--partition", "0", "--before", "1", "--yes")
+    feed.command("alter", "--filter", '{"key": ["a", "b"]}')
+    outcome = redrive(laptop, feed.topic, "--from-topic", "beginning", status=1)
+    assert outcome == [{"missing": 1, "topic_offsets": 3}, {"delivered": 1, "filtered": 1, "present": 1}]
+    counted(laptop, feed.topic, records=2, filtered=2)

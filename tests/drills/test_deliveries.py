@@ -112,7 +112,7 @@ def test_a_redrive_does_not_silently_undo_an_erasure_that_a_restore_has_lost(sit
     assert "give --despite-erasure" in cluster.weir("delivery", "redrive", HISTORY, check=False).stderr
     assert not outlets.files_with(HISTORY, key)
     cluster.weir("delivery", "erase", HISTORY, "--key", key)
-    assert "Repeat the erasures" in cluster.weir("delivery", "redrive", HISTORY, "--despite-erasure").stderr
+    assert "Repeat the erasures" in cluster.weir("delivery", "redrive", HISTORY, "--despite-erasure", check=False).stderr
     texts = {key for key, _ in outlets.rows(HISTORY) if key.startswith("text")}
     assert texts == {it.key for it in outlets.letters} - {key}
 

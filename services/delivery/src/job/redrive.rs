@@ -92,6 +92,9 @@ pub(crate) struct Redrive {
     /// The offsets of the topic whose records it treats as letters.
     #[serde(default)]
     pub(crate) rescan: BTreeMap<i32, Range<i64>>,
+    /// The time from which they were chosen.
+    #[serde(default)]
+    pub(crate) rescan_since_ms: Option<i64>,
     /// The start time of the latest erasure that a user has allowed it to undo.
     #[serde(default)]
     pub(crate) despite_erasure_ms: i64,

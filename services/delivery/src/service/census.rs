@@ -46,12 +46,10 @@ pub(super) async fn take(
         tables::store_totals(node, definition, settings).await?;
         redrive.covered = Progress::load(&node.state, definition)?.counts.dead_letters;
     }
-    let mut found = source::count_letters(node, definition, previous, &mut redrive).await?;
+    let (mut found, unread) = source::count_letters(node, definition, previous, &mut redrive).await?;
     if !redrive.follows_rollback {
-        if !found.is_partial {
-            let present = found.letters + found.repeated + found.unsigned;
-            found.missing = fates.awaiting(previous, definition, totals).saturating_sub(present);
-        }
+        let most_present = found.letters + found.repeated + found.unsigned + unread;
+        found.missing = fates.awaiting(previous, definition, totals).saturating_sub(most_present);
         let first_failures = found.letters.saturating_sub(fates.counts.failed);
         redrive.covered = redrive.covered.max(previous.covered + first_failures);
     }
@@ -67,6 +65,8 @@ pub(super) fn is_due(node: &Node, definition: &Definition) -> bool {
 pub(super) async fn count_lost(node: &Arc<Node>, definition: &Definition) -> Result<(), Halt> {
     let previous = Redrive::load(&node.state, definition)?;
     let census = take(node, definition, &definition.settings(&*node.host)?, &previous).await?;
-    let lost = LostLetters { restores: definition.restores, redrive: previous.number, count: census.found.missing };
+    // The letters of earlier releases do not count, or an upgrade would report a restore of long ago.
+    let count = census.found.missing.min(Fates::load(&node.state, definition)?.signed);
+    let lost = LostLetters { restores: definition.restores, redrive: previous.number, count };
     node.state.update(|transaction| lost.store(transaction, definition)).await
 }

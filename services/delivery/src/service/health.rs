@@ -85,7 +85,9 @@ pub(super) fn of_lost_letters(definition: &Definition, count: u64) -> Option<Tro
         facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("delivery {name} lacks {} after a restore", counted(count as usize, "dead letter")),
-        effect: format!("Its target may lack those records of topic {topic}."),
+        effect: format!(
+            "They were not in the backup, or have expired. Its target may lack those records of topic {topic}."
+        ),
         next: if definition.appends_rows() {
             format!("`weir delivery redrive {name} --from-topic beginning` delivers those that the topic still has")
         } else {

@@ -49,9 +49,10 @@ impl Session {
             let cause = "only an appending table can tell which records it lacks, as --from-topic needs";
             return Err(invalid(format!("{cause}: deliver the topic to a new target instead")));
         }
-        if options.from_topic_ms.is_some() && !is_finished && latest.rescan.is_empty() {
+        if !is_finished && options.from_topic_ms.is_some_and(|ms| latest.rescan_since_ms.is_none_or(|since| ms < since))
+        {
             return Err(invalid(
-                "a redrive without --from-topic is unfinished: finish it without that option first".to_owned(),
+                "an unfinished redrive does not check the topic from that time on: finish it without --from-topic first".to_owned(),
             ));
         }
         let unplanned = |redrive| Plan { redrive, found: None, notes: Vec::new() };
@@ -95,8 +96,7 @@ impl Session {
         let settings = definition.settings(&*self.node.host)?;
         let Census { mut redrive, mut found } = census::take(&self.node, definition, &settings, previous).await?;
         if let Some(since_ms) = options.from_topic_ms {
-            found.topic_offsets =
-                source::add_rescan(&self.node, definition, &*self.caller, since_ms, &mut redrive).await?;
+            source::add_rescan(&self.node, definition, &*self.caller, since_ms, &mut redrive, &mut found).await?;
             if found.topic_offsets > 0 {
                 // Each rescan undoes an erasure anew.
                 redrive.despite_erasure_ms = 0;

@@ -20,6 +20,7 @@ use super::mirror::Mirror;
 use super::store::MAX_REQUESTS;
 use super::table::{Head, Outcome, Table};
 use crate::halt::Halt;
+use crate::job::Counts;
 use crate::letters::Letters;
 
 pub(super) async fn flush(
@@ -51,12 +52,15 @@ pub(super) async fn flush(
         mirrored = Some((mirror, staged));
     }
     let counts = job.with_letters(&next, counts);
+    // A rescan meets the records that the filter has dropped before.
+    let is_rescan = job.redrive.as_ref().is_some_and(|redrive| !redrive.rescan.is_empty());
+    let added = if is_rescan { Counts { filtered: 0, ..counts } } else { counts };
     let totals = Mutex::new(None);
     let advance = |ledger: &mut Ledger| {
         // A redrive was screened against rows and offsets that a rollback changes.
         let continues = ledger.ends_at(&from) && (job.redrive.is_none() || ledger.rollback == table.rollback);
         ledger.positions.extend(&next);
-        ledger.count(counts);
+        ledger.count(added);
         *totals.lock() = ledger.totals;
         continues
     };

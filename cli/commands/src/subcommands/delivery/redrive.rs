@@ -136,9 +136,7 @@ async fn run_one(client: &Client, arguments: Arguments, format: Format) -> Resul
     match counts.failed + counts.unverifiable + counts.unavailable {
         _ if state != RedriveState::Finished => Err(RedriveError::Unfinished { name }.into()),
         0 => match found {
-            Some(found) if let count @ 1.. = unrecovered(&found, counts.delivered) => {
-                Err(RedriveError::Missing { count }.into())
-            }
+            Some(FoundLetters { missing: count @ 1.., .. }) => Err(RedriveError::Missing { count }.into()),
             Some(FoundLetters { unsigned: count @ 1.., .. }) => Err(RedriveError::Unsigned { count }.into()),
             _ => Ok(()),
         },
@@ -152,11 +150,6 @@ fn follow(latest: &mut RedriveStatus, delivery: Description) -> ControlFlow<()> 
         *latest = redrive;
     }
     if latest.state == RedriveState::Running { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-}
-
-/// The missing letters that the `delivered` records cannot stand for.
-fn unrecovered(found: &FoundLetters, delivered: u64) -> u64 {
-    found.missing.saturating_sub(delivered.saturating_sub(found.letters))
 }
 
 /// Reads the value of --from-topic as a time, with 0 for the beginning.

@@ -22,16 +22,17 @@ pub(super) const MAX_TIME: Duration = Duration::from_secs(20);
 const MAX_LETTERS: usize = 1 << 19;
 
 /// Completes `redrive` with the places of its letters. Its positions must have been read before this call.
+/// Also returns the number of offsets that it had no time to read.
 pub(crate) async fn count_letters(
     node: &Arc<Node>,
     definition: &Definition,
     previous: &Redrive,
     redrive: &mut Redrive,
-) -> Result<FoundLetters, Halt> {
+) -> Result<(FoundLetters, u64), Halt> {
     let mut found = FoundLetters::default();
     redrive.topic.clone_from(&definition.dead_letters);
     redrive.letters = Some(0);
-    let Some(log) = Log::of_letters(node, &redrive.topic, None).await? else { return Ok(found) };
+    let Some(log) = Log::of_letters(node, &redrive.topic, None).await? else { return Ok((found, 0)) };
     let continues = previous.topic_id == log.id && !redrive.follows_rollback;
     let start = |partition| previous.bookmark.get(&partition).copied().filter(|_| continues);
     let range = |(&partition, &end): (&i32, &i64)| (partition, start(partition).unwrap_or(0).min(end)..end);
@@ -70,7 +71,7 @@ pub(crate) async fn count_letters(
     if found.is_partial && redrive.span > 0 {
         redrive.partitions.extend(redrive.until.offsets.keys().chain(&previous.partitions));
     }
-    Ok(found)
+    Ok((found, scan.unread.values().map(|range| range.end.abs_diff(range.start)).sum()))
 }
 
 fn keep_for_next(redrive: &mut Redrive, partition: i32, offset: i64) {
