@@ -1,5 +1,6 @@
 """The end of a failover drill: a promoted standby drops what was written since, and follows its source again."""
 
+import shutil
 import time
 from contextlib import closing
 
@@ -72,6 +73,30 @@ def test_a_rewind_needs_its_source_and_keeps_a_topic_that_the_source_has_lost(ne
     done = link.json("rewind", "--yes")
     assert done["topics"] == [kept] and [it["subject"] for it in done["staying"]] == [f"topic {lost}"]
     assert read(here, lost)[3:] == own
+
+
+def test_a_topic_stays_promoted_if_the_source_has_other_records_in_place_of_copied_ones(new_cluster, here, tmp_path):
+    source = new_cluster()
+    topic, node = filled(source), source.nodes[1]
+    node.stop()
+    shutil.copytree(node.folder / "data", tmp_path / "snapshot")
+    node.start()
+    write(source, topic)
+    link = Link(source, here, topic).create()
+    link.promote()
+    values = read(here, topic)
+    node.stop()
+    shutil.rmtree(node.folder / "data")
+    shutil.copytree(tmp_path / "snapshot", node.folder / "data")
+    # The second start gives the new records a later leader epoch than the lost ones had.
+    node.start()
+    write(source, topic, 1)
+    node.stop()
+    node.start()
+    write(source, topic, 5)
+    done = link.json("rewind", "--yes")
+    assert done["topics"] == [] and "has lost records" in done["staying"][0]["reason"]
+    assert values + write(here, topic) == read(here, topic)
 
 
 def test_a_consumer_of_the_drill_goes_back_to_its_start(weir, here):

@@ -21,8 +21,10 @@ use weir_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use weir_protocol::messages::fetch_response::PartitionData;
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use weir_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use weir_protocol::messages::{
-    DescribeConfigsRequest, FetchRequest, ListOffsetsRequest, ListOffsetsResponse, StrBytes, TopicName,
+    DescribeConfigsRequest, FetchRequest, ListOffsetsRequest, ListOffsetsResponse, OffsetForLeaderEpochRequest,
+    StrBytes, TopicName,
 };
 use weir_protocol::sasl::Secret;
 
@@ -201,6 +203,41 @@ pub(super) async fn read(
     let request = FetchRequest::default().with_isolation_level(isolation as i8).with_topics(vec![topic]);
     let mut response = client.ask_broker(leader, &request).await.ok()?;
     response.responses.pop()?.partitions.pop().filter(|answer| answer.error_code == 0)
+}
+
+/// For each partition, the largest leader epoch that is not above the asked one, and its end. It lacks those whose leader
+/// does not tell.
+pub(super) async fn ends_of_epochs(
+    client: &Client,
+    metadata: &Metadata,
+    asked: &BTreeMap<TopicPartition, LeaderEpoch>,
+) -> BTreeMap<TopicPartition, (LeaderEpoch, Offset)> {
+    let mut by_leader: BTreeMap<BrokerId, BTreeMap<Arc<str>, Vec<OffsetForLeaderPartition>>> = BTreeMap::new();
+    for (name, epoch) in asked {
+        let Some(known) = metadata.topics.get(&name.topic).and_then(|it| it.partitions.get(&name.partition)) else {
+            continue;
+        };
+        let Some(leader) = known.leader else { continue };
+        let wanted = OffsetForLeaderPartition::default().with_partition(name.partition.get());
+        let wanted = wanted.with_current_leader_epoch(known.leader_epoch.get()).with_leader_epoch(epoch.get());
+        by_leader.entry(leader).or_default().entry(name.topic.clone()).or_default().push(wanted);
+    }
+    let mut ends = BTreeMap::new();
+    for (leader, partitions) in by_leader {
+        let mut topics = Vec::new();
+        for (name, wanted) in partitions {
+            topics.push(OffsetForLeaderTopic::default().with_topic(topic_name(&name)).with_partitions(wanted));
+        }
+        let request = OffsetForLeaderEpochRequest::default().with_replica_id((-1).into()).with_topics(topics);
+        let Ok(response) = client.ask_broker(leader, &request).await else { continue };
+        for topic in &response.topics {
+            for found in topic.partitions.iter().filter(|it| it.error_code == 0) {
+                let end = (LeaderEpoch(found.leader_epoch), Offset(found.end_offset));
+                ends.insert(TopicPartition::new(topic.topic.as_str(), found.partition), end);
+            }
+        }
+    }
+    ends
 }
 
 fn settings_in(result: &DescribeConfigsResult) -> Result<Described, ErrorCode> {

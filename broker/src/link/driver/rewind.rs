@@ -3,7 +3,7 @@
 //! The controller makes the topics copies again in one step. Their leaders then drop the drill's records (`copy/drill.rs`),
 //! and the rounds bring back the source's settings, offsets and rights.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,12 +14,14 @@ use weir_controller::record::{Link, LinkStage, TopicLink};
 use weir_private::Refused;
 use weir_private::links::{DrillLosses, Remark};
 use weir_protocol::clock::now_ms;
-use weir_protocol::ids::{Offset, TopicPartition};
+use weir_protocol::ids::{LeaderEpoch, Offset, TopicPartition};
 
 use super::describe::quoted;
+use super::late_writes::Sides;
 use super::standby::{Linked, SourceDeliveries};
 use super::view::View;
 use super::{Driver, groups, promote};
+use crate::link::source::ends_of_epochs;
 use crate::link::{LinkName, refused, steps};
 
 /// The time for a new look at the source.
@@ -49,8 +51,9 @@ impl Driver {
         let (_, link) = LinkName::of(&image, &self.name.name)?;
         check(&self.name.name, &link, topics, &view, is_current)?;
         let mut losses = DrillLosses::default();
-        let mut chosen = Vec::new();
+        let mut candidates = Vec::new();
         let mut ends = Ends::new();
+        let mut below_own = BTreeMap::new();
         for topic in promote::chosen_topics(&image, &self.name, &link, topics)? {
             let Some(origin) = image.links().of_topic(topic.id) else { continue };
             match obstacle(&self.name.name, &topic, origin, &view)? {
@@ -58,17 +61,30 @@ impl Driver {
                 None => {
                     let LinkStage::Promoted { ends: copied } = &origin.stage else { continue };
                     let end_of = |index: i32| copied.get(index as usize).copied().unwrap_or(Offset(0));
-                    ends.extend(
-                        topic
-                            .partitions()
-                            .map(|(index, _)| (TopicPartition::new(topic.name.clone(), index), end_of(index.get()))),
-                    );
-                    losses.topics.push(topic.name.to_string());
-                    chosen.push((origin.source_topic_id, topic.id));
+                    for (index, _) in topic.partitions() {
+                        let partition = TopicPartition::new(topic.name.clone(), index);
+                        below_own.insert(partition.clone(), LeaderEpoch(origin.first_own_epoch.get() - 1));
+                        ends.insert(partition, end_of(index.get()));
+                    }
+                    candidates.push((topic.name.clone(), (origin.source_topic_id, topic.id)));
                 }
             }
         }
         let here = self.links.own_client();
+        let source = self.links.source_of(&self.name, &link).map_err(refused)?;
+        let metadata = source.metadata(None).await.map_err(refused)?;
+        let sides = Sides { source: &source.client, metadata: &metadata, here: &here };
+        let replaced = replaced_at_source(sides, &ends, &below_own).await?;
+        ends.retain(|partition, _| !replaced.contains(&partition.topic));
+        let mut chosen = Vec::new();
+        for (name, ids) in candidates {
+            if replaced.contains(&name) {
+                losses.staying.push(lost_at_source(&self.name.name, &name));
+            } else {
+                losses.topics.push(name.to_string());
+                chosen.push(ids);
+            }
+        }
         losses.records = records_after(&here, &ends).await.map_err(unread)?;
         let readers = readers(&here, &ends).await?;
         losses.groups = readers.names;
@@ -79,9 +95,7 @@ impl Driver {
             Some(_) => return Err(refused("clients have changed what would be dropped: stop them, and try again")),
         }
 
-        let source = self.links.source_of(&self.name, &link).map_err(refused)?;
         let linked = Linked { links: &self.links, name: &self.name, link: &link, source: &source, here: &here };
-        let metadata = source.metadata(None).await.map_err(refused)?;
         SourceDeliveries::read(linked, &metadata).await.give_way(linked, &chosen).await?;
         let rewind = Rewind { topics: chosen.iter().map(|(_, id)| *id).collect(), now_ms: now_ms(), users };
         self.links.change(&self.name, LinkChange::Rewind(rewind)).await?;
@@ -141,9 +155,6 @@ fn obstacle(link: &str, topic: &Topic, origin: &TopicLink, view: &View) -> Resul
         LinkStage::Sealing => return Err(refused(format!("the promotion of {name} has not ended: try again"))),
         LinkStage::Promoted { ends } => ends,
     };
-    let anew = format!(
-        "`weir topic delete {name}` deletes all its records here, and `weir link resync {link} {name}` then copies it again"
-    );
     let stays = |reason: &str, next: &str| Ok(Some(Remark::new(format!("topic {name}"), reason, next)));
     let Some(theirs) = view.topics.get(name) else {
         return stays("the source has deleted it, or copies it from this cluster", "none: it stays promoted");
@@ -152,15 +163,53 @@ fn obstacle(link: &str, topic: &Topic, origin: &TopicLink, view: &View) -> Resul
         return Err(refused(format!("the source does not report the end offsets of {name}: try again")));
     }
     if topic.partition_count() > theirs.partitions.len() {
-        return stays("it has more partitions here than at the source, so it stays promoted", &anew);
+        return stays("it has more partitions here than at the source, so it stays promoted", &anew(link, name));
     }
     if ends.iter().zip(theirs.partitions.iter().flatten()).any(|(copied, theirs)| theirs.end < *copied) {
-        return stays(
-            "the source has lost records that were copied, so it stays promoted",
-            &format!("save them; {anew}"),
-        );
+        return Ok(Some(lost_at_source(link, name)));
     }
     Ok(None)
+}
+
+fn anew(link: &str, topic: &str) -> String {
+    format!(
+        "`weir topic delete {topic}` deletes all its records here, and `weir link resync {link} {topic}` then copies it again"
+    )
+}
+
+fn lost_at_source(link: &str, topic: &str) -> Remark {
+    let reason = "the source has lost records that were copied, so it stays promoted";
+    Remark::new(format!("topic {topic}"), reason, format!("save them; {}", anew(link, topic)))
+}
+
+/// The topics in which the source has lost copied records, and has grown past them. A rewind may drop those here too, because
+/// it copies a compacted partition, or the last part of a tiered one, again. `below_own` has the highest leader epoch that a
+/// copied batch may have.
+async fn replaced_at_source(
+    sides: Sides<'_>,
+    ends: &Ends,
+    below_own: &BTreeMap<TopicPartition, LeaderEpoch>,
+) -> Result<BTreeSet<Arc<str>>, Refused> {
+    let untold = |partition: &TopicPartition| refused(format!("the logs of {partition} cannot be compared: try again"));
+    let own = sides.here.refresh(None, false).await.map_err(unread)?;
+    let ours = ends_of_epochs(sides.here, &own, below_own).await;
+    let mut last_epochs = BTreeMap::new();
+    for (partition, asked) in below_own {
+        let &(epoch, end) = ours.get(partition).ok_or_else(|| untold(partition))?;
+        // A log without copied records repeats the asked epoch.
+        if epoch != LeaderEpoch::NONE && epoch < *asked && ends.get(partition) == Some(&end) {
+            last_epochs.insert(partition.clone(), epoch);
+        }
+    }
+    let theirs = ends_of_epochs(sides.source, sides.metadata, &last_epochs).await;
+    let mut replaced = BTreeSet::new();
+    for (partition, last_epoch) in &last_epochs {
+        let &(epoch, end) = theirs.get(partition).ok_or_else(|| untold(partition))?;
+        if epoch < *last_epoch || ends.get(partition).is_some_and(|copied| end < *copied) {
+            replaced.insert(partition.topic.clone());
+        }
+    }
+    Ok(replaced)
 }
 
 /// The first and the last offset that each partition has got since the promotion.
