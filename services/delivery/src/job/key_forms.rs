@@ -12,8 +12,9 @@ use uuid::Uuid;
 use super::{Definition, Job};
 use crate::halt::Halt;
 use crate::settings::{Settings, Target};
-use crate::state::State;
+use crate::state::{State, Transaction};
 
+const KEY: &str = "keys";
 /// The most tags of keys that are bytes. Keys with so many are binary data, and no further tag is decoded.
 const MAX_BYTES_TAGS: usize = 1000;
 const MAX_TEMPLATES: usize = 8;
@@ -43,7 +44,7 @@ impl KeyForms {
             _ if !settings.has_keys() => None,
             Target::Table(_) => table.map(Self::key_of_table),
             Target::Topic(_) if settings.mask.key().is_keep() => None,
-            _ => Some(definition.key("keys")),
+            _ => Some(definition.key(KEY)),
         }
     }
 
@@ -68,6 +69,29 @@ impl KeyForms {
             Ok(new)
         });
         update.await
+    }
+
+    /// Adds the forms of a link's source to those of its copied delivery, or of that delivery's `table`.
+    pub(crate) fn store_copied(
+        &self,
+        transaction: &mut Transaction<'_>,
+        definition: &Definition,
+        table: Option<Uuid>,
+    ) -> Result<(), Halt> {
+        let key = table.map_or_else(|| definition.key(KEY), Self::key_of_table);
+        let old: Self = transaction.get(&key)?.unwrap_or_default();
+        let new = old.with_copied(self);
+        if new != old {
+            transaction.put(key, &new);
+        }
+        Ok(())
+    }
+
+    /// The source's forms win a contradiction, because the source writes the target.
+    fn with_copied(&self, theirs: &Self) -> Self {
+        let mut all = self.with(theirs).unwrap_or_else(|| theirs.clone());
+        all.lacks_templates |= theirs.lacks_templates;
+        all
     }
 
     /// Whether keys with this tag are decoded; `None` if that is still open.
@@ -121,6 +145,14 @@ mod tests {
         let full = first.with(&tags(&[3], 4..5000)).unwrap();
         assert_eq!(full.bytes.len(), MAX_BYTES_TAGS);
         assert_eq!([3, 4999].map(|id| full.decodes((id, true))), [Some(true), Some(false)]);
+    }
+
+    #[test]
+    fn a_standby_gets_the_forms_of_its_source_and_knows_of_missing_templates() {
+        let theirs = KeyForms { templates: [" ".to_owned()].into(), lacks_templates: true, ..tags(&[1], [2]) };
+        assert_eq!(KeyForms::default().with_copied(&theirs), theirs);
+        assert_eq!(tags(&[2], []).with_copied(&theirs), theirs);
+        assert_eq!(tags(&[3], []).with_copied(&theirs).decodes((3, true)), Some(true));
     }
 
     #[test]

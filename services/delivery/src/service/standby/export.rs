@@ -6,14 +6,14 @@ use weir_private::standby::ExportedDelivery;
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 
-use super::{BODY_VERSION, Body, is_copy};
-use crate::files;
+use super::{Body, TargetKeys, is_copy};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, Progress};
+use crate::job::{DEFINITIONS, Definition, KeyForms, Node, Progress};
 use crate::service::commands::{Session, refused};
 use crate::service::patterns::Pattern;
-use crate::settings::Kind;
+use crate::settings::{Kind, Target};
 use crate::state::Transaction;
+use crate::{files, tables};
 
 impl Session {
     pub(in crate::service) async fn export(&self) -> Result<Vec<ExportedDelivery>, Refused> {
@@ -26,17 +26,14 @@ impl Session {
         let mut bodies = state.read(bodies_of_deliveries)?;
         bodies.extend(Pattern::all(state)?.into_iter().filter_map(|pattern| {
             let definition = pattern.living_definition()?.clone();
-            Some(Body {
-                version: BODY_VERSION,
-                definition,
-                positions: None,
-                takes_any_subject: None,
-                pattern: Some(pattern),
-            })
+            Some(Body { pattern: Some(pattern), ..Body::new(definition, None) })
         }));
         let mut exported = Vec::new();
         for mut body in bodies {
             body.takes_any_subject = body.definition.takes_any_subject(state)?;
+            if body.pattern.is_none() {
+                body.keys = keys_of(&self.node, &body.definition)?;
+            }
             let definition = &body.definition;
             let outputs = definition.options.get(Kind::Topic.name()).into_iter().chain([&*definition.dead_letters]);
             let json = || serde_json::to_string(&body).expect("the keys of its maps are texts or numbers");
@@ -60,7 +57,18 @@ fn bodies_of_deliveries(state: &Transaction<'_>) -> Result<Vec<Body>, Halt> {
         } else {
             Some(Progress::read(state, &definition)?.positions.split_off(&0))
         };
-        bodies.push(Body { version: BODY_VERSION, definition, positions, takes_any_subject: None, pattern: None });
+        bodies.push(Body::new(definition, positions));
     }
     Ok(bodies)
+}
+
+/// `None` for a table in Weir's catalog too, which no other cluster continues.
+fn keys_of(node: &Node, definition: &Definition) -> Result<Option<TargetKeys>, Halt> {
+    let Ok(settings) = definition.settings(&*node.host) else { return Ok(None) };
+    let table = match &settings.target {
+        Target::Table(table) if table.catalog.is_some() => tables::uuid(&node.state, table)?,
+        _ => None,
+    };
+    let Some(key) = KeyForms::key(definition, &settings, table) else { return Ok(None) };
+    Ok(node.state.get::<KeyForms>(&key)?.map(|forms| TargetKeys { table, forms }))
 }

@@ -127,6 +127,9 @@ fn follow(
     if let Some(takes_any) = body.takes_any_subject.filter(|_| copy.options.all("schema-subject").is_empty()) {
         copy.keep_to_own_subjects(transaction, !takes_any)?;
     }
+    if let Some(keys) = &body.keys {
+        keys.forms.store_copied(transaction, &copy, keys.table)?;
+    }
     if mark.as_ref() != Some(&new_mark) {
         transaction.put(copy.key(COPY_KEY), &new_mark);
     }
@@ -205,9 +208,7 @@ mod tests {
         fn import(&mut self, now_ms: i64, offset: i64, has_outputs: bool) -> (Definition, Copied) {
             let (name, topic_id) = ("a".to_owned(), Uuid::max());
             let offer = DeliveryOffer { name, body: String::new(), topic_id, is_promoted: false, has_outputs };
-            let definition = self.theirs.clone();
-            let body =
-                Body { version: 1, definition, positions: Some(at(offset)), takes_any_subject: None, pattern: None };
+            let body = Body::new(self.theirs.clone(), Some(at(offset)));
             let stored = self.stored.as_ref();
             let context = Context { link: "west", restores: 0, now_ms };
             let next = next_copy(stored.map(|it| &it.0), stored.and_then(|it| it.1.as_ref()), &offer, &body, context);

@@ -19,11 +19,12 @@ mod import;
 mod take_over;
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 
 pub(super) use self::import::import;
 use super::patterns::Pattern;
 use crate::halt::Halt;
-use crate::job::Definition;
+use crate::job::{Definition, KeyForms};
 use crate::position::Positions;
 use crate::settings::Options;
 use crate::state::State;
@@ -40,6 +41,20 @@ struct Body {
     positions: Option<Positions>,
     takes_any_subject: Option<bool>,
     pattern: Option<Pattern>,
+    keys: Option<TargetKeys>,
+}
+
+impl Body {
+    fn new(definition: Definition, positions: Option<Positions>) -> Self {
+        Self { version: BODY_VERSION, definition, positions, takes_any_subject: None, pattern: None, keys: None }
+    }
+}
+
+/// The forms of the keys in a target that both clusters write. An erasure and a replacement by key need them.
+#[derive(Serialize, Deserialize)]
+struct TargetKeys {
+    table: Option<Uuid>,
+    forms: KeyForms,
 }
 
 /// Marks a delivery or a pattern as a copy, under `job/ID/copy`, until it is resumed.
