@@ -164,3 +164,21 @@ def test_a_pattern_follows_its_source_and_makes_its_own_tables_after_the_promoti
     described(east, child, lambda it: it["counts"]["records"] == 3)
     until(east, f"all.{east.topic()}", status="running")
     assert topic in east.weir("delivery", "describe", "all")
+
+
+def test_a_failback_to_a_table_of_its_own_warns_of_the_other_clusters_erasures(new_pair):
+    pair = new_pair()
+    west, east, name = pair.west, pair.east, pair.topic
+    pair.create("--table", "--interval", "1s")
+    pair.write(west)
+    described(west, name, lambda it: it["counts"]["records"] == 3)
+    west.weir("delivery", "pause", name)
+    pair.link(east, west)
+    until(east, name, status="paused")
+    east.weir("link", "promote", "link", *PROMOTION)
+    assert "makes a new one" in pair.resume(east)
+    east.weir("delivery", "pause", name)
+    pair.link(west, east, "--reverse")
+    eventually(lambda: pair.look(west)["deliveries"] == 1)
+    west.weir("link", "promote", "link", *PROMOTION)
+    assert "Repeat here the erasures" in " ".join(pair.resume(west).split())

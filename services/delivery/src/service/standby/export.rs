@@ -8,7 +8,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::{Body, TargetKeys, is_copy};
 use crate::halt::Halt;
-use crate::job::{DEFINITIONS, Definition, KeyForms, Node, Progress};
+use crate::job::{DEFINITIONS, Definition, Erasure, KeyForms, Node, Progress};
 use crate::service::commands::{Session, refused};
 use crate::service::patterns::Pattern;
 use crate::settings::{Kind, Target};
@@ -57,7 +57,8 @@ fn bodies_of_deliveries(state: &Transaction<'_>) -> Result<Vec<Body>, Halt> {
         } else {
             Some(Progress::read(state, &definition)?.positions.split_off(&0))
         };
-        bodies.push(Body::new(definition, positions));
+        let is_erasing = state.get::<Erasure>(&Erasure::key(&definition))?.is_some_and(|it| it.is_running());
+        bodies.push(Body { is_erasing, ..Body::new(definition, positions) });
     }
     Ok(bodies)
 }

@@ -179,6 +179,7 @@ fn next_copy(
         active_ms: still_since_ms.unwrap_or(context.now_ms),
         is_settled: is_final && still_since_ms.is_some_and(|since_ms| context.now_ms - since_ms >= SETTLING_MS),
         is_resting,
+        is_erasing: body.is_erasing,
     };
     (copy, mark)
 }

@@ -42,11 +42,21 @@ struct Body {
     takes_any_subject: Option<bool>,
     pattern: Option<Pattern>,
     keys: Option<TargetKeys>,
+    /// Whether an erasure of its table is unfinished.
+    is_erasing: bool,
 }
 
 impl Body {
     fn new(definition: Definition, positions: Option<Positions>) -> Self {
-        Self { version: BODY_VERSION, definition, positions, takes_any_subject: None, pattern: None, keys: None }
+        Self {
+            version: BODY_VERSION,
+            definition,
+            positions,
+            takes_any_subject: None,
+            pattern: None,
+            keys: None,
+            is_erasing: false,
+        }
     }
 }
 
@@ -72,6 +82,8 @@ struct Copied {
     is_settled: bool,
     /// Whether the source had paused it, or it had stopped there.
     is_resting: bool,
+    /// Whether an erasure was unfinished at the source. The copy does not continue it.
+    is_erasing: bool,
 }
 
 impl Copied {

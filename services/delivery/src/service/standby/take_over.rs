@@ -132,12 +132,23 @@ impl Session {
             in_table.extend(targets::contents(&self.node, old, settings).await?.positions);
             if !in_table.is_empty() {
                 delivered = in_table;
+                if table.catalog.is_none() {
+                    notes.push(format!(
+                        "Delivery {name} continues this cluster's own table. Repeat here the erasures of the other cluster."
+                    ));
+                }
             } else if table.catalog.is_none() {
                 delivered = mark.first.clone();
                 delivered.retain(|partition, first| first.offset > new.start_of(*partition).offset);
                 notes.push(format!(
                     "The table of {name} is in the source's catalog. This cluster makes a new one from the records that its \
                      topic still has, also from those whose rows were erased there."
+                ));
+            }
+            if mark.is_erasing {
+                notes.push(format!(
+                    "An erasure of {name} was unfinished at the source, and does not continue here: repeat `weir delivery \
+                     erase {name}`."
                 ));
             }
         } else if !mark.is_settled {
