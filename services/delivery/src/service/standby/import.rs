@@ -171,12 +171,14 @@ fn next_copy(
     let is_resting = theirs.is_paused || theirs.stop.is_some();
     let still_since_ms = mark.filter(|mark| is_resting && mark.is_resting && !has_moved).map(|mark| mark.active_ms);
     let is_final = positions.is_some() || body.pattern.is_some();
+    let kept_ms = mark.filter(|_| kept.is_some()).map_or(theirs.round_ms, |mark| mark.progress_ms);
     let mark = Copied {
         link: context.link.to_owned(),
         options,
         round: theirs.round,
         first: theirs.start.clone(),
         active_ms: still_since_ms.unwrap_or(context.now_ms),
+        progress_ms: if positions.is_some() { context.now_ms } else { kept_ms },
         is_settled: is_final && still_since_ms.is_some_and(|since_ms| context.now_ms - since_ms >= SETTLING_MS),
         is_resting,
         is_erasing: body.is_erasing,
@@ -223,6 +225,13 @@ mod tests {
         let mut standby = Standby::new();
         let starts = [(5, false), (6, true), (9, false)].map(|(offset, has)| standby.import(0, offset, has).0.start);
         assert_eq!(starts, [at(2), at(6), at(6)]);
+    }
+
+    #[test]
+    fn progress_that_is_not_taken_does_not_make_the_start_younger() {
+        let mut standby = Standby::new();
+        let looks = [(10, false), (20, true), (30, false)];
+        assert_eq!(looks.map(|(now_ms, has)| standby.import(now_ms, now_ms, has).1.progress_ms), [0, 20, 20]);
     }
 
     #[test]

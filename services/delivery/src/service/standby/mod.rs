@@ -78,6 +78,8 @@ struct Copied {
     first: Positions,
     /// The time at which the source was last seen to run it, or to pause it.
     active_ms: i64,
+    /// The time for which the copy's start was the source's progress.
+    progress_ms: i64,
     /// Whether the source has paused it, and the copy has its last progress.
     is_settled: bool,
     /// Whether the source had paused it, or it had stopped there.

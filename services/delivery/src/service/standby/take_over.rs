@@ -152,9 +152,9 @@ impl Session {
                 ));
             }
         } else if !mark.is_settled {
-            let age = rough_duration(std::time::Duration::from_millis(now_ms().abs_diff(mark.active_ms)));
+            let age = rough_duration(std::time::Duration::from_millis(now_ms().abs_diff(mark.progress_ms)));
             notes.push(format!(
-                "Delivery {name} continues at the progress that was copied {age} ago. The target gets again what the source \
+                "Delivery {name} continues at the source's progress of {age} ago. The target gets again what the source \
                  has delivered since. If the source comes back, pause the delivery there."
             ));
         }
