@@ -182,3 +182,18 @@ def test_a_failback_to_a_table_of_its_own_warns_of_the_other_clusters_erasures(n
     eventually(lambda: pair.look(west)["deliveries"] == 1)
     west.weir("link", "promote", "link", *PROMOTION)
     assert "Repeat here the erasures" in " ".join(pair.resume(west).split())
+
+
+def test_the_copy_of_a_promoted_topic_outlives_its_original(new_pair):
+    pair = new_pair()
+    west, east, name = pair.west, pair.east, pair.topic
+    pair.create("--files")
+    west.weir("delivery", "create", "gone", "--topic", west.topic(), "--files", "--wait", "0s")
+    pair.link(east, west)
+    until(east, name, status="paused")
+    until(east, "gone", status="paused")
+    east.weir("link", "promote", "link", name, *PROMOTION)
+    for delivery in (name, "gone"):
+        west.weir("delivery", "delete", delivery, "--yes")
+    eventually(lambda: "gone" not in east.weir("delivery", "list"))
+    pair.resume(east)

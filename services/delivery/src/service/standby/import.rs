@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use weir_client::host::{CopyStage, DeliveryHost};
 use weir_private::Refused;
 use weir_private::links::Remark;
 use weir_private::standby::{DeliveryImport, DeliveryOffer};
@@ -42,7 +43,7 @@ pub(in crate::service) async fn import(
     node.host.create_state_topic().await.map_err(failed)?;
     node.state.catch_up().await?;
     if let Some(names) = &import.all_names {
-        node.state.update(|transaction| delete_others(transaction, link, names)).await?;
+        node.state.update(|transaction| delete_others(transaction, &*node.host, link, names)).await?;
     }
     let mut copies = Vec::new();
     let mut remarks = Vec::new();
@@ -72,11 +73,17 @@ pub(in crate::service) async fn import(
     Ok((copies, remarks))
 }
 
-/// Deletes the copies of `link` that the source no longer has.
-fn delete_others(transaction: &mut Transaction<'_>, link: &str, names: &[String]) -> Result<(), Halt> {
+/// Deletes the copies of `link` that the source no longer has, unless their topics are promoted.
+fn delete_others(
+    transaction: &mut Transaction<'_>,
+    host: &dyn DeliveryHost,
+    link: &str,
+    names: &[String],
+) -> Result<(), Halt> {
     let deliveries = transaction.scan::<Definition>(DEFINITIONS)?.into_iter().map(|(_, definition)| definition);
     for definition in deliveries.chain(Pattern::definitions(transaction)?).filter(|it| !names.contains(&it.name)) {
-        if transaction.get::<Copied>(&definition.key(COPY_KEY))?.is_some_and(|mark| mark.link == link) {
+        let is_promoted = matches!(host.copy_stage(definition.topic_id), Some(CopyStage::Promoted(_)));
+        if !is_promoted && transaction.get::<Copied>(&definition.key(COPY_KEY))?.is_some_and(|mark| mark.link == link) {
             delete(transaction, &definition)?;
         }
     }
