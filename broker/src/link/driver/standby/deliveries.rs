@@ -34,9 +34,7 @@ impl SourceDeliveries {
         }
         match export(linked.source).await {
             Ok(exported) => Self { exported: Some(exported), ..Self::default() },
-            Err(remark) => {
-                Self { exported: None, outcome: Outcome { left_behind: vec![remark], ..Outcome::default() } }
-            }
+            Err(outcome) => Self { exported: None, outcome },
         }
     }
 
@@ -49,12 +47,18 @@ impl SourceDeliveries {
     }
 
     /// Pauses this cluster's runs of the source's deliveries, before `topics` follow the source and bring them its records.
-    /// Each topic is named by its id there and here.
+    /// Each topic is named by its id there and here. Fails if the source has not told them, and may do so later.
     pub(in crate::link::driver) async fn give_way(
         &self,
         linked: Linked<'_>,
         topics: &[(TopicId, TopicId)],
     ) -> Result<(), Refused> {
+        if let Some(failure) = &self.outcome.failure
+            && !topics.is_empty()
+            && linked.links.image().has_deliveries()
+        {
+            return Err(refused(failure));
+        }
         let offer = |delivery: &ExportedDelivery| {
             let (_, id_there) = delivery.topic.as_ref()?;
             let &(_, topic_id) = topics.iter().find(|(there, _)| there == id_there)?;
@@ -82,24 +86,34 @@ impl SourceDeliveries {
     }
 }
 
-async fn export(source: &Source) -> Result<Vec<ExportedDelivery>, Remark> {
-    let left = |reason: String, next: &str| Remark::new("deliveries", reason, next);
-    let unread =
-        |cause: &dyn std::fmt::Display| left(format!("the source does not report them: {cause}"), CREATE_LATER);
+async fn export(source: &Source) -> Result<Vec<ExportedDelivery>, Outcome> {
     let body = serde_json::to_vec(&DeliveriesRequest::Export).map_err(|error| unread(&error))?;
     let asked = source.client.ask_private(DeliveriesRequest::API, DeliveriesRequest::VERSION, &body).await;
     let (_, answer) = asked.map_err(|error| unread(&error))?;
-    let outcome = DeliveriesRequest::decode_response(&answer).map_err(|_| unread(&"its answer cannot be read"))?;
-    outcome.map_err(|error| match error.code {
-        ErrorCode::InvalidRequest => {
-            left("the source runs a release that does not export them".to_owned(), CREATE_LATER)
-        }
+    let outcome = DeliveriesRequest::decode_response(&answer)
+        .map_err(|_| left("the source does not report them: its answer cannot be read", CREATE_LATER))?;
+    outcome.map_err(|error| of_refusal(&error))
+}
+
+fn of_refusal(error: &Refused) -> Outcome {
+    match error.code {
+        ErrorCode::InvalidRequest => left("the source runs a release that does not export them", CREATE_LATER),
         ErrorCode::ClusterAuthorizationFailed => left(
-            "the link's login lacks ClusterAction at the source".to_owned(),
+            "the link's login lacks ClusterAction at the source",
             &format!("allow it that on the cluster there, or {CREATE_LATER}"),
         ),
-        _ => unread(&error),
-    })
+        _ => unread(error),
+    }
+}
+
+/// The outcome of an obstacle that a later round may overcome.
+fn unread(cause: &dyn std::fmt::Display) -> Outcome {
+    let failure = Some(format!("the source does not report its deliveries: {cause}"));
+    Outcome { failure, ..left(&format!("the source does not report them: {cause}"), CREATE_LATER) }
+}
+
+fn left(reason: &str, next: &str) -> Outcome {
+    Outcome { left_behind: vec![Remark::new("deliveries", reason, next)], ..Outcome::default() }
 }
 
 /// `None` unless the link copies the delivery's topic.
@@ -125,4 +139,16 @@ async fn import(
 ) -> Result<(Vec<String>, Vec<Remark>), Refused> {
     let deliveries = linked.links.parts.deliveries.get().ok_or_else(|| refused("the broker is still starting"))?;
     deliveries.service.import(DeliveryImport { link: linked.name.name.to_string(), offers, all_names }).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_passing_refusal_keeps_topics_from_following_the_source() {
+        let codes = [ErrorCode::BrokerNotAvailable, ErrorCode::InvalidRequest, ErrorCode::ClusterAuthorizationFailed];
+        let outcomes = codes.map(|code| of_refusal(&Refused { code, message: String::new() }));
+        assert_eq!(outcomes.map(|outcome| outcome.failure.is_some()), [true, false, false]);
+    }
 }

@@ -42,7 +42,7 @@ pub(super) struct Outcome {
     /// The names of those that are copied.
     pub(super) copied: Vec<String>,
     pub(super) left_behind: Vec<Remark>,
-    /// A reason that a later round may overcome, and for which a promotion waits.
+    /// A reason that a later round may overcome. A promotion waits for that of queues, and a reversal for that of deliveries.
     pub(super) failure: Option<String>,
 }
 
