@@ -28,7 +28,7 @@ const MAX_LOOKUPS: usize = 256;
 /// The highest id that a registry is expected to reach. Random keys mostly look like higher ones.
 const MAX_LIKELY_ID: i32 = 1 << 24;
 /// The one tag of all keys in AWS Glue's format. No schema has its number.
-const GLUE_KEYS: KeyTag = (-1, false);
+pub(super) const GLUE_KEYS: KeyTag = (-1, false);
 
 /// The registry's answer for an id.
 pub(super) type Lookup<'a> = BoxFuture<'a, Result<Found, SchemaError>>;

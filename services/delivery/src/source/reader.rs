@@ -25,11 +25,17 @@ impl Reader {
     /// `first` is the run's first chunk with records.
     pub(super) async fn open(job: &Arc<Job>, first: &Chunk) -> Result<Self, Halt> {
         upgrade::check_key_masks(job, first).await?;
+        let forms_key = KeyForms::key(&job.definition, &job.settings, job.table.get().copied());
         let takes_any_subject = match job.definition.takes_any_subject(&job.node.state)? {
             Some(takes_any_subject) => takes_any_subject,
-            None => upgrade::needs_other_subjects(job, first).await?,
+            None => {
+                // This comes first: once its subjects are decided, nothing shows that the delivery is an earlier release's.
+                if let Some(key) = &forms_key {
+                    upgrade::keep_glue_keys(job, key).await?;
+                }
+                upgrade::needs_other_subjects(job, first).await?
+            }
         };
-        let forms_key = KeyForms::key(&job.definition, &job.settings, job.table.get().copied());
         Ok(Self {
             job: job.clone(),
             decoder: Decoder::new(&job.definition.topic, &job.settings, takes_any_subject),
