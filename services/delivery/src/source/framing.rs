@@ -4,7 +4,7 @@
 //! fits. Eight bytes may be a long from 16,777,216 upwards, so they need a closer [`Tie`]: a schema that is registered
 //! for something else then changes no key. A tag in a header is no accident, so a wrong id there makes the record bad.
 //! In a keyed target, the [`KeyForms`] overrule the ties. A value in AWS Glue's format is no accident either: until the
-//! record's schemas are imported, no filter or mask lets it out.
+//! record's schemas are imported, no filter or mask on its fields lets it out.
 
 use std::sync::Arc;
 
@@ -206,7 +206,13 @@ impl Framer {
         if let Some(cause) = self.schemas.get(&id).and_then(|known| frame.content(&known.schema).err()) {
             return Err(BadRecord(format!("the {part} does not fit schema {id}: {cause}")));
         }
-        if part.may_be_masked(mask) && !matches!(part.rule(mask), Rule::Omit | Rule::Hash) {
+        let needs_fields = match part.rule(mask) {
+            Rule::Within(_) => true,
+            // A guess alone holds back no bytes. But a key waits with its value, so that both are decoded later.
+            Rule::Keep => part.may_be_masked(mask) && matches!(mask.value(), Rule::Within(_)),
+            Rule::Omit | Rule::Hash => false,
+        };
+        if needs_fields {
             return Err(BadRecord(format!("the {part} cannot be masked without schema {id}{}", frame.remedy())));
         }
         Ok(true)

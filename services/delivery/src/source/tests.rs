@@ -186,6 +186,17 @@ fn a_value_of_glue_is_decoded_or_undecoded_or_bad_and_its_keys_keep_one_form() {
 }
 
 #[test]
+fn only_a_mask_on_its_own_fields_holds_back_a_value_of_glue_without_a_schema() {
+    let passes = |path: &str| {
+        let mask = Mask::new(&[path.to_owned()], &[], None).unwrap();
+        let mut entries = [Entry::new(record(0, b"\x03\0u.....@.\x80.......\x02a"), TimestampType::CreateTime)];
+        let mut framer = SchemaCache::new(Part::Value).framer_for(&entries, look_up).now_or_never().unwrap().unwrap();
+        framer.attach(&mut entries[0], &mask).is_ok()
+    };
+    assert_eq!(["headers.token", "key", "key.id", "value.email"].map(passes), [true, true, true, false]);
+}
+
+#[test]
 fn the_first_keys_of_glue_get_one_form_although_only_some_have_a_schema() {
     let keys: [&'static [u8]; 2] = [b"\x03\0u.....@.\x80.......\x02a", b"\x03\0k.....@.\x80.......\x02a"];
     let mut entries =
