@@ -106,3 +106,11 @@ fn a_topic_whose_records_have_no_id_is_written_without_one() {
     ok(web.post(&v3_path(&web, "t"), &json!({ "value": { "data": value } })));
     assert_eq!(each(&read(&web, "t", "format=json"), "value"), json!([value, value]));
 }
+
+#[test]
+fn data_without_a_type_is_refused_while_the_subject_that_the_topic_names_is_missing() {
+    let (site, web) = Site::start(1, &[]);
+    site.weir("topic create t --config schema.value.subject=orders");
+    let report = ok(web.post(&v3_path(&web, "t"), &json!({ "value": { "data": { "id": 7 } } })));
+    assert_eq!(report["error_code"], 404, "{report}");
+}
