@@ -8,9 +8,12 @@
 //! whatever its exit status is, because a handler of the signal may exit with 0.
 
 use std::ffi::{OsStr, OsString};
-use std::io::{self, Write};
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
+use std::path::Path;
 use std::process::{Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::Duration;
@@ -176,7 +179,7 @@ impl RecordCommand {
         }
         let (verdict, word) = match status.code() {
             Some(0) => return Ok(AcknowledgeType::Accept),
-            Some(code) if CANNOT_RUN_STATUSES.contains(&code) => {
+            Some(code) if CANNOT_RUN_STATUSES.contains(&code) && !only_runs_script(&self.line) => {
                 self.cannot_run = true;
                 return Err(ExecError::Shell(code).into());
             }
@@ -210,6 +213,32 @@ impl RecordCommand {
     }
 }
 
+/// Whether the line does nothing but run a script that exists, so that its exit status is the script's own. Any other line
+/// may have a typing error, also behind a program such as `timeout`.
+fn only_runs_script(line: &str) -> bool {
+    if line.contains(['|', ';', '&', '`', '(', '\n']) {
+        return false;
+    }
+    let mut words = line.split_whitespace();
+    match words.next() {
+        Some("sh" | "bash") => words.next().is_some_and(|file| Path::new(file).is_file()),
+        Some(program) if program.contains('/') => is_script(Path::new(program)),
+        Some(program) => std::env::var_os("PATH")
+            .is_some_and(|all| std::env::split_paths(&all).any(|directory| is_script(&directory.join(program)))),
+        None => false,
+    }
+}
+
+/// Whether the file is executable, and names an interpreter that exists.
+fn is_script(path: &Path) -> bool {
+    let mut start = Vec::new();
+    let is_read = fs::metadata(path).is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
+        && File::open(path).and_then(|file| file.take(256).read_to_end(&mut start)).is_ok();
+    let interpreter =
+        start.strip_prefix(b"#!").and_then(|rest| rest.split(|byte| b" \t\n".contains(byte)).find(|it| !it.is_empty()));
+    is_read && interpreter.is_some_and(|it| Path::new(OsStr::from_bytes(it)).is_file())
+}
+
 /// The variables for a record. One without a value is unset, also if this process has it.
 fn variables(partition: &TopicPartition, delivered: &ShareRecord) -> [(&'static str, Option<OsString>); 8] {
     let record = &delivered.record;
@@ -226,4 +255,26 @@ fn variables(partition: &TopicPartition, delivered: &ShareRecord) -> [(&'static 
         ("RECORD_KEY_BASE64", record.key.as_deref().map(|key| base64::encode(key).into())),
         ("RECORD_HEADERS", text(&headers_as_json(&record.headers))),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_script_that_can_start_answers_for_its_exit_status() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("work.sh");
+        let runs = |line: &str, text: &str, mode: u32| {
+            fs::write(&path, text).unwrap();
+            fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
+            only_runs_script(&line.replace("FILE", path.to_str().unwrap()))
+        };
+        let script = "#!/bin/sh\nmissing-tool\n";
+        assert!(runs("FILE --fast", script, 0o755) && runs("sh FILE", script, 0o644));
+        assert!(!runs("FILE", script, 0o644) && !runs("FILE", "#!/bin/hs\n", 0o755));
+        for typo in ["FILEx", "sh FILEx", "FILE | wrok", "env FILEx"] {
+            assert!(!runs(typo, script, 0o755), "{typo}");
+        }
+    }
 }
