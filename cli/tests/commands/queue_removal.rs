@@ -8,6 +8,16 @@ use super::consume::Consumer;
 use super::queues::broker_with_jobs;
 
 #[test]
+fn a_purge_counts_only_its_own_letters_in_a_shared_topic() {
+    let broker = broker_with_jobs("-p 1", "a\nb\n");
+    broker.weir("queue create audit --topic jobs --dead-letter-topic dlq.jobs -o json").json();
+    broker.exec("--queue jobs -n 2", "exit 65").printed("");
+    broker.until_queue_has("jobs", [0, 0, 0, 2]);
+    broker.weir("queue purge audit --dead-letters").printed("purged 0 dead letters of queue audit\n");
+    broker.weir("queue purge jobs --dead-letters").printed("purged 2 dead letters of queue jobs\n");
+}
+
+#[test]
 fn a_purge_drops_the_records_of_one_queue_while_its_consumer_runs() {
     let broker = broker_with_jobs("-p 1 --backoff 10m", "dead\ndelayed\n");
     let created = broker.weir("queue create audit --topic jobs");

@@ -13,6 +13,7 @@ use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
 use super::letter::Letter;
+use super::reader::Reader;
 use super::share_offsets::share_offsets;
 use crate::failure::Failed;
 use crate::log_position::{self, LogPosition, PositionError};
@@ -106,6 +107,20 @@ pub async fn letters(admin: &Admin, owner: Owner<'_>, partitions: &[TopicPartiti
         }
     }
     Ok(letters)
+}
+
+/// The number of the owner's letters in `ranges`. It reads them all, because others may share the topic.
+pub async fn count_own(admin: &Admin, owner: Owner<'_>, ranges: &Ranges) -> Result<usize, LetterError> {
+    let mut reader = Reader::new(admin, LETTER_ISOLATION, None);
+    let mut own = 0;
+    for (partition, offsets) in ranges {
+        let mut next = offsets.start;
+        while let Some(record) = reader.first_in(partition, next..offsets.end).await? {
+            next = record.offset + 1;
+            own += usize::from(Letter::of(&record).is_some_and(|letter| owner.has(&letter)));
+        }
+    }
+    Ok(own)
 }
 
 /// The number of offsets in all ranges.

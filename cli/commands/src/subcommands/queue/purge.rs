@@ -103,7 +103,7 @@ async fn of_letters(admin: &Admin, name: &str) -> Result<Purge, CommandError> {
     let topic = lookup::dead_letter_topic(admin, name).await?;
     let owner = Owner::Queue(name);
     let letters = dead_letters::letters(admin, owner, &partitions_of(admin, &topic).await?).await?;
-    let count = usize::try_from(dead_letters::count(&letters)).unwrap_or(0);
+    let count = dead_letters::count_own(admin, owner, &letters).await?;
     let ends = letters.into_iter().map(|(partition, offsets)| (partition, offsets.end)).into_map();
     Ok(Purge { group: owner.bookmark_group(), ends, count })
 }
