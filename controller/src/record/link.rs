@@ -45,6 +45,9 @@ pub struct Link {
     /// The rights that it had not copied when it was promoted as a whole. A rewind keeps them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_at_promotion: Option<OwnAccess>,
+    /// Whether its `without` was chosen with users, queues and deliveries on offer. Otherwise it copies none of them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub knows_standby_kinds: bool,
 }
 
 /// The ACLs, users and quotas of a cluster that are not a link's.
@@ -72,6 +75,7 @@ impl Link {
             deleted_topics: BTreeSet::new(),
             users: BTreeMap::new(),
             own_at_promotion: None,
+            knows_standby_kinds: true,
         }
     }
 

@@ -6,12 +6,16 @@ use weir_controller::decide::{
     LinkChange, LinkChangeRequest, NewPartitions, QuotaAlteration, SourceTopic, is_of_another_cluster,
 };
 use weir_controller::image::{LINK_VERSION_FEATURE, MetadataImage, SECURITY_VERSION_FEATURE};
-use weir_controller::record::{CopiedQuota, FeatureLevelRecord, LinkStage, RemoveTopicRecord, SealedAccess};
+use weir_controller::record::{
+    CopiedQuota, FeatureLevelRecord, Link, LinkRecord, LinkStage, RemoveTopicRecord, SealedAccess,
+    UserScramCredentialRecord,
+};
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerId};
 use weir_protocol::link::{LinkSettings, LinkSettingsChange};
 use weir_protocol::quota::QuotaEntity;
+use weir_protocol::sasl::ScramMechanism;
 
 use crate::decide::cluster::{Cluster, ORDERS, decided};
 
@@ -209,6 +213,30 @@ fn a_paused_link_changes_nothing() {
     alter(&mut cluster, LinkSettingsChange { paused: Some(true), ..Default::default() });
     assert_eq!(follow(&mut cluster, source("late", 1, 0)), (0, vec![]));
     assert_eq!(change(&mut cluster, LinkChange::Acls(vec![acl("late")])), Ok((0, vec![])));
+}
+
+#[test]
+fn a_link_of_an_earlier_release_copies_users_only_after_a_new_choice_of_kinds() {
+    let (mut cluster, _) = linked();
+    let earlier = Link { knows_standby_kinds: false, ..Link::clone(cluster.image.links().get("old").unwrap()) };
+    cluster.apply(LinkRecord { name: "old".into(), link: Some(earlier.into()) });
+    alter(&mut cluster, LinkSettingsChange { throttle: Some(9), ..Default::default() });
+    assert!(!has_ann_after(&mut cluster, &ann()));
+    alter(&mut cluster, LinkSettingsChange { without: Some([].into()), ..Default::default() });
+    assert!(has_ann_after(&mut cluster, &ann()));
+}
+
+/// A user with a new salt.
+fn ann() -> UserScramCredentialRecord {
+    let mechanism = ScramMechanism::ALL[0];
+    let credential = mechanism.new_credential(b"secret", ScramMechanism::MIN_ITERATIONS);
+    UserScramCredentialRecord { name: "ann".into(), mechanism, credential }
+}
+
+/// Whether the user exists after a round in which the source has it.
+fn has_ann_after(cluster: &mut Cluster, ann: &UserScramCredentialRecord) -> bool {
+    change(cluster, LinkChange::Users { credentials: vec![ann.clone()], spared: [].into() }).unwrap();
+    cluster.image.accounts().credential("ann", ann.mechanism).is_some()
 }
 
 fn alter(cluster: &mut Cluster, settings: LinkSettingsChange) {

@@ -37,6 +37,7 @@ fn a_link_and_its_end() {
         deleted_topics: [].into(),
         users: [].into(),
         own_at_promotion: None,
+        knows_standby_kinds: false,
     };
     let json = concat!(
         r#"{"id":"01020304-0506-0708-0000-000000000001","source_cluster_id":"kafka","#,

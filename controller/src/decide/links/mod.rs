@@ -222,7 +222,8 @@ fn changes(image: &MetadataImage, request: &LinkChangeRequest, context: &mut Con
 /// source still has those that were revoked here.
 fn altered(link: &Link, access: Option<&SealedAccess>, change: &LinkSettingsChange) -> Link {
     let access = access.unwrap_or(&link.access).clone();
-    let after = Link { access, settings: change.applied_to(&link.settings), ..link.clone() };
+    let knows_standby_kinds = link.knows_standby_kinds || change.without.is_some();
+    let after = Link { access, settings: change.applied_to(&link.settings), knows_standby_kinds, ..link.clone() };
     let has_other_topics =
         after.settings.topics != link.settings.topics || after.settings.exclude_topics != link.settings.exclude_topics;
     if change.reverse == Some(true) {
@@ -240,7 +241,9 @@ fn is_outdated(link: &Link, change: &LinkChange) -> bool {
     let is_copied = match change {
         LinkChange::Acls(_) => link.copies_access() && link.settings.copies(Extra::Acls),
         LinkChange::Quotas(_) => link.copies_access() && link.settings.copies(Extra::Quotas),
-        LinkChange::Users { .. } => link.copies_access() && link.settings.copies(Extra::Users),
+        LinkChange::Users { .. } => {
+            link.copies_access() && link.knows_standby_kinds && link.settings.copies(Extra::Users)
+        }
         _ => !link.is_promoted,
     };
     link.settings.paused || !is_copied

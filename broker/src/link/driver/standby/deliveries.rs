@@ -12,7 +12,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicId;
 use weir_protocol::link::Extra;
 
-use super::{Linked, Outcome, has_all_of};
+use super::{EARLIER_LINK, Linked, Outcome, has_all_of};
 use crate::link::driver::view::View;
 use crate::link::refused;
 use crate::link::source::Source;
@@ -31,6 +31,9 @@ impl SourceDeliveries {
     pub(in crate::link::driver) async fn read(linked: Linked<'_>, metadata: &Metadata) -> Self {
         if !linked.link.settings.copies(Extra::Deliveries) || !metadata.topics.contains_key(DELIVERIES_TOPIC) {
             return Self::default();
+        }
+        if !linked.link.knows_standby_kinds {
+            return Self { exported: None, outcome: left(EARLIER_LINK, &linked.opting_in()) };
         }
         match export(linked.source).await {
             Ok(exported) => Self { exported: Some(exported), ..Self::default() },

@@ -68,6 +68,18 @@ pub(super) struct Linked<'a> {
     pub(super) here: &'a Client,
 }
 
+/// The reason why a link without [`Link::knows_standby_kinds`] leaves all three kinds behind.
+const EARLIER_LINK: &str = "an earlier release has created the link";
+
+impl Linked<'_> {
+    /// The advice for such a link. The option replaces the list, so the command repeats it.
+    fn opting_in(self) -> String {
+        let kinds = Vec::from_iter(self.link.settings.without.iter().map(|kind| kind.name()));
+        let kinds = if kinds.is_empty() { "none".to_owned() } else { kinds.join(",") };
+        format!("`weir link alter {} --without {kinds}` copies users, queues and deliveries from Weir", self.name.name)
+    }
+}
+
 /// The progress of the source's queues and deliveries.
 pub(super) struct Seen {
     queues: SourceQueues,

@@ -20,7 +20,7 @@ use weir_protocol::messages::{
 };
 use weir_protocol::ordered::Ordered;
 
-use super::{Linked, Outcome, has_all_of};
+use super::{EARLIER_LINK, Linked, Outcome, has_all_of};
 use crate::link::driver::Selection;
 use crate::link::driver::describe::quoted;
 use crate::link::driver::groups::limit;
@@ -72,6 +72,13 @@ impl SourceQueues {
             }
         };
         listed.retain(|name, group| group.group_type.as_deref() == Some("share") && selection.has_group(name));
+        if !linked.link.knows_standby_kinds {
+            for name in listed.keys() {
+                let next = format!("{}; or {}", linked.opting_in(), begin_anew(name));
+                Obstacle::lasting(EARLIER_LINK, next).note(name, &mut all.outcome);
+            }
+            return all;
+        }
         let reads = Vec::from_iter(listed.keys().map(|name| read_queue(client, name)));
         let queues: Vec<_> = stream::iter(reads).buffered(PARALLEL_QUEUES).collect().await;
         for (name, queue) in listed.keys().zip(queues) {

@@ -16,7 +16,7 @@ use weir_protocol::messages::DescribeUserScramCredentialsRequest;
 use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::ScramMechanism;
 
-use super::{Linked, Outcome};
+use super::{EARLIER_LINK, Linked, Outcome};
 use crate::link::driver::describe::quoted;
 use crate::link::of_controller;
 use crate::link::source::{Source, explain};
@@ -35,6 +35,9 @@ pub(super) async fn copy(linked: Linked<'_>, is_preview: bool) -> Outcome {
     }
     if !link.settings.copies(Extra::Acls) {
         return leave_all(linked, "the link copies no ACLs, and so no passwords").await;
+    }
+    if !link.knows_standby_kinds {
+        return leave_all(linked, &format!("{EARLIER_LINK}; {}", linked.opting_in())).await;
     }
     let mut credentials = match read(source).await {
         Ok(credentials) => credentials,
