@@ -103,3 +103,14 @@ def test_a_rewind_drops_the_rights_of_the_drill_and_brings_the_sources_back(lock
     link.command("rewind", "--yes")
     link.until(lambda _: rights() == before, state="copying")
     assert logs_in(safe, ann) and logs_in(safe, bob) and logs_in(safe, local)
+
+
+def test_deliveries_need_no_right_on_their_own_topic(new_cluster, tmp_path):
+    source, here = new_cluster(secured=True, settings={"delivery.directories": tmp_path}), new_cluster()
+    topic = filled(source)
+    source.weir("delivery", "create", topic, "--files", "--to", tmp_path / "out", "--wait", "0s")
+    login = source.user(f"--topic {topic} --operation read,describe-configs")
+    link = Link(source, here, topic).create(login=login_file(source, login))
+    link.left_behind("deliveries", "lacks ClusterAction")
+    source.allow(login, "--cluster --operation cluster-action")
+    link.until(deliveries=1)

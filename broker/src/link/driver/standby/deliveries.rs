@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
-use weir_client::Metadata;
 use weir_client::host::DELIVERIES_TOPIC;
-use weir_controller::image::MetadataImage;
+use weir_client::{ClientError, Metadata};
+use weir_controller::image::{DELIVERY_VERSION_FEATURE, MetadataImage};
 use weir_private::links::Remark;
 use weir_private::standby::{DeliveriesRequest, DeliveryImport, DeliveryOffer, ExportedDelivery};
 use weir_private::{Message, Refused};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicId;
 use weir_protocol::link::Extra;
+use weir_protocol::messages::{ApiVersionsRequest, StrBytes};
 
 use super::{EARLIER_LINK, Linked, Outcome, has_all_of};
 use crate::link::driver::view::View;
 use crate::link::refused;
-use crate::link::source::Source;
+use crate::link::source::{Source, explain};
 
 const CREATE_LATER: &str = "`weir delivery create` after the promotion";
 
@@ -29,8 +30,18 @@ pub(in crate::link::driver) struct SourceDeliveries {
 
 impl SourceDeliveries {
     pub(in crate::link::driver) async fn read(linked: Linked<'_>, metadata: &Metadata) -> Self {
-        if !linked.link.settings.copies(Extra::Deliveries) || !metadata.topics.contains_key(DELIVERIES_TOPIC) {
+        if !linked.link.settings.copies(Extra::Deliveries) {
             return Self::default();
+        }
+        if !metadata.topics.contains_key(DELIVERIES_TOPIC) {
+            match has_had_deliveries(linked.source).await {
+                Ok(true) => {}
+                // Those here may have to give way.
+                Err(error) if linked.links.image().has_deliveries() => {
+                    return Self { exported: None, outcome: unread(&explain(&error)) };
+                }
+                Ok(false) | Err(_) => return Self::default(),
+            }
         }
         if !linked.link.knows_standby_kinds {
             return Self { exported: None, outcome: left(EARLIER_LINK, &linked.opting_in()) };
@@ -87,6 +98,15 @@ impl SourceDeliveries {
         }
         outcome
     }
+}
+
+/// Asks in a way that needs no right, because the source hides their topic from a login without Describe on it.
+async fn has_had_deliveries(source: &Source) -> Result<bool, ClientError> {
+    let request = ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str("weir"))
+        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
+    let features = source.client.ask_any(&request).await?.finalized_features;
+    Ok(features.iter().any(|it| it.name.as_str() == DELIVERY_VERSION_FEATURE && it.max_version_level > 0))
 }
 
 async fn export(source: &Source) -> Result<Vec<ExportedDelivery>, Outcome> {
