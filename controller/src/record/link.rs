@@ -42,6 +42,10 @@ pub struct Link {
     /// The users that it has copied, each with a checksum of the salts of that password.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub users: BTreeMap<Arc<str>, u32>,
+    /// The same for users that were here with the source's password before it could copy them. The source may have got
+    /// them from this cluster, so that password does not bring back one that is deleted here.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub found_users: BTreeMap<Arc<str>, u32>,
     /// The rights that it had not copied when it was promoted as a whole. A rewind keeps them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_at_promotion: Option<OwnAccess>,
@@ -74,6 +78,7 @@ impl Link {
             keeps_own_access: false,
             deleted_topics: BTreeSet::new(),
             users: BTreeMap::new(),
+            found_users: BTreeMap::new(),
             own_at_promotion: None,
             knows_standby_kinds: true,
         }

@@ -7,8 +7,8 @@ use weir_controller::decide::{
 };
 use weir_controller::image::{LINK_VERSION_FEATURE, MetadataImage, SECURITY_VERSION_FEATURE};
 use weir_controller::record::{
-    CopiedQuota, FeatureLevelRecord, Link, LinkRecord, LinkStage, RemoveTopicRecord, SealedAccess,
-    UserScramCredentialRecord,
+    CopiedQuota, FeatureLevelRecord, Link, LinkRecord, LinkStage, RemoveTopicRecord, RemoveUserScramCredentialRecord,
+    SealedAccess, UserScramCredentialRecord,
 };
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
@@ -224,6 +224,19 @@ fn a_link_of_an_earlier_release_copies_users_only_after_a_new_choice_of_kinds() 
     assert!(!has_ann_after(&mut cluster, &ann()));
     alter(&mut cluster, LinkSettingsChange { without: Some([].into()), ..Default::default() });
     assert!(has_ann_after(&mut cluster, &ann()));
+}
+
+#[test]
+fn a_deleted_user_comes_back_only_with_a_password_that_the_link_has_brought() {
+    let (mut cluster, _) = linked();
+    let (own, theirs) = (ann(), ann());
+    let deletion = || RemoveUserScramCredentialRecord { name: "ann".into(), mechanism: own.mechanism };
+    cluster.apply(own.clone());
+    assert!(has_ann_after(&mut cluster, &own));
+    cluster.apply(deletion());
+    assert_eq!([&own, &own, &theirs].map(|it| has_ann_after(&mut cluster, it)), [false, false, true]);
+    cluster.apply(deletion());
+    assert!(has_ann_after(&mut cluster, &theirs));
 }
 
 /// A user with a new salt.

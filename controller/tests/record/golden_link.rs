@@ -36,6 +36,7 @@ fn a_link_and_its_end() {
         keeps_own_access: false,
         deleted_topics: [].into(),
         users: [].into(),
+        found_users: [].into(),
         own_at_promotion: None,
         knows_standby_kinds: false,
     };

@@ -120,7 +120,9 @@ pub(super) fn rewind(
         let alteration = QuotaAlteration { entity, changes: vec![(key, value)] };
         changes.records.extend(alter_client_quotas::records_of(image, &alteration)?);
     }
-    let after = link.clone().following_again();
+    let mut after = link.clone().following_again();
+    // Those that the drill has changed or deleted are copied again.
+    after.found_users.retain(|user, _| !link.users.contains_key(user) || users::is_as_copied(image, link, user));
     changes.records.extend((after != *link).then(|| put(name, after)));
     Ok(changes)
 }

@@ -39,7 +39,12 @@ pub(super) fn follow(
     }
     let mut changes = Changes::default();
     let mut users = BTreeMap::new();
+    let mut found_users = BTreeMap::new();
     for (user, wanted) in wanted.into_iter().filter(|(user, _)| !spared.contains(*user)) {
+        let is_new_match = password_of(image, user) == wanted && !is_as_copied(image, link, user);
+        if !wanted.is_empty() && (is_new_match || was_found(link, user, &wanted)) {
+            found_users.insert(user.clone(), fingerprint(&wanted));
+        }
         match check_follows(image, link, user, &wanted).and_then(|()| records_of(image, user, &wanted)) {
             Ok(records) => {
                 changes.records.extend(records);
@@ -49,8 +54,8 @@ pub(super) fn follow(
             Err(error) => changes.refused.push((user.to_string(), error)),
         }
     }
-    if link.users != users {
-        changes.records.push(put(name, Link { users, ..link.clone() }));
+    if link.users != users || link.found_users != found_users {
+        changes.records.push(put(name, Link { users, found_users, ..link.clone() }));
     }
     Ok(changes)
 }
@@ -69,10 +74,17 @@ pub fn users_with_own_password(
 
 fn check_follows(image: &MetadataImage, link: &Link, user: &str, wanted: &Password<'_>) -> Result<(), ApiError> {
     let here = password_of(image, user);
+    if here.is_empty() && was_found(link, user, wanted) {
+        return Err(refused("it was deleted here, and the source may have its password from this cluster".to_owned()));
+    }
     if here.is_empty() || here == *wanted || is_as_copied(image, link, user) {
         return Ok(());
     }
     Err(refused("it has a password of its own here, which stays".to_owned()))
+}
+
+fn was_found(link: &Link, user: &str, password: &Password<'_>) -> bool {
+    link.found_users.get(user) == Some(&fingerprint(password))
 }
 
 /// Whether a user has the password that `link` has last copied.

@@ -64,6 +64,10 @@ pub(super) async fn copy(linked: Linked<'_>, is_preview: bool) -> Outcome {
     let is_copied = |user: &&Arc<str>| refused.iter().all(|(name, _)| **name != ***user);
     outcome.copied = names.difference(&spared).filter(is_copied).map(|user| user.to_string()).collect();
     for (user, error) in refused {
+        if !exists_here(linked, &user) {
+            leave(&mut outcome, &user, &of_controller(error).message);
+            continue;
+        }
         let next =
             format!("none, unless it should follow the source: then run `weir user delete {}` here", quoted(&user));
         outcome.leave(format!("user {user}"), of_controller(error).message, next);
