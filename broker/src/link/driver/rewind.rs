@@ -96,7 +96,7 @@ impl Driver {
         }
 
         let linked = Linked { links: &self.links, name: &self.name, link: &link, source: &source, here: &here };
-        SourceDeliveries::read(linked, &metadata).await.give_way(linked, &chosen).await?;
+        SourceDeliveries::read(linked, &metadata).await.give_way(linked, &chosen, topics.is_empty()).await?;
         let rewind = Rewind { topics: chosen.iter().map(|(_, id)| *id).collect(), now_ms: now_ms(), users };
         self.links.change(&self.name, LinkChange::Rewind(rewind)).await?;
         tracing::info!(link = %self.name.name, topics = chosen.len(), "a link follows its source again after a drill");

@@ -188,7 +188,8 @@ impl Rounds {
             return;
         }
         let linked = self.linked(link, source);
-        let Err(error) = SourceDeliveries::read(linked, metadata).await.give_way(linked, &turning).await else {
+        let deliveries = SourceDeliveries::read(linked, metadata).await;
+        let Err(error) = deliveries.give_way(linked, &turning, link.copies_access()).await else {
             return;
         };
         for topic in plan.topics.extract_if(.., |topic| topic.takes_over.is_some()) {

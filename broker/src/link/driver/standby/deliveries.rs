@@ -62,10 +62,13 @@ impl SourceDeliveries {
 
     /// Pauses this cluster's runs of the source's deliveries, before `topics` follow the source and bring them its records.
     /// Each topic is named by its id there and here. Fails if the source has not told them, and may do so later.
+    ///
+    /// `with_patterns` is for a link that goes on to copy new topics, for which a running pattern would create children.
     pub(in crate::link::driver) async fn give_way(
         &self,
         linked: Linked<'_>,
         topics: &[(TopicId, TopicId)],
+        with_patterns: bool,
     ) -> Result<(), Refused> {
         if let Some(failure) = &self.outcome.failure
             && !topics.is_empty()
@@ -74,8 +77,11 @@ impl SourceDeliveries {
             return Err(refused(failure));
         }
         let offer = |delivery: &ExportedDelivery| {
-            let (_, id_there) = delivery.topic.as_ref()?;
-            let &(_, topic_id) = topics.iter().find(|(there, _)| there == id_there)?;
+            let topic_id = match &delivery.topic {
+                Some((_, id_there)) => topics.iter().find(|(there, _)| there == id_there)?.1,
+                None if with_patterns => TopicId::nil(),
+                None => return None,
+            };
             let (name, body) = (delivery.name.clone(), delivery.body.clone()?);
             Some(DeliveryOffer { name, body, topic_id, is_promoted: false, has_outputs: false })
         };
