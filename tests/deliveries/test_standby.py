@@ -164,6 +164,9 @@ def test_a_pattern_follows_its_source_and_makes_its_own_tables_after_the_promoti
     described(east, child, lambda it: it["counts"]["records"] == 3)
     until(east, f"all.{east.topic()}", status="running")
     assert topic in east.weir("delivery", "describe", "all")
+    east.weir("link", "alter", "link", "--exclude-topics", "nothing")
+    eventually(lambda: not pair.look(east)["is_stale"])
+    until(east, f"all.{east.topic()}", status="running")
 
 
 def test_a_failback_to_a_table_of_its_own_warns_of_the_other_clusters_erasures(new_pair):

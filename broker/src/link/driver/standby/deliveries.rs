@@ -150,7 +150,8 @@ fn offer(linked: Linked<'_>, image: &MetadataImage, view: &View, delivery: Expor
     let ExportedDelivery { name, topic, outputs, body } = delivery;
     let link = linked.link;
     let (topic_id, is_promoted) = match topic {
-        None => (TopicId::nil(), linked.name.find(image)?.is_promoted),
+        // Like rights, patterns stay this cluster's own when a promoted link is given other topics.
+        None => (TopicId::nil(), !linked.name.find(image)?.copies_access()),
         Some((topic, id_there)) => {
             let origin =
                 image.topic_link(&topic).filter(|it| it.link_id == link.id && it.source_topic_id == id_there)?;
