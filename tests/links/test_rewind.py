@@ -39,7 +39,7 @@ def test_a_rewind_names_and_drops_only_the_drill_again_and_again(source, here):
     for _ in range(2):
         link.promote()
         before, end = copied_bytes(link), len(values)
-        write(here, topic, 2)
+        drilled = write(here, topic, 2)
         commit(here, group, topic, end + 2)
         commit(here, tester, topic, end + 2)
         here.weir("config", "set", "topic", topic, "max.message.bytes=2000")
@@ -49,7 +49,8 @@ def test_a_rewind_names_and_drops_only_the_drill_again_and_again(source, here):
         refusal = link.refusal("rewind")
         assert f"offsets {end} to {end + 1}" in refusal and "--yes" in refusal
         assert wire.offset(here, topic) == end + 2
-        link.command("rewind", "--yes")
+        assert link.json("rewind", "--yes")["staying"] == []
+        assert not any(value in batch.data for batch in eventually(lambda: wire.log(here, topic)).batches for value in drilled)
         link.has_copied(topic)
         link.until(state="copying", problems=[])
         assert read(here, topic) == values and copied_bytes(link) - before < len(first.data)

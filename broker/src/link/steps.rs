@@ -78,6 +78,8 @@ pub(crate) struct Report {
     pub(super) oldest_open: Option<Offset>,
     /// The time of the last append, while the copy is not being fetched.
     pub(super) last_write_ms: Option<i64>,
+    /// The offset from which the copy still has the records of a rewound drill.
+    pub(super) drill_from: Option<Offset>,
     pub(super) standing: Standing,
 }
 
@@ -229,7 +231,9 @@ fn report(Led { partition, leader_epoch, .. }: &Led, standing: Option<Standing>)
     let oldest_open = partition.oldest_open_transaction();
     let standing = standing.unwrap_or_default();
     let last_write_ms = (!standing.is_verified).then(|| partition.last_write_ms()).flatten();
-    (partition.key(), Report { start, end, oldest_open, last_write_ms, standing })
+    let last_epoch = WholeLog::new(partition, None).last_epoch().ok().flatten();
+    let drill_from = last_epoch.and_then(|epoch| partition.end_before_drill(epoch));
+    (partition.key(), Report { start, end, oldest_open, last_write_ms, drill_from, standing })
 }
 
 async fn seal_here(led: Vec<Led>) -> Option<Vec<(PartitionKey, Result<Seal, String>)>> {

@@ -130,7 +130,7 @@ impl Partition {
 
     /// The offset at which a failover drill began, if `epoch` is one of its own. The copy has other records from there on, which
     /// a consumer of the drill would skip.
-    pub(super) fn end_before_drill(&self, epoch: LeaderEpoch) -> Option<Offset> {
+    pub(crate) fn end_before_drill(&self, epoch: LeaderEpoch) -> Option<Offset> {
         let config = self.topic.config.load();
         let drill = config.link.as_ref()?.drill.as_ref()?;
         (drill.first_epoch..config.log.first_own_epoch).contains(&epoch).then(|| drill.end_of(self.index()))

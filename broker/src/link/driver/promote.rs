@@ -159,7 +159,7 @@ fn judge(request: &Promote, link: &Link, topics: &[Arc<Topic>], view: &View) -> 
 }
 
 /// The first names, and the number of the others; `None` if there is no name.
-fn some_names<'a>(mut names: impl Iterator<Item = &'a str>) -> Option<String> {
+pub(super) fn some_names<'a>(mut names: impl Iterator<Item = &'a str>) -> Option<String> {
     const SHOWN: usize = 5;
     let shown = Vec::from_iter(names.by_ref().take(SHOWN)).join(", ");
     match names.count() {
@@ -190,6 +190,11 @@ fn outcome(
                 let next = "keep the topic at the source, and read them there";
                 Remark::new(format!("partition {}-{index}", topic.name), reason, next)
             }));
+            if let Some(from) = pair.copy.and_then(|copy| copy.drill_from).filter(|from| *from < end) {
+                let reason = format!("offsets {from} to {} are a drill's, which its rewind had not dropped", end + -1);
+                let next = format!("have consumers skip them; the source's records from offset {from} on are missing");
+                promotion.remarks.push(Remark::new(format!("partition {}-{index}", topic.name), reason, next));
+            }
             if let Some(source_end) = pair.furthest_source_end().filter(|source_end| *source_end > end) {
                 promotion.missing.insert(format!("{}-{index}", topic.name), (end.get(), source_end.get() - 1));
             }

@@ -7,6 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use ahash::AHashMap;
+use tokio::time::{Instant, sleep};
 use weir_client::{Admin, Client, ClientError, CommittedOffsets, Isolation, OffsetSpec};
 use weir_controller::decide::{DrillAccess, LinkChange, Rewind};
 use weir_controller::image::{MetadataImage, Topic};
@@ -26,6 +28,9 @@ use crate::link::{LinkName, refused, steps};
 
 /// The time for a new look at the source.
 const LOOK_PATIENCE: Duration = Duration::from_secs(10);
+/// The time for which the answer waits until the leaders have dropped the records.
+const CUT_PATIENCE: Duration = Duration::from_secs(5);
+const CUT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The end of the copied records in each partition.
 type Ends = BTreeMap<TopicPartition, Offset>;
@@ -110,7 +115,32 @@ impl Driver {
             ));
         }
         self.hurry_to_read_all();
+        let rewound = Vec::from_iter(chosen.iter().filter_map(|(_, id)| image.topic(*id)));
+        losses.staying.extend(self.wait_for_cuts(&rewound).await);
         Ok(losses)
+    }
+
+    /// Names the partitions of `topics` whose leaders do not report in time that the drill's records are gone.
+    async fn wait_for_cuts(&self, topics: &[&Arc<Topic>]) -> Option<Remark> {
+        let deadline = Instant::now() + CUT_PATIENCE;
+        let mut uncut = Vec::new();
+        for topic in topics {
+            uncut.extend(topic.partitions().map(|(index, _)| ((topic.id, index), format!("{}-{index}", topic.name))));
+        }
+        loop {
+            let reports: AHashMap<_, _> = steps::reports(&self.links, &self.name).await.into_iter().collect();
+            uncut.retain(|(key, _)| reports.get(key).is_none_or(|it| it.end.is_none() || it.drill_from.is_some()));
+            if uncut.is_empty() || Instant::now() >= deadline {
+                break;
+            }
+            sleep(CUT_INTERVAL).await;
+        }
+        let names = promote::some_names(uncut.iter().map(|(_, name)| name.as_str()))?;
+        Some(Remark::new(
+            format!("partitions {names}"),
+            "they may still have the drill's records, which a forced promotion would keep",
+            format!("`weir link describe {}` shows whether they wait for the source or for you", self.name.name),
+        ))
     }
 
     /// Names the rights that go. Returns the users among them.
