@@ -62,7 +62,7 @@ pub(super) fn compare(copy: CopyPosition, source: SourceLog) -> Verdict {
 
 /// Whether a cluster was restored between two leader epochs of a partition. Its ids survive a restore, so only this jump
 /// tells of one. The larger jump of a link explains nothing, and elections add little.
-pub(super) fn is_restored_between(earlier: LeaderEpoch, later: LeaderEpoch) -> bool {
+pub(in crate::link) fn is_restored_between(earlier: LeaderEpoch, later: LeaderEpoch) -> bool {
     let jump = i64::from(later.get()) - i64::from(earlier.get());
     let margin = i64::from(RESTORE_EPOCH_MARGIN);
     let margins = (jump + margin / 2) / margin;

@@ -23,6 +23,7 @@ use super::late_writes::Sides;
 use super::standby::{Linked, SourceDeliveries};
 use super::view::View;
 use super::{Driver, groups, promote};
+use crate::link::copy::is_restored_between;
 use crate::link::source::ends_of_epochs;
 use crate::link::{LinkName, refused, steps};
 
@@ -79,7 +80,7 @@ impl Driver {
         let source = self.links.source_of(&self.name, &link).map_err(refused)?;
         let metadata = source.metadata(None).await.map_err(refused)?;
         let sides = Sides { source: &source.client, metadata: &metadata, here: &here };
-        let replaced = replaced_at_source(sides, &ends, &below_own).await?;
+        let replaced = replaced_at_source(sides, &view, &ends, &below_own).await?;
         ends.retain(|partition, _| !replaced.contains(&partition.topic));
         let mut chosen = Vec::new();
         for (name, ids) in candidates {
@@ -217,6 +218,7 @@ fn lost_at_source(link: &str, topic: &str) -> Remark {
 /// copied batch may have.
 async fn replaced_at_source(
     sides: Sides<'_>,
+    view: &View,
     ends: &Ends,
     below_own: &BTreeMap<TopicPartition, LeaderEpoch>,
 ) -> Result<BTreeSet<Arc<str>>, Refused> {
@@ -235,11 +237,23 @@ async fn replaced_at_source(
     let mut replaced = BTreeSet::new();
     for (partition, last_epoch) in &last_epochs {
         let &(epoch, end) = theirs.get(partition).ok_or_else(|| untold(partition))?;
-        if epoch < *last_epoch || ends.get(partition).is_some_and(|copied| end < *copied) {
+        let known = sides.metadata.topics.get(&partition.topic).and_then(|it| it.partitions.get(&partition.partition));
+        let source_epoch = known.ok_or_else(|| untold(partition))?.leader_epoch;
+        let start = view.extent(&partition.topic, partition.partition).map_or(Offset(0), |extent| extent.start);
+        let lacks = |&copied: &Offset| end < copied || is_restored_empty((*last_epoch, copied), (source_epoch, start));
+        if epoch < *last_epoch || ends.get(partition).is_some_and(lacks) {
             replaced.insert(partition.topic.clone());
         }
     }
     Ok(replaced)
+}
+
+/// Whether a restore has left the source without any copied record. Its start alone looks like a trim, which a copy follows.
+fn is_restored_empty(
+    (last_epoch, copied_end): (LeaderEpoch, Offset),
+    (source_epoch, source_start): (LeaderEpoch, Offset),
+) -> bool {
+    copied_end <= source_start && is_restored_between(last_epoch, source_epoch)
 }
 
 /// The first and the last offset that each partition has got since the promotion.
@@ -305,4 +319,16 @@ async fn move_back(
 
 fn unread(error: ClientError) -> Refused {
     refused(format!("this cluster does not tell what the drill has written ({error}): see `weir health`"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_source_that_starts_at_the_copied_end_has_lost_the_records_only_after_a_restore() {
+        let is_lost =
+            |(epoch, start)| is_restored_empty((LeaderEpoch(3), Offset(50)), (LeaderEpoch(epoch), Offset(start)));
+        assert_eq!([(100_003, 50), (100_003, 0), (4, 50)].map(is_lost), [true, false, false]);
+    }
 }
