@@ -158,6 +158,24 @@ def test_values_that_the_drill_has_compacted_away_return_on_every_replica(weir, 
     eventually(lambda: (replicas_with(b"real"), replicas_with(b"test")) == (3, 0))
 
 
+def test_a_transaction_returns_that_the_promotion_has_aborted_and_the_cleaner_has_removed(weir, here):
+    def is_on_disk():
+        files = [file for node in here.nodes.values() for file in (node.folder / f"data/{topic}-0").glob("*.log")]
+        return any(b"undecided" in file.read_bytes() for file in files)
+
+    topic = weir.topic(settings={"cleanup.policy": "compact", "segment.ms": 60_000, "min.cleanable.dirty.ratio": 0})
+    # The record is so old that the abort marker begins a new segment.
+    record = {"key": "key", "value": "undecided", "partition": 0, "timestamp": int(time.time() - 600) * 1000}
+    link = Link(weir, here, topic).create()
+    writer = transaction(weir, topic, [record])
+    link.has_copied(topic)
+    link.promote("--force")
+    eventually(lambda: not is_on_disk())
+    writer.commit_transaction(PATIENCE_S)
+    link.command("rewind", "--yes")
+    eventually(lambda: read(here, topic) == [b"undecided"])
+
+
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_the_drill_leaves_the_bucket_and_older_records_are_not_copied_again(weir, new_cluster, tmp_path, nodes):
     def wait_until_only_in_the_bucket():

@@ -136,9 +136,12 @@ impl Partition {
         (drill.first_epoch..config.log.first_own_epoch).contains(&epoch).then(|| drill.end_of(self.index()))
     }
 
-    /// Whether compaction may have removed records because of those from `at` on.
+    /// Whether compaction may have removed records because of those from `at` on. An abort marker there lets it remove the
+    /// earlier records of that transaction.
     pub(crate) fn has_compacted_from(&self, at: Offset) -> bool {
-        self.opened_log().is_some_and(|log| at < log.compacted_to())
+        let Some(log) = self.opened_log().filter(|log| log.compacted_to() > Offset(0)) else { return false };
+        let aborted = log.aborted_transactions(at, at + 1).unwrap_or_default();
+        aborted.iter().map(|it| it.first_offset).fold(at, Ord::min) < log.compacted_to()
     }
 
     /// Drops the records from `at` on.
