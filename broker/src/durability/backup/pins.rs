@@ -25,7 +25,10 @@ pub(super) fn between(
     for saved in &before.partitions {
         let Some((first, topic)) = first_record(saved).zip(before.image.topic(saved.topic_id)) else { continue };
         let is_untiered = before.image.is_tiered(&topic.name) && !after.image.is_tiered(&topic.name);
-        if after.image.topic(saved.topic_id).is_none() || is_untiered {
+        let drill =
+            |Head { image, .. }: &Head| Some(image.links().of_topic(saved.topic_id)?.drill.as_ref()?.first_epoch);
+        let is_rewound = drill(after) > drill(before);
+        if after.image.topic(saved.topic_id).is_none() || is_untiered || is_rewound {
             return Some(KeptFor::Deletion);
         }
         let has_moved = now.get(&saved.key()).is_some_and(|now| first_record(now).is_none_or(|now| now > first));
@@ -60,6 +63,11 @@ fn keeps_less(before: &LogConfig, after: &LogConfig) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
+    use weir_controller::record::{Drill, LinkStage, TopicLink, TopicLinkRecord};
+    use weir_protocol::ids::LeaderEpoch;
+
     use super::*;
     use crate::durability::backup::head::tests::{add_topic, copy};
 
@@ -81,6 +89,30 @@ mod tests {
         let deleted = Head { image: MetadataImage::default(), partitions: Vec::new(), notes: None };
         assert_eq!([judge(&deleted, 0), judge(&backup(5), 5)], [Some(KeptFor::Deletion), Some(KeptFor::Trim)]);
         assert_eq!([judge(&backup(5), 2), judge(&backup(2), 5)], [None, None]);
+    }
+
+    #[test]
+    fn each_rewind_counts_once() {
+        let rewound = |epoch| {
+            let mut head = backup(2);
+            let topic_id = head.partitions[0].topic_id;
+            let link = Arc::new(TopicLink {
+                link: "west".into(),
+                link_id: uuid::Uuid::nil(),
+                clusters: Vec::new(),
+                source_topic_id: topic_id,
+                first_own_epoch: LeaderEpoch(epoch + 1),
+                since_ms: 0,
+                has_begun: true,
+                stage: LinkStage::Copying,
+                drill: Some(Drill { first_epoch: LeaderEpoch(epoch), ends: Vec::new() }),
+            });
+            head.image.apply(&TopicLinkRecord { topic_id, link }.into()).unwrap();
+            head
+        };
+        let judge = |before: Head, after: Head| between(&before, &after, &AHashMap::new(), |_, _| LogConfig::default());
+        assert_eq!([judge(backup(2), rewound(7)), judge(rewound(7), rewound(8))], [Some(KeptFor::Deletion); 2]);
+        assert_eq!(judge(rewound(7), rewound(7)), None);
     }
 
     #[test]
