@@ -154,9 +154,17 @@ pub struct Drill {
     pub first_epoch: LeaderEpoch,
     /// The end of the copied records in each partition at the promotion.
     pub ends: Vec<Offset>,
+    /// The end of the records that the rewind has named in each partition. Clients could still write after that.
+    pub named_ends: Vec<Offset>,
 }
 
 impl Drill {
+    /// The end of the records in a partition whose loss the operator has accepted.
+    pub fn named_end_of(&self, partition: PartitionIndex) -> Offset {
+        let index = usize::try_from(partition.get()).ok();
+        index.and_then(|index| self.named_ends.get(index)).copied().unwrap_or(Offset(0))
+    }
+
     /// The offset of the drill's first record in a partition.
     pub fn end_of(&self, partition: PartitionIndex) -> Offset {
         usize::try_from(partition.get()).ok().and_then(|index| self.ends.get(index)).copied().unwrap_or(Offset(0))

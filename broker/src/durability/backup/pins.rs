@@ -105,7 +105,7 @@ mod tests {
                 since_ms: 0,
                 has_begun: true,
                 stage: LinkStage::Copying,
-                drill: Some(Drill { first_epoch: LeaderEpoch(epoch), ends: Vec::new() }),
+                drill: Some(Drill { first_epoch: LeaderEpoch(epoch), ends: Vec::new(), named_ends: Vec::new() }),
             });
             head.image.apply(&TopicLinkRecord { topic_id, link }.into()).unwrap();
             head

@@ -12,6 +12,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use super::Halt;
 use super::cursor::Cursor;
 use super::decide::{CopyPosition, SourceLog};
+use super::progress::Starts;
 use crate::durability::tiering::{Kept, Tiering, WholeLog};
 
 /// A copy after a drill.
@@ -20,6 +21,8 @@ struct Facts {
     position: CopyPosition,
     /// The end of the copied records at the promotion.
     copied_end: Offset,
+    /// The end of the records that the rewind has named.
+    named_end: Offset,
     first_epoch: LeaderEpoch,
     source_start: Offset,
     /// Whether compaction, here or at the source, has removed records that a truncated copy would need.
@@ -51,6 +54,7 @@ impl Cursor {
         let facts = Facts {
             position,
             copied_end,
+            named_end: drill.named_end_of(partition.index()),
             first_epoch,
             source_start: source.start,
             is_compacted: partition.has_compacted_from(copied_end)
@@ -58,6 +62,9 @@ impl Cursor {
             is_half_cut: partition.gap().is_some_and(|gap| gap.start <= copied_end && gap.end == position.end),
         };
         let Some(kept) = kept(facts) else { return Ok(false) };
+        if let Some(halt) = unnamed_loss(facts, kept).filter(|halt| !self.copy.accepts(halt)) {
+            return Err(halt);
+        }
         let (Kept::Before(at) | Kept::Nothing(at)) = kept;
         let leader_epoch = self.copy.leader_epoch;
         match tiering.filter(|_| partition.is_tiered()) {
@@ -92,6 +99,21 @@ fn kept(facts: Facts) -> Option<Kept> {
     Some(if starts_over { Kept::Nothing(source_start) } else { Kept::Before(copied_end) })
 }
 
+/// The stop of a copy that clients have written to after the rewind had named its losses. A resync ends it. Pure.
+fn unnamed_loss(facts: Facts, kept: Kept) -> Option<Halt> {
+    let Facts { position, copied_end, .. } = facts;
+    let has_unnamed = !position.is_empty() && position.epoch >= facts.first_epoch && position.end > facts.named_end;
+    has_unnamed.then_some(Halt::Diverged {
+        at: copied_end.max(position.start),
+        end: position.end,
+        is_final: false,
+        stays_on_followers: false,
+        is_restored: false,
+        is_compacted: position.start < copied_end && matches!(kept, Kept::Nothing(_)),
+        starts: Some(Starts { copy: position.start, source: facts.source_start }),
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -101,6 +123,7 @@ mod tests {
         Facts {
             position: CopyPosition { start: Offset(start), end: Offset(end), epoch: LeaderEpoch(epoch) },
             copied_end: Offset(50),
+            named_end: Offset(60),
             first_epoch: LeaderEpoch(1_000),
             source_start: Offset(5),
             is_compacted: false,
@@ -120,6 +143,13 @@ mod tests {
         let compacted = Facts { is_compacted: true, ..facts(5, 60, 1_000) };
         assert_eq!([compacted, facts(55, 60, 1_000), facts(60, 60, -1)].map(kept), [Some(Kept::Nothing(Offset(5))); 3]);
         assert_eq!(kept(Facts { source_start: Offset(50), ..compacted }), Some(Kept::Before(Offset(50))));
+    }
+
+    #[test]
+    fn a_record_that_the_rewind_has_not_named_stops_the_cut() {
+        let stop = |facts| unnamed_loss(facts, Kept::Before(Offset(50)));
+        assert!(matches!(stop(facts(5, 61, 1_000)), Some(Halt::Diverged { at: Offset(50), end: Offset(61), .. })));
+        assert!([facts(5, 60, 1_000), facts(5, 90, 4), facts(70, 70, -1)].into_iter().all(|it| stop(it).is_none()));
     }
 
     #[test]

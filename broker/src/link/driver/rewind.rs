@@ -103,7 +103,9 @@ impl Driver {
 
         let linked = Linked { links: &self.links, name: &self.name, link: &link, source: &source, here: &here };
         SourceDeliveries::read(linked, &metadata).await.give_way(linked, &chosen, topics.is_empty()).await?;
-        let rewind = Rewind { topics: chosen.iter().map(|(_, id)| *id).collect(), now_ms: now_ms(), users };
+        let rewound = Vec::from_iter(chosen.iter().filter_map(|(_, id)| image.topic(*id)));
+        let named = rewound.iter().map(|topic| (topic.id, named_ends(topic, &ends, &losses)));
+        let rewind = Rewind { topics: named.collect(), now_ms: now_ms(), users };
         self.links.change(&self.name, LinkChange::Rewind(rewind)).await?;
         tracing::info!(link = %self.name.name, topics = chosen.len(), "a link follows its source again after a drill");
         steps::spread_metadata(&self.links, &self.name).await;
@@ -116,7 +118,6 @@ impl Driver {
             ));
         }
         self.hurry_to_read_all();
-        let rewound = Vec::from_iter(chosen.iter().filter_map(|(_, id)| image.topic(*id)));
         losses.staying.extend(self.wait_for_cuts(&rewound).await);
         Ok(losses)
     }
@@ -265,6 +266,15 @@ async fn records_after(here: &Client, ends: &Ends) -> Result<BTreeMap<String, (i
         records.extend(range.map(|(first, end)| (partition.to_string(), (first, end - 1))));
     }
     Ok(records)
+}
+
+/// The offset in each partition of `topic` from which `losses` name no record.
+fn named_ends(topic: &Topic, ends: &Ends, losses: &DrillLosses) -> Vec<Offset> {
+    let partitions = topic.partitions().map(|(index, _)| TopicPartition::new(topic.name.clone(), index));
+    Vec::from_iter(partitions.map(|partition| match losses.records.get(&partition.to_string()) {
+        Some((_, last)) => Offset(last + 1),
+        None => ends.get(&partition).copied().unwrap_or(Offset(0)),
+    }))
 }
 
 /// Fails if one of them still has members, which would go on beyond the dropped records.

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::ids::{LeaderEpoch, TopicId};
+use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
 use weir_protocol::ordered::Ordered;
 
 use super::{Changes, access, put, refused, topics, users};
@@ -22,8 +22,8 @@ const MAX_OWN_ENTRIES: usize = 10_000;
 /// The end of a drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rewind {
-    /// The promoted topics that follow the source again.
-    pub topics: Vec<TopicId>,
+    /// The promoted topics that follow the source again, each with its [`Drill::named_ends`].
+    pub topics: Vec<(TopicId, Vec<Offset>)>,
     /// The present time. Offsets that groups have committed before it give way to the source's.
     pub now_ms: i64,
     /// Set if the whole link follows again: the users that are deleted. The ACLs and quotas of [`DrillAccess`] go too.
@@ -89,7 +89,7 @@ pub(super) fn rewind(
     rewind: &Rewind,
 ) -> Result<Changes, ApiError> {
     let mut changes = Changes::default();
-    for &topic_id in &rewind.topics {
+    for &(topic_id, ref named_ends) in &rewind.topics {
         let origin = image.links().of_topic(topic_id).filter(|origin| origin.link_id == link.id);
         let Some((topic, origin)) = image.topic(topic_id).zip(origin) else { continue };
         let LinkStage::Promoted { ends } = &origin.stage else { continue };
@@ -102,7 +102,11 @@ pub(super) fn rewind(
             first_own_epoch: epoch,
             since_ms: rewind.now_ms,
             stage: LinkStage::Copying,
-            drill: Some(Drill { first_epoch: origin.first_own_epoch, ends: ends.clone() }),
+            drill: Some(Drill {
+                first_epoch: origin.first_own_epoch,
+                ends: ends.clone(),
+                named_ends: named_ends.clone(),
+            }),
             ..TopicLink::clone(origin)
         };
         changes.records.push(TopicLinkRecord { topic_id, link: Arc::new(after) }.into());
