@@ -71,7 +71,7 @@ fn reordered(weir: &Command, mut words: Vec<String>, wrong: &str) -> Option<Vec<
     } else if let Some(subject) = next {
         words.splice(at..=at + 1, [name(subject), name(subject.find_subcommand(wrong)?)]);
     } else if words[..at].iter().any(|word| weir.find_subcommand(word).is_some()) {
-        // The line is about something else than a topic: `queue delete jobs`.
+        // The line is about something else than a topic: `queue trim jobs`.
         return None;
     } else {
         let topic = weir.find_subcommand("topic")?;
@@ -136,7 +136,7 @@ mod tests {
         for typed in [
             "fly",
             "health orders",
-            "queue delete jobs",
+            "queue trim jobs",
             "topic list --colour",
             "topic list --topic orders --zookeeper z:2181",
         ] {

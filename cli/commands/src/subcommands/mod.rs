@@ -72,7 +72,7 @@ pub(crate) enum Command {
     /// Write records to a topic.
     Produce(Box<produce::Arguments>),
     /// Read records of topics: alone, in a consumer group, or from a queue.
-    Consume(consume::Arguments),
+    Consume(Box<consume::Arguments>),
     /// Create queues, show their backlog, and redrive dead letters.
     #[command(alias = "queues")]
     Queue(queue::Arguments),
@@ -147,7 +147,7 @@ pub(crate) fn carry_out(command: Command, new_console: NewConsole) -> Result<(),
         Command::Console(arguments) => run(console::run(arguments)),
         Command::Topic(arguments) => run(topic::run(arguments)),
         Command::Produce(arguments) => run_with_schemas(|| produce::run(*arguments)),
-        Command::Consume(arguments) => run(consume::run(arguments)),
+        Command::Consume(arguments) => run(consume::run(*arguments)),
         Command::Queue(arguments) => run(queue::run(arguments)),
         Command::Schema(arguments) => run_with_schemas(|| schema::run(arguments)),
         Command::Delivery(arguments) => run(delivery::run(arguments)),

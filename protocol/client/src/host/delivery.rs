@@ -140,15 +140,17 @@ pub struct Hold {
     pub offsets: BTreeMap<i32, i64>,
 }
 
+/// The names of the deliveries that are copies now, and remarks on what they lack and on the others.
+pub type Imported = (Vec<String>, Vec<Remark>);
+
 /// The deliveries of a node.
 pub trait DeliveryService: Send + Sync + 'static {
     /// Answers a request of `PrivateApi::Deliveries`. The service checks the caller's rights and notes its changes. `None`
     /// closes the connection.
     fn answer(&self, caller: Arc<dyn Caller>, version: i16, body: Bytes) -> BoxFuture<'static, Option<Bytes>>;
 
-    /// Stores the deliveries of a link's source as paused copies. Returns the names of those that are copies now, and remarks
-    /// on what they lack and on the others.
-    fn import(&self, import: DeliveryImport) -> BoxFuture<'static, Result<(Vec<String>, Vec<Remark>), Refused>>;
+    /// Stores the deliveries of a link's source as paused copies.
+    fn import(&self, import: DeliveryImport) -> BoxFuture<'static, Result<Imported, Refused>>;
 
     /// This node's share of each delivery, for metrics. Waits for nothing.
     fn figures(&self) -> Vec<DeliveryFigures>;

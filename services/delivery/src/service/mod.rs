@@ -59,9 +59,8 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use weir_bucket::BucketConfig;
-use weir_client::host::{Caller, DeliveryFigures, DeliveryHost, DeliveryService};
+use weir_client::host::{Caller, DeliveryFigures, DeliveryHost, DeliveryService, Imported};
 use weir_private::Refused;
-use weir_private::links::Remark;
 use weir_private::standby::DeliveryImport;
 use weir_private::troubles::Trouble;
 use weir_protocol::clock::now_ms;
@@ -166,7 +165,7 @@ impl DeliveryService for Deliveries {
         answer.map(move |answer| answer.unwrap_or_else(|_| refuse(failed("see its log")))).boxed()
     }
 
-    fn import(&self, import: DeliveryImport) -> BoxFuture<'static, Result<(Vec<String>, Vec<Remark>), Refused>> {
+    fn import(&self, import: DeliveryImport) -> BoxFuture<'static, Result<Imported, Refused>> {
         if import.offers.is_empty() && !self.host.has_state_topic() {
             return ready(Ok(Default::default())).boxed();
         }

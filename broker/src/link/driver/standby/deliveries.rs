@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weir_client::host::DELIVERIES_TOPIC;
+use weir_client::host::{DELIVERIES_TOPIC, Imported};
 use weir_client::{ClientError, Metadata};
 use weir_controller::image::{DELIVERY_VERSION_FEATURE, MetadataImage};
 use weir_private::links::Remark;
@@ -166,7 +166,7 @@ async fn import(
     linked: Linked<'_>,
     offers: Vec<DeliveryOffer>,
     all_names: Option<Vec<String>>,
-) -> Result<(Vec<String>, Vec<Remark>), Refused> {
+) -> Result<Imported, Refused> {
     let deliveries = linked.links.parts.deliveries.get().ok_or_else(|| refused("the broker is still starting"))?;
     deliveries.service.import(DeliveryImport { link: linked.name.name.to_string(), offers, all_names }).await
 }

@@ -33,7 +33,7 @@ pub(super) struct TopicOptions {
     #[arg(long, value_name = "DURATION", value_parser = quantity::duration)]
     retention: Option<Duration>,
     /// How long dead letters are kept; by default as the broker says.
-    #[arg(long, value_name = "DURATION", value_parser = quantity::duration, conflicts_with = "no_dead_letters")]
+    #[arg(long, value_name = "TIME", value_parser = quantity::duration, conflicts_with = "no_dead_letters")]
     dead_letter_retention: Option<Duration>,
 }
 

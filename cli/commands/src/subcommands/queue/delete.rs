@@ -15,6 +15,7 @@ use weir_admin::setting::{Setting, Source, settings};
 use weir_admin::text::shell::quoted;
 use weir_admin::topics::lookup::find;
 use weir_admin::topics::restore::Undo;
+use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{Admin, ConfigChange, ConfigResource, TopicSelector};
 use weir_delivery::api::{self, ApiError};
 use weir_protocol::acl::Operation;
@@ -174,7 +175,8 @@ async fn other_uses(admin: &Admin, name: &str) -> Result<BTreeMap<String, String
         Err(ApiError::Unanswered(Unanswered::Closed)) => {}
         Err(error) => return Err(deliveries::failed("find the deliveries that use the queue's topics", error)),
     }
-    for (group, topics) in readers::other_groups(admin).await? {
+    let groups = readers::other_groups(admin).await?.into_iter();
+    for (group, topics) in groups.filter(|(group, _)| !group.starts_with(DELIVERY_GROUP_PREFIX)) {
         uses.extend(topics.iter().map(|topic| (topic.to_string(), format!("group {group} reads it"))));
     }
     for (queue, topics) in readers::queues(admin).await?.into_iter().filter(|(queue, _)| queue != name) {

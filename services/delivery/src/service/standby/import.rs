@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weir_client::host::{CopyStage, DeliveryHost};
+use weir_client::host::{CopyStage, DeliveryHost, Imported};
 use weir_private::Refused;
 use weir_private::links::Remark;
 use weir_private::standby::{DeliveryImport, DeliveryOffer};
@@ -35,10 +35,7 @@ enum Outcome {
 }
 
 /// See [`weir_client::host::DeliveryService::import`].
-pub(in crate::service) async fn import(
-    node: Arc<Node>,
-    import: DeliveryImport,
-) -> Result<(Vec<String>, Vec<Remark>), Refused> {
+pub(in crate::service) async fn import(node: Arc<Node>, import: DeliveryImport) -> Result<Imported, Refused> {
     let link = &*import.link;
     node.host.create_state_topic().await.map_err(failed)?;
     node.state.catch_up().await?;
