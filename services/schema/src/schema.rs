@@ -1,11 +1,13 @@
 //! A parsed schema of any format.
 
 use crate::avro::AvroSchema;
-use crate::frame::FIRST_MESSAGE;
 use crate::json::JsonSchema;
 use crate::limits::{MAX_IMPORTED_BYTES, MAX_IMPORTS, MAX_SCHEMA_BYTES};
 use crate::protobuf::ProtobufSchema;
 use crate::terms::{BadPayload, Format, Import, Incompatibility, InvalidSchema, JsonStyle, Origin, Policy};
+
+/// The path of a schema's first message, and the only path of Avro and JSON Schema.
+pub const FIRST_MESSAGE: &[u32] = &[0];
 
 /// A schema with everything that it refers to.
 ///

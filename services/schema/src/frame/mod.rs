@@ -23,6 +23,7 @@ use std::fmt;
 use uuid::Uuid;
 
 use crate::limits::MAX_PAYLOAD_DEPTH;
+pub use crate::schema::FIRST_MESSAGE;
 use crate::schema::Schema;
 use crate::terms::{BadPayload, Format, JsonStyle};
 
@@ -30,8 +31,6 @@ use crate::terms::{BadPayload, Format, JsonStyle};
 pub const KEY_HEADER: &str = "__key_schema_id";
 /// The header with the tag of a record's value.
 pub const VALUE_HEADER: &str = "__value_schema_id";
-/// The path of a schema's first message, and the only path of Avro and JSON Schema.
-pub const FIRST_MESSAGE: &[u32] = &[0];
 
 /// The name of a schema in a registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
