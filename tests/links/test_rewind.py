@@ -89,11 +89,9 @@ def test_a_topic_stays_promoted_if_the_source_has_other_records_in_place_of_copi
     node.stop()
     shutil.rmtree(node.folder / "data")
     shutil.copytree(tmp_path / "snapshot", node.folder / "data")
-    # The second start gives the new records a later leader epoch than the lost ones had.
+    # A single node keeps its leader epoch, so only the batches show the difference.
     node.start()
     write(source, topic, 1)
-    node.stop()
-    node.start()
     write(source, topic, 5)
     done = link.json("rewind", "--yes")
     assert done["topics"] == [] and "has lost records" in done["staying"][0]["reason"]

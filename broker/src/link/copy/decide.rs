@@ -79,7 +79,7 @@ pub(super) fn has_lost_all(copy: CopyPosition, source: SourceLog) -> bool {
 
 /// Whether two logs have different batches at `offset`. Compaction changes equal batches in different ways, so only those
 /// that it has left whole count.
-pub(super) fn are_different(ours: &BatchHeader, theirs: &BatchHeader, offset: Offset) -> bool {
+pub(in crate::link) fn are_different(ours: &BatchHeader, theirs: &BatchHeader, offset: Offset) -> bool {
     let is_whole = |batch: &BatchHeader| {
         let has_offset = (batch.base_offset..batch.next_offset()).contains(&offset.get());
         has_offset && batch.records_count > batch.last_offset_delta && batch.delete_horizon().is_none()

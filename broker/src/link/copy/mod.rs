@@ -40,7 +40,7 @@ use crate::peers::other_metadata_than;
 use fetcher::{FetcherHandle, Route};
 use throttle::Throttle;
 
-pub(super) use decide::is_restored_between;
+pub(super) use decide::{are_different, is_restored_between};
 pub(super) use progress::{Copy, Halt, Standing};
 
 /// The longest time between two looks at the source's leaders.

@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ahash::AHashMap;
+use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
-use weir_client::{Admin, Client, ClientError, CommittedOffsets, Isolation, OffsetSpec};
+use weir_client::{Admin, Client, ClientError, CommittedOffsets, Isolation, Metadata, OffsetSpec};
 use weir_controller::decide::{DrillAccess, LinkChange, Rewind};
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage, TopicLink};
@@ -17,16 +18,19 @@ use weir_private::Refused;
 use weir_private::links::{DrillLosses, Remark};
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicPartition};
+use weir_protocol::records::BatchHeader;
 
 use super::describe::quoted;
 use super::late_writes::Sides;
 use super::standby::{Linked, SourceDeliveries};
 use super::view::View;
 use super::{Driver, groups, promote};
-use crate::link::copy::is_restored_between;
-use crate::link::source::ends_of_epochs;
+use crate::link::copy::{are_different, is_restored_between};
+use crate::link::source::{ends_of_epochs, read};
 use crate::link::{LinkName, refused, steps};
 
+/// The most partitions whose batches are compared at a time.
+const MAX_COMPARISONS: usize = 16;
 /// The time for a new look at the source.
 const LOOK_PATIENCE: Duration = Duration::from_secs(10);
 /// The time for which the answer waits until the leaders have dropped the records.
@@ -246,7 +250,32 @@ async fn replaced_at_source(
             replaced.insert(partition.topic.clone());
         }
     }
+    // A source that starts from a snapshot of its disk can use an epoch again.
+    for some in Vec::from_iter(ends).chunks(MAX_COMPARISONS) {
+        let differ =
+            join_all(some.iter().map(|&(partition, &end)| ends_differently(sides, &own, partition, end))).await;
+        replaced.extend(some.iter().zip(differ).filter(|(_, differs)| *differs).map(|(it, _)| it.0.topic.clone()));
+    }
     Ok(replaced)
+}
+
+/// Whether both sides have a batch before `copied_end`, and not the same one. `own` is this cluster's metadata.
+async fn ends_differently(sides: Sides<'_>, own: &Metadata, partition: &TopicPartition, copied_end: Offset) -> bool {
+    let last = Offset(copied_end.get() - 1);
+    let Some(ours) = batch_at(sides.here, own, partition, last).await else { return false };
+    batch_at(sides.source, sides.metadata, partition, last)
+        .await
+        .is_some_and(|theirs| are_different(&ours, &theirs, last))
+}
+
+async fn batch_at(
+    client: &Client,
+    metadata: &Metadata,
+    partition: &TopicPartition,
+    offset: Offset,
+) -> Option<BatchHeader> {
+    let answer = read(client, metadata, partition, offset, 1, Isolation::ReadUncommitted).await?;
+    BatchHeader::parse(&answer.records?).ok()
 }
 
 /// Whether a restore has left the source without any copied record. Its start alone looks like a trim, which a copy follows.
