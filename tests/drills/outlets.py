@@ -125,14 +125,17 @@ class Outlets:
             _compare(MIRROR, self.rows(MIRROR), Counter(it for it in current.items() if it[1] is not None))
             rows = self.rows(HISTORY)
             _compare(HISTORY, rows, young + (old & (rows - young)))
-            for partition in range(PARTITIONS):
-                copied = [(it.key().decode(), it.value()) for it in self.cluster.scan(COPY, partition)[0]]
-                assert copied == [(it.key, it.value) for it in self.copied if it.partition == partition]
-            return True
+            return self.verify_copy()
 
         eventually(attempt)
         for name, key in itertools.product(TABLES, self.erased):
             assert not (files := self.files_with(name, key)), f"{name} has the erased key {key} again, in {files}"
+
+    def verify_copy(self):
+        for partition in range(PARTITIONS):
+            copied = [(it.key().decode(), it.value()) for it in self.cluster.scan(COPY, partition)[0]]
+            assert copied == [(it.key, it.value) for it in self.copied if it.partition == partition]
+        return True
 
     def stopped(self):
         """Returns the names of the deliveries that have stopped, without the pattern that sums them up."""

@@ -73,6 +73,7 @@ def test_health_names_the_letters_that_a_restore_has_lost_and_the_topic_replaces
     backed_up = set(outlets.letters)
     outlets.write()
     lost = len(outlets.letters - backed_up)
+    eventually(outlets.verify_copy)
     backup = mark_time(outlets.cluster)
     for name in (PATTERN, HISTORY):
         outlets.cluster.weir("delivery", "resume", name)
