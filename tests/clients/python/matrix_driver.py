@@ -46,7 +46,9 @@ SAYS_NOTHING = re.compile(r"None|''|'(Topic|Group|Cluster|Transactional Id) auth
 LISTED = {"Metadata": ("topics", "name"), "DescribeTopicPartitions": ("topics", "name"), "ListGroups": ("groups", "groupId"),
           "ListTransactions": ("transactionStates", "transactionalId")}
 # Rights that count only for a tagged field which Weir's brokers send to each other, and which Apache Kafka does not know.
-BETWEEN_BROKERS = {"DescribeShareGroupOffsets": {("ClusterAction", "Cluster")}}
+BETWEEN_BROKERS = {
+    api: {("ClusterAction", "Cluster")} for api in ("DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DescribeUserScramCredentials")
+}
 
 
 def rows():
