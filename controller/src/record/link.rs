@@ -150,7 +150,7 @@ pub struct TopicLink {
 /// A promotion that was only a drill. Leaders drop the records that followed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Drill {
-    /// Those records have at least this leader epoch, and all copied ones a lower one.
+    /// The first leader epoch of the drill's records. All copied records have a lower one.
     pub first_epoch: LeaderEpoch,
     /// The end of the copied records in each partition at the promotion.
     pub ends: Vec<Offset>,

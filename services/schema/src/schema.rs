@@ -128,7 +128,7 @@ impl Schema {
         }
     }
 
-    /// What a user should know before registering it: its parts that validation skips, and the changes from the `old`
+    /// Warnings for a new schema: the parts that validation skips, and the changes from the `old`
     /// version that count as compatible although they alter values.
     pub fn warnings(&self, old: Option<&Self>) -> Vec<String> {
         match (&self.0, old.map(|old| &old.0)) {

@@ -24,7 +24,7 @@ use crate::partition::{Partition, PartitionError};
 const PATIENCE: Duration = Duration::from_secs(20);
 const POINTER_INTERVAL: Duration = Duration::from_millis(5);
 
-/// What is left of a copy.
+/// The records that a copy keeps when it is truncated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kept {
     /// The records before this offset. It may be somewhat fewer.

@@ -84,7 +84,7 @@ impl Cursor {
     }
 }
 
-/// What is left of the copy; `None` if it stays as it is. Pure.
+/// The records that the copy keeps; `None` if it needs no truncation. Pure.
 fn kept(facts: Facts) -> Option<Kept> {
     let Facts { position, copied_end, source_start, .. } = facts;
     if position.is_empty() {

@@ -42,7 +42,7 @@ pub struct DrillAccess {
 }
 
 impl DrillAccess {
-    /// Those of `link` in `image`. None if an earlier release has promoted it.
+    /// Finds them for `link`. The result is empty if an earlier release has promoted the link.
     pub fn of(image: &MetadataImage, link: &Link) -> Self {
         let Some(own) = &link.own_at_promotion else { return Self::default() };
         let mut access = Self::not_copied(image, link);

@@ -49,7 +49,7 @@ pub struct Difference {
     pub breaks_backward: Vec<String>,
     /// The reasons why the old schema cannot read new records.
     pub breaks_forward: Vec<String>,
-    /// What the verdicts do not say about the new schema, such as that a decimal's scale has changed.
+    /// Warnings that the compatibility check does not cover, such as a changed scale of a decimal.
     pub warnings: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! What only a source of Weir hands to a link: users with their passwords, queues with their progress, and deliveries.
+//! Copies users with their passwords, queues with their progress, and deliveries. The source must be Weir.
 //!
 //! | file | owns |
 //! |---|---|

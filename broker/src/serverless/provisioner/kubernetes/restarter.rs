@@ -141,7 +141,7 @@ fn member(set: &StatefulSet, ordinal: u16, pods: &[Pod]) -> Member {
     }
 }
 
-/// What the rollout waits for.
+/// The reason why the rollout is waiting.
 struct Progress(Mutex<Option<String>>);
 
 impl Monitored for Progress {

@@ -31,7 +31,7 @@ pub(super) struct SubjectOptions {
 }
 
 impl SubjectOptions {
-    /// Those of the key and of the value.
+    /// The subjects of the key and of the value.
     fn both(&self) -> [Option<&str>; 2] {
         [self.key_subject.as_deref(), self.value_subject.as_deref()]
     }

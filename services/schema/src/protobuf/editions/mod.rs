@@ -28,7 +28,7 @@ use super::literal;
 
 /// The name of the option that stands for `export` or `local`.
 const VISIBILITY: &str = "visibility";
-/// Those keywords, with their numbers in a descriptor.
+/// The visibility keywords, with their numbers in a descriptor.
 const VISIBILITIES: [(&str, i32); 2] = [("local", 1), ("export", 2)];
 
 /// A supported edition, with its number in a descriptor.
