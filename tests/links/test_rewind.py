@@ -227,6 +227,29 @@ def test_a_consumer_of_the_drill_goes_back_to_its_start(weir, here):
         assert got[-4:] == values
 
 
+@pytest.mark.parametrize("later", [[], ["promote"], ["promote", "rewind"]], ids=["at once", "after a failover", "after another drill"])
+def test_an_own_delivery_that_has_read_the_drill_is_named_and_skips_no_record_of_the_source(weir, new_cluster, later):
+    here, topic = new_cluster(), filled(weir)
+    link, target = Link(weir, here, topic).create(), here.topic()
+    link.has_copied(topic)
+    here.weir("delivery", "create", topic, "--to-topic", target)
+    link.promote()
+    values = read(weir, topic) + write(here, topic, 2)
+    eventually(lambda: read(here, target) == values)
+    values += write(weir, topic, 4)
+    named = link.json("rewind", "--yes")["staying"]
+    eventually(lambda: "--from beginning" in here.weir("delivery", "describe", topic, check=False).stdout)
+    link.has_copied(topic)
+    if "promote" in later:
+        link.promote()
+    if "rewind" in later:
+        link.command("rewind", "--yes")
+    here.weir("delivery", "alter", topic, "--from", "beginning")
+    eventually(lambda: values[-1] in read(here, target))
+    assert read(here, target) == values
+    assert [it["subject"] for it in named] == [f"delivery {topic}"]
+
+
 def test_schemas_and_deleted_topics_return_and_a_topic_with_more_partitions_is_named(new_cluster):
     source, standby = new_cluster(), new_cluster()
     deleted, grown = filled(source), filled(source)

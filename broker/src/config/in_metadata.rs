@@ -25,6 +25,7 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
         config.log.first_own_epoch = image.first_own_epoch(topic_id);
     }
     if let Some(origin) = image.topic_link(topic) {
+        config.dropped.clone_from(&origin.dropped);
         let is_sealed = origin.stage == LinkStage::Sealing;
         let is_repartition = is_repartition(topic) && config.log.retention_ms < 0;
         if !origin.is_promoted() {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use weir_controller::image::ResourceConfigs;
-use weir_controller::record::Drill;
+use weir_controller::record::{Drill, DroppedTail};
 use weir_protocol::compression::Codec;
 use weir_protocol::ids::LeaderEpoch;
 use weir_storage::config::{CleanupPolicy, CompressionType, LocalRetention, LogConfig, TimestampType};
@@ -32,6 +32,8 @@ pub struct TopicConfig {
     pub schema_rules: SchemaRules,
     /// Set while only a link appends to it.
     pub link: Option<CopiedBy>,
+    /// The records that the rewinds of a link have dropped.
+    pub dropped: Vec<DroppedTail>,
 }
 
 /// The link that copies a topic, which is not promoted yet.
@@ -61,7 +63,16 @@ impl TopicConfig {
     #[cfg(test)]
     pub(crate) fn of_log(log: LogConfig, min_insync_replicas: usize) -> Self {
         let (leader_throttled, follower_throttled, schema_rules) = Default::default();
-        Self { log, min_insync_replicas, leader_throttled, follower_throttled, copying: None, schema_rules, link: None }
+        Self {
+            log,
+            min_insync_replicas,
+            leader_throttled,
+            follower_throttled,
+            copying: None,
+            schema_rules,
+            link: None,
+            dropped: Vec::new(),
+        }
     }
 
     /// The settings of a topic with these overrides. Values were checked when they were set. One that still does not
@@ -160,6 +171,7 @@ impl Reader<'_> {
             log,
             copying,
             link: None,
+            dropped: Vec::new(),
             schema_rules: SchemaRules::read(|name| self.topic.contains_key(name).then(|| self.text(name).into_owned())),
             min_insync_replicas: self.min_insync_replicas(),
             leader_throttled: ThrottledReplicas::parse(&self.text("leader.replication.throttled.replicas")),

@@ -137,6 +137,20 @@ impl Partition {
         (drill.first_epoch..config.log.first_own_epoch).contains(&epoch).then(|| drill.end_of(self.index()))
     }
 
+    /// Corrects the end of the epoch `asked` for a consumer that has read an earlier drill. The log has `found` an epoch of
+    /// the source in its place, which goes on beyond the start of that drill.
+    pub(crate) fn end_of_dropped_epoch(
+        &self,
+        asked: LeaderEpoch,
+        found: (LeaderEpoch, Offset),
+    ) -> (LeaderEpoch, Offset) {
+        let (epoch, end) = found;
+        let config = self.topic.config.load();
+        let tail = config.dropped.iter().find(|tail| tail.epochs.contains(&asked));
+        let tail = tail.filter(|tail| epoch != LeaderEpoch::NONE && epoch < tail.epochs.start);
+        tail.map_or(found, |tail| (asked, end.min(tail.start_of(self.index()))))
+    }
+
     /// The offset at which a drill began, if its rewind has moved the pointer back and has not truncated the disk yet.
     pub(crate) fn unfinished_cut(&self) -> Option<Offset> {
         self.cut_behind(&self.gap()?)

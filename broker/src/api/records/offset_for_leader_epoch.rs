@@ -32,7 +32,8 @@ pub(in crate::api) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -
                 Placement::Local(partition) => {
                     let log = WholeLog::new(&partition, call.node.durability.tiering());
                     match log.end_of_epoch_now(believed, epoch, is_follower) {
-                        Ok(LookUp::Done(end)) => Ok(end),
+                        Ok(LookUp::Done(end)) if is_follower => Ok(end),
+                        Ok(LookUp::Done(end)) => Ok(partition.end_of_dropped_epoch(epoch, end)),
                         Ok(LookUp::NeedsBucket) => {
                             searches.push(Search { partition, believed, epoch, place: (response.topics.len(), at) });
                             Err(ErrorCode::OffsetNotAvailable)
@@ -73,7 +74,8 @@ struct Search {
 impl Search {
     async fn run(&self, call: &Call) -> Result<EpochEnd, ErrorCode> {
         let log = WholeLog::new(&self.partition, call.node.durability.tiering());
-        log.end_of_epoch(self.believed, self.epoch).await.map_err(|error| error.code)
+        let found = log.end_of_epoch(self.believed, self.epoch).await.map_err(|error| error.code)?;
+        Ok(self.partition.end_of_dropped_epoch(self.epoch, found))
     }
 }
 

@@ -99,12 +99,6 @@ impl Driver {
         let readers = readers(&here, &ends).await?;
         losses.groups = readers.names;
         let users = topics.is_empty().then(|| self.name_access(&image, &link, &mut losses));
-        match accepted {
-            None => return Ok(self.with_uncut(topics, losses).await),
-            Some(accepted) if accepted.is_same_loss(&losses) => {}
-            Some(_) => return Err(refused("clients have changed what would be dropped: stop them, and try again")),
-        }
-
         let linked = Linked {
             links: &self.links,
             name: &self.name,
@@ -113,7 +107,17 @@ impl Driver {
             here: &here,
             is_source_weir: view.is_source_weir,
         };
-        SourceDeliveries::read(linked, &metadata).await.give_way(linked, &chosen, topics.is_empty()).await?;
+        let deliveries = SourceDeliveries::read(linked, &metadata).await;
+        let written = ends.keys().filter(|partition| losses.records.contains_key(&partition.to_string()));
+        let written = Vec::from_iter(written.map(|partition| &*partition.topic));
+        losses.staying.extend(describe::limited(deliveries.of_drill(linked, &written).await.into_iter()));
+        match accepted {
+            None => return Ok(self.with_uncut(topics, losses).await),
+            Some(accepted) if accepted.is_same_loss(&losses) => {}
+            Some(_) => return Err(refused("clients have changed what would be dropped: stop them, and try again")),
+        }
+
+        deliveries.give_way(linked, &chosen, topics.is_empty()).await?;
         let rewound = Vec::from_iter(chosen.iter().filter_map(|(_, id)| image.topic(*id)));
         let named = rewound.iter().map(|topic| (topic.id, named_ends(topic, &ends, &losses)));
         let rewind = Rewind { topics: named.collect(), now_ms: now_ms(), users };

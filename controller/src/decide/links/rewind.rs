@@ -105,11 +105,13 @@ pub(super) fn rewind(
         let LinkStage::Promoted { ends } = &origin.stage else { continue };
         // The copied batches must have lower epochs than the cluster, and those of the drill are told from later ones.
         let highest = topic.partitions().map(|(_, it)| it.leader_epoch).fold(origin.first_own_epoch, Ord::max);
-        let epoch = highest.get().checked_add(1).map(LeaderEpoch);
+        // The epoch between both stays unused: a link asks for it to find the end of the copied records.
+        let epoch = highest.get().checked_add(2).map(LeaderEpoch);
         let epoch =
             epoch.ok_or_else(|| refused(format!("the leader epochs of {} are too high for a copy", topic.name)))?;
         let mut dropped = origin.dropped.clone();
-        dropped.push(DroppedTail { epochs: origin.first_own_epoch..epoch, starts: ends.clone() });
+        dropped
+            .push(DroppedTail { epochs: origin.first_own_epoch..LeaderEpoch(highest.get() + 1), starts: ends.clone() });
         dropped.drain(..dropped.len().saturating_sub(MAX_DROPPED_TAILS));
         let after = TopicLink {
             dropped,

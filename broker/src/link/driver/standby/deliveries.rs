@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use weir_client::Metadata;
 use weir_client::host::{DELIVERIES_TOPIC, Imported};
+use weir_client::{Client, Metadata};
 use weir_controller::image::{DELIVERY_VERSION_FEATURE, MetadataImage};
 use weir_private::links::Remark;
 use weir_private::standby::{DeliveriesRequest, DeliveryImport, DeliveryOffer, ExportedDelivery};
@@ -15,7 +15,7 @@ use weir_protocol::link::Extra;
 use super::{EARLIER_LINK, Linked, Outcome, has_all_of};
 use crate::link::driver::view::View;
 use crate::link::refused;
-use crate::link::source::{Source, explain};
+use crate::link::source::explain;
 
 const CREATE_LATER: &str = "`weir delivery create` after the promotion";
 
@@ -46,7 +46,7 @@ impl SourceDeliveries {
         if !linked.link.knows_standby_kinds {
             return Self { exported: None, outcome: left(EARLIER_LINK, &linked.opting_in()) };
         }
-        match export(linked.source).await {
+        match export(&linked.source.client).await {
             Ok(exported) => Self { exported: Some(exported), ..Self::default() },
             Err(outcome) => Self { exported: None, outcome },
         }
@@ -89,6 +89,32 @@ impl SourceDeliveries {
         if offers.is_empty() { Ok(()) } else { import(linked, offers, None).await.map(drop) }
     }
 
+    /// The remarks on the deliveries here that may have read a drill in `topics`. Their targets keep its records.
+    pub(in crate::link::driver) async fn of_drill(&self, linked: Linked<'_>, topics: &[&str]) -> Vec<Remark> {
+        if topics.is_empty() || !linked.links.image().has_deliveries() {
+            return Vec::new();
+        }
+        let Ok(here) = export(linked.here).await else {
+            let reason = "this cluster does not list them now, and those that have read the drill stop";
+            return vec![Remark::new("deliveries", reason, "see `weir delivery list` after the rewind")];
+        };
+        // A paused copy has no body.
+        let reads = |it: &&ExportedDelivery| {
+            it.body.is_some() && it.topic.as_ref().is_some_and(|(topic, _)| topics.contains(&topic.as_str()))
+        };
+        let remark = |ExportedDelivery { name, .. }: &ExportedDelivery| {
+            let next = if self.exported.iter().flatten().any(|theirs| theirs.name == *name) {
+                "remove them there".to_owned()
+            } else {
+                format!(
+                    "remove them there. If it has read any, it stops: `weir delivery describe {name}` tells how it continues"
+                )
+            };
+            Remark::new(format!("delivery {name}"), "its target keeps the drill's records that it has got", next)
+        };
+        here.iter().filter(reads).map(remark).collect()
+    }
+
     pub(super) async fn copy(self, linked: Linked<'_>, view: &View) -> Outcome {
         let Self { exported, mut outcome } = self;
         let Some(exported) = exported else { return outcome };
@@ -106,9 +132,9 @@ impl SourceDeliveries {
     }
 }
 
-async fn export(source: &Source) -> Result<Vec<ExportedDelivery>, Outcome> {
+async fn export(cluster: &Client) -> Result<Vec<ExportedDelivery>, Outcome> {
     let body = serde_json::to_vec(&DeliveriesRequest::Export).map_err(|error| unread(&error))?;
-    let asked = source.client.ask_private(DeliveriesRequest::API, DeliveriesRequest::VERSION, &body).await;
+    let asked = cluster.ask_private(DeliveriesRequest::API, DeliveriesRequest::VERSION, &body).await;
     let (_, answer) = asked.map_err(|error| unread(&error))?;
     let outcome = DeliveriesRequest::decode_response(&answer)
         .map_err(|_| left("the source does not report them: its answer cannot be read", CREATE_LATER))?;
