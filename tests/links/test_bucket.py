@@ -65,10 +65,15 @@ def wait_until_the_disk_is_empty(cluster, topic):
     eventually(lambda: tiers()["local_start_offset"] == wire.offset(cluster, topic))
 
 
+def wait_for_backup(cluster):
+    now_s = time.time()
+    eventually(lambda: metric(cluster.nodes[1], "backup_timestamp_seconds") > now_s + 1)
+
+
 def restore(cluster):
     """Waits for a backup of all that the cluster knows, and brings its nodes back from it on empty disks."""
-    nodes, now_s = cluster.nodes.values(), time.time()
-    eventually(lambda: metric(cluster.nodes[1], "backup_timestamp_seconds") > now_s + 1)
+    nodes = cluster.nodes.values()
+    wait_for_backup(cluster)
     for node in nodes:
         node.kill()
         shutil.rmtree(node.folder / "data")
@@ -207,6 +212,61 @@ def test_a_rewind_that_has_only_reached_the_bucket_is_no_loss_and_is_not_done(we
     assert "cannot be read" not in here.nodes[1].log() and "recovered from elsewhere" not in here.nodes[1].log()
 
 
+@pytest.fixture
+def half_rewound(new_cluster, with_bucket, tmp_path, monkeypatch):
+    """A link whose rewind has reached the bucket and not the disk when its source died, its topic, and the copied records."""
+    monkeypatch.setenv("WEIR_HOLD_POINTS", str(tmp_path))
+    source, here, held = new_cluster(), with_bucket(), tmp_path / "rewind-before-disk"
+    link, topic = tiered_copy(source, here)
+    copied = read(source, topic)
+    drill(link, topic)
+    write(source, topic, 7)
+    held.touch()
+    link.refusal("rewind", "--yes", "--timeout", "1s")
+    eventually(held.with_suffix(".reached").exists)
+    source.nodes[1].stop()
+    here.nodes[1].kill()
+    held.unlink()
+    here.nodes[1].start()
+    return link, topic, copied
+
+
+@pytest.mark.debug_build
+def test_a_forced_promotion_in_the_middle_of_a_rewind_keeps_the_copied_records_and_names_the_rest(half_rewound):
+    link, topic, copied = half_rewound
+    remarks = str(eventually(lambda: link.promote("--force"))["remarks"])
+    assert "offsets 100 to 104 are a drill's" in remarks and "skip-lost" in remarks
+    values = write(link.here, topic)
+    link.here.weir("topic", "skip-lost", topic, "--yes")
+    assert read(link.here, topic) == copied + values
+
+
+@pytest.mark.debug_build
+def test_a_backup_in_the_middle_of_a_rewind_restores_a_copy_that_gets_all_records_of_the_source(half_rewound):
+    link, topic, _ = half_rewound
+    restore(link.here)
+    link.source.nodes[1].start()
+    link.has_copied(topic)
+
+
+@pytest.mark.parametrize("drilled", [None, 0, 2])
+def test_a_restored_copy_fetches_the_offsets_again_that_its_topic_has_kept_out_of_the_bucket(weir, with_bucket, drilled):
+    here, is_drill = with_bucket(), drilled is not None
+    link, topic = tiered_copy(weir, here)
+    here.weir("config", "set", "topic", topic, "remote.log.copy.disable=true", "local.retention.ms=-2")
+    write(weir, topic, 2)
+    link.has_copied(topic)
+    if is_drill:
+        link.promote()
+        write(here, topic, drilled)
+        write(weir, topic, 2)
+    restore(here)
+    write(weir, topic, 2)
+    if is_drill:
+        eventually(lambda: link.command("rewind", "--yes"))
+    link.has_copied(topic)
+
+
 def lose_and_skip(cluster, topic, values):
     """Deletes every object with one of these values, and gives up what the search does not find elsewhere."""
     node = cluster.nodes[1]
@@ -226,6 +286,40 @@ def test_a_lost_object_is_not_replaced_by_the_records_that_a_resync_has_dropped(
     back = stopped_way_back(first, here, topic)
     back.resync()
     back.promote()
+    assert_no_dropped_record_returns(first, here, topic, real)
+
+
+@pytest.mark.upgrade
+def test_a_lost_object_is_not_replaced_by_the_records_that_a_resync_of_an_earlier_release_has_dropped(with_bucket, here):
+    first = with_bucket()
+    node, current, earlier = first.nodes[1], first.binary, os.environ["WEIR_EARLIER_BINARY"]
+
+    def start(binary, interval_ms):
+        first.binary, node.settings["bucket.upload.interval.ms"] = binary, interval_ms
+        node.start()
+        first.binary = current
+
+    node.stop()
+    for folder in (node.folder / "data", *node.settings["bucket.url"].iterdir()):
+        shutil.rmtree(folder)
+    start(earlier, 1000)
+    topic = filled(first)
+    real = diverge(first, here, topic)
+    # That release copies only compacted topics, and keeps three backups.
+    first.weir("config", "set", "topic", topic, "cleanup.policy=compact")
+    wait_for_backup(first)
+    node.kill()
+    start(earlier, 600_000)
+    first.weir("config", "unset", "topic", topic, "cleanup.policy")
+    back = stopped_way_back(first, here, topic)
+    back.resync()
+    back.promote()
+    node.kill()
+    start(current, 1000)
+    assert_no_dropped_record_returns(first, here, topic, real)
+
+
+def assert_no_dropped_record_returns(first, here, topic, real):
     first.weir("config", "set", "topic", topic, "remote.storage.enable=true", "local.retention.ms=1")
     wait_until_the_disk_is_empty(first, topic)
     lose_and_skip(first, topic, real)

@@ -123,7 +123,10 @@ async fn note_ends(backups: &Backups, of_offsets: bool, all_topics: bool) -> Res
         let is_withheld = kind == Kind::Tiered && !coverage.copies_tail(&topic.name);
         let mut noted = note_end(partition, kind)?;
         noted.end.trimmed_to = trims.get(&noted.end.key).copied();
-        if is_withheld {
+        if is_withheld && noted.partition.is_copy() {
+            // After a restore, its link fetches the rest again.
+            noted.end.offset = noted.start;
+        } else if is_withheld {
             noted.start = noted.end.offset;
         }
         Some(noted)
@@ -136,6 +139,8 @@ fn note_end(partition: Arc<Partition>, kind: Kind) -> Option<Noted> {
     let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch::NONE).ok()?;
     let (log, local_start, pointer) = (Arc::clone(&log), log.log_start_offset(), partition.pointer());
     let reader = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: false };
+    // The disk is about to follow a pointer that a rewind has moved back.
+    let rewound_end = partition.unfinished_cut().and(pointer).map(|pointer| pointer.end.offset);
     // A new leader may not know the high watermark for long. Where no record is saved, any offset above it will do.
     let offset = if kind == Kind::Unsaved { log.log_end_offset() } else { partition.readable_end(reader).ok()? };
     partition.check_leadership(leader_epoch).ok()?;
@@ -143,7 +148,8 @@ fn note_end(partition: Arc<Partition>, kind: Kind) -> Option<Noted> {
         return None;
     }
     let pointer = pointer.filter(|_| kind == Kind::Tiered);
-    let start = Draft::first_offset(pointer.as_ref(), local_start);
+    let offset = rewound_end.unwrap_or(offset);
+    let start = Draft::first_offset(pointer.as_ref(), local_start).min(offset);
     let stable = log.last_stable_offset().min(offset);
     Some(Noted {
         end: End { key: partition.key(), leader_epoch, offset, kind, trimmed_to: None },

@@ -126,7 +126,11 @@ impl Tiering {
     fn kept_entries(&self, entries: &[Entry], at: Offset) -> Result<Vec<Entry>, Miss> {
         let loader = &self.upkeep;
         let mut end = entries.last().map_or(at, |last| last.end.min(at));
-        if let Some(part) = loader.path(entries, end)?.pop().filter(|part| !part.is_hole() && !part.is_flagged()) {
+        let last = loader.path(entries, end)?.pop();
+        if let Some(hole) = last.filter(|part| part.is_hole()) {
+            // A restore has left it, and the source has its records.
+            end = hole.start;
+        } else if let Some(part) = last.filter(|part| !part.is_flagged()) {
             let aborted = loader.index(&part, Asker::TASK)?.aborted;
             end = aborted.iter().filter(|it| it.last_offset >= at).map(|it| it.first_offset).fold(end, Ord::min);
         }

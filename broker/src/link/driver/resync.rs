@@ -55,9 +55,9 @@ impl Driver {
         if !cuts.is_empty() {
             let here = self.links.own_client();
             refuse_open_transactions(&here, &cuts).await?;
-            // A controller of an earlier release cannot read the request.
+            // A controller of an earlier release cannot read the request. No repair relies on the notes of that time.
             if let Err(error) = self.links.change(&self.name, LinkChange::Resync(dropped)).await
-                && error.code != ErrorCode::UnknownServerError
+                && (error.code != ErrorCode::UnknownServerError || image.has_backup_history())
             {
                 return Err(error);
             }

@@ -90,6 +90,13 @@ impl Lineage {
             // A drill's parts may name aborted transactions, so only the search of single parts takes them.
             saved.pointer.take_if(|pointer| drill.is_some() || end < pointer.end.offset);
         }
+        // The resyncs of earlier releases have left no note. None has followed the last promotion.
+        let then = image.links().of_topic(saved.topic_id);
+        let is_after_promotion =
+            then.is_some_and(|it| it.is_promoted() && it.first_own_epoch == origin.first_own_epoch);
+        if !is_after_promotion && !image.has_backup_history() {
+            saved.copies.clear();
+        }
         saved
     }
 

@@ -308,6 +308,11 @@ impl<'a> Writer<'a> {
     /// Adds the offsets that a topic has kept out of the bucket.
     async fn add_hole(&mut self, log: &mut Rebuilt, offsets: Range<Offset>) -> Result<(), BucketError> {
         log.manifest.producers = Bytes::new();
+        // With an epoch of the source, a link would take these offsets for copied ones.
+        let origin = self.image.and_then(|image| image.links().of_topic(log.manifest.topic_id));
+        if let Some(origin) = origin.filter(|origin| origin.is_promoted()) {
+            log.epoch = log.epoch.max(origin.first_own_epoch);
+        }
         self.output.append(&mut log.manifest, Part::hole(offsets.start, offsets.end, log.epoch, self.name.cut_ms)).await
     }
 
