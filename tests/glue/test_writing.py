@@ -94,7 +94,22 @@ def test_the_topics_subject_in_another_context_hides_no_written_id(new_cluster):
 
     assert produce(cluster, after, {"n": 1}, *options).returncode == 0
     register(cluster, f":.eu:{after}-value", record("wrong"))
+    register(cluster, f":.us:{after}-value", record("wrong"))
     assert consumed(cluster, after) == [{"n": 1}]
+
+
+def test_an_import_names_the_id_that_it_hides_and_a_remedy_that_works(new_cluster):
+    old, cluster = new_cluster(), new_cluster()
+    topic = cluster.topic()
+    assert register(old, f"{topic}-value", record("wrong")) == register(cluster, "o", record("n"))
+    assert produce(cluster, topic, {"n": 1}, "--schema=latest", "--subject=o").returncode == 0
+    command = ["schema", "import", old.nodes[1].url, "--into", "old"]
+    assert f"register that schema in {topic}-value" in cluster.weir(*command, "--dry-run", check=False).stderr
+    register(cluster, f"{topic}-value", record("n"))
+    done = cluster.weir(*command, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert consumed(cluster, topic) == [{"n": 1}]
+    assert "existing records" in cluster.weir("config", "set", "topic", topic, "schema.validation.context=old", check=False).stderr
 
 
 def test_a_header_names_no_other_schema_for_a_value_that_weir_encodes(laptop):

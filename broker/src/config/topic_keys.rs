@@ -160,7 +160,7 @@ pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
     key(REGISTRY_FORMAT_KEY, Int(0, MAX_INT), "0", &[],
         "Set by Weir's schema registry on a _schemas that it has created: the version of the topic's format."),
     key("schema.validation.context", Kind::String, "default", &[],
-        "Context of the schema registry in which the schemas of records are looked up."),
+        "Context of the schema registry in which the schemas of records are looked up, also those of existing ones."),
     key("schema.validation.key", OneOf(MODES), "off", &[],
         "Validation of each record's key. id rejects a schema that is not in its subject. payload also rejects bytes that do not decode. count counts both cases and rejects nothing."),
     key("schema.validation.key.strategy", OneOf(STRATEGIES), "TopicNameStrategy", &[],

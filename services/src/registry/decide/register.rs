@@ -104,7 +104,7 @@ pub(crate) fn admit(
         return Err(errors::not_permitted(format!("The GUID {} names another schema", content.guid)));
     }
     let context = names::context_of(&survey.subject);
-    let id = admission.id.or_else(|| state.id_of(context, &content)).or_else(|| next_id(state, &subject));
+    let id = admission.id.or_else(|| choose_id(state, &subject, &content));
     let id = id.ok_or_else(|| errors::not_permitted("The context has the highest possible id: use another context"))?;
     let summary = format!("registered version {version} of subject {subject} with id {id}");
     let entry = Entry { subject, version, id, timestamp_ms: 0, is_deleted: false, content };
@@ -119,12 +119,14 @@ pub(crate) fn admit(
     Ok(change.with(Fact::Schema(entry)).without_versions(state, survey.versions.iter().filter(is_replaced)))
 }
 
-/// The id for a new schema of `subject`. Readers of a topic without a context try its subject in every context before the
-/// other subjects of the default one. So a topic's subject skips their ids, which its records may have already.
-fn next_id(state: &State, subject: &str) -> Option<i32> {
+/// The id that the context has for this schema, or else its next one. Readers of a topic without a context try its subject in
+/// every context before the other subjects of the default one. So a topic's subject skips their ids, which its records may have
+/// already.
+fn choose_id(state: &State, subject: &str, content: &Content) -> Option<i32> {
     let (context, name) = names::split(subject);
-    let is_of_topic = name.ends_with("-key") || name.ends_with("-value");
+    let may_hide = context != DEFAULT_CONTEXT && (name.ends_with("-key") || name.ends_with("-value"));
     let would_hide =
         |id| !state.holders(DEFAULT_CONTEXT, id).is_empty() && state.holder_in(name, SchemaId::Number(id)).is_none();
-    (state.highest_id(context).checked_add(1)?..=i32::MAX).find(|&id| !(is_of_topic && would_hide(id)))
+    let unused = state.highest_id(context).checked_add(1).into_iter().flat_map(|next| next..=i32::MAX);
+    state.id_of(context, content).into_iter().chain(unused).find(|&id| !(may_hide && would_hide(id)))
 }

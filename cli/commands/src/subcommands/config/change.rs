@@ -94,7 +94,7 @@ pub(super) async fn run(
         // Apache Kafka keeps unknown settings of brokers, because a plugin may read them.
         output::remark(&format!("the cluster accepted a setting that it does not know\n  {meant}"));
     }
-    if let Some(warning) = changes.without_effect(resource) {
+    if let Some(warning) = changes.without_effect(resource).or_else(|| changes.of_schema_context()) {
         output::remark(&warning);
     }
     let changed = changes.values.iter().map(|(name, value)| {
@@ -159,6 +159,14 @@ impl Changes {
         Some(format!(
             "{name} has no effect on one broker\n  set it with `weir config set brokers`, and remove this one with \
              `weir config unset broker {id} {name}`"
+        ))
+    }
+
+    /// The warning for a setting that also applies to the records which a topic has already.
+    fn of_schema_context(&self) -> Option<String> {
+        let (name, _) = self.values.iter().find(|(name, _)| name.contains("schema.validation.context"))?;
+        Some(format!(
+            "warning: {name} applies to the topic's existing records too, and their ids can mean other schemas in another context"
         ))
     }
 

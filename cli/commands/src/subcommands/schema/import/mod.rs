@@ -28,9 +28,12 @@ use crate::connection::{RegistryAccess, RegistryUrl};
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, or_dash, remark, words};
-use crate::registry::{Registry, RegistryError, Stored};
+use crate::registry::{Registry, RegistryError, Stored, context_of};
 use plan::Plan;
 use survey::Survey;
+
+/// The most ids that get a warning each.
+const MAX_NAMED_IDS: usize = 10;
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![
@@ -146,6 +149,7 @@ pub(super) async fn run(target: &Registry, arguments: &Arguments, format: Format
     }
     warn_about_keys(&wanted);
     warn_about_patterns(&placed, &plan);
+    warn_about_hidden_ids(&plan, &before);
     let writes = !arguments.dry_run && plan.conflicts.is_empty();
     if writes {
         write::run(target, &plan).await?;
@@ -194,6 +198,28 @@ fn warn_about_patterns(source: &Survey, plan: &Plan<'_>) {
         }
     }
     first_places.iter().for_each(|(warning, place)| remark(&format!("warning: in {place}, {warning}")));
+}
+
+/// Readers of a topic without a context prefer its subject in any context to the other subjects of the default one.
+fn warn_about_hidden_ids(plan: &Plan<'_>, target: &Survey) {
+    let in_default = target.catalog.versions.iter().filter(|(place, _)| context_of(&place.subject).is_empty());
+    let in_default = BTreeMap::from_iter(in_default.filter_map(|(place, it)| Some((it.id?, (place, &it.definition)))));
+    let mut hidden = plan.copies.iter().filter_map(|(place, stored)| {
+        let name = &place.subject[context_of(&place.subject).len()..];
+        let topic = name.strip_suffix("-value").or_else(|| name.strip_suffix("-key"))?;
+        let (id, &(other, definition)) = in_default.get_key_value(&stored.id?)?;
+        let is_found_first = name == place.subject || target.versions(name).any(|(_, it)| it.id == stored.id);
+        (!is_found_first && *definition != stored.definition).then(|| {
+            format!(
+                "warning: in topic {topic}, id {id} will mean {place} and no longer {other}. If the topic has records of \
+                 the latter, register that schema in {name} too"
+            )
+        })
+    });
+    hidden.by_ref().take(MAX_NAMED_IDS).for_each(|warning| remark(&warning));
+    if let more @ 1.. = hidden.count() {
+        remark(&format!("warning: the same holds for {more} more of the imported versions"));
+    }
 }
 
 /// Checks the plan that remains after an import.
