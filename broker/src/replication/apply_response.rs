@@ -83,6 +83,7 @@ impl Fetcher {
             Ok(Done::Nothing) => {}
             Ok(Done::Appended { bytes, flush_to }) => {
                 self.shared.metrics.fetched_bytes.fetch_add(bytes, Ordering::Relaxed);
+                followed.knows_lag = true;
                 followed.has_caught_up = answer.high_watermark <= log_end_of(&followed.partition);
                 if followed.has_caught_up {
                     followed.partition.on_caught_up(log.log_end_offset());

@@ -37,6 +37,8 @@ pub(super) struct Followed {
     pub(super) sent_position: Option<NextFetch>,
     /// Whether the replica has everything that was committed when the leader last answered.
     pub(super) has_caught_up: bool,
+    /// Whether the leader has told its high watermark yet.
+    pub(super) knows_lag: bool,
     /// Whether the fetcher has already asked to move the partition to another lane.
     pub(super) is_leaving: bool,
     is_due: bool,
@@ -152,7 +154,12 @@ impl FollowedPartitions {
             }
             followed.is_due = false;
             let held_back_until = followed.held_back_until(now_ms);
-            let next = if held_back_until.is_some() { None } else { followed.next_fetch(now_ms) };
+            let next = match held_back_until {
+                None => followed.next_fetch(now_ms),
+                Some(_) if followed.knows_lag => None,
+                // A replica that lacks nothing must not wait for the bytes of others.
+                Some(_) => followed.next_fetch(now_ms).map(|next| NextFetch { takes_records: false, ..next }),
+            };
             if next.is_some() && followed.keeps_log_start() {
                 self.waiting.insert((now_ms + LOG_START_RECHECK_MS, key));
             }
@@ -187,7 +194,16 @@ impl FollowedPartitions {
 
 impl Followed {
     fn new(partition: Arc<Partition>, state: FollowerState, has_caught_up: bool) -> Self {
-        Self { partition, state, sent_position: None, has_caught_up, is_leaving: false, is_due: false, flushing: None }
+        Self {
+            partition,
+            state,
+            sent_position: None,
+            has_caught_up,
+            knows_lag: false,
+            is_leaving: false,
+            is_due: false,
+            flushing: None,
+        }
     }
 
     /// The time to check again, if the rate of throttled replicas is used up. A replica that has caught up is not held
