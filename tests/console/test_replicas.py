@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import PATIENCE_S, eventually, unique
@@ -93,8 +94,11 @@ def test_an_interrupted_change_is_finished_by_the_next_which_leaves_no_throttle(
 
 def test_a_throttle_outlasts_another_topics_moves_and_the_form_replaces_it(cluster):
     slow, quick, visitor = large_topic(cluster), new_topic(cluster, 1), cluster.visitor()
+    cluster.weir("partition", "move", f"{quick}-0={partitions(cluster, slow)[0].leader}", "--throttle=50MiB")
     assert visitor.act(f"topics/{slow}/replicas", replicas=4, throttle="1KiB").status == 200
     cluster.settle()
+    # The first fetch of each new replica uses up its broker's rate for a quarter of an hour.
+    eventually(lambda: sum(it.stat().st_size > 0 for it in cluster.folder.glob(f"nodes/*/data/{slow}-0/*.log")) > 1)
     cluster.weir("partition", "move", f"{quick}-0=1,2,3,4", "--throttle=1KiB")
     cluster.settle()
     assert throttled(cluster, slow, quick) == {slow, "1", "2", "3", "4"}
@@ -111,5 +115,18 @@ def test_a_lower_factor_drops_the_replica_that_is_down(cluster):
         alter(cluster, topic, 3)
         assert [sorted(it.replicas) for it in partitions(cluster, topic)] == [[1, 2, 3]] * 4
         assert "only 3 brokers" in rejection(cluster, topic, 4) and "has no leader" in rejection(cluster, alone, 2)
+    finally:
+        cluster.nodes[4].start()
+
+
+@pytest.mark.parametrize("end", ["stop", "kill"])
+def test_commands_do_without_a_broker_that_has_just_ended(cluster, end):
+    topic, moved = new_topic(cluster, 1), new_topic(cluster, 1)
+    cluster.weir("partition", "move", f"{topic}-0=1", f"{moved}-0=1", "--throttle=50MiB")
+    lines = ["cluster dirs", f"topic alter {topic} -r 3", f"partition move {moved}-0=2 --throttle=50MiB"]
+    getattr(cluster.nodes[4], end)()
+    try:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda line: cluster.weir(*line.split()), lines))
     finally:
         cluster.nodes[4].start()

@@ -2,9 +2,9 @@
 
 use weir_client::{Admin, ItemResults};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ids::TopicPartition;
 
-use super::origin;
+use super::{in_service, origin};
 use crate::failure::Failed;
 
 /// Leaves the replicas of these partitions where they were. `remark` hears of each broker that cannot be asked.
@@ -22,8 +22,7 @@ pub async fn cancel(
 /// Takes back the moves between directories of the partitions in `outcome`, which holds what came of cancelling their
 /// moves between brokers. It is no longer an error that a partition had only the former kind.
 async fn take_back(admin: &Admin, outcome: &mut ItemResults<TopicPartition, ()>, remark: impl Fn(&str)) {
-    let brokers: Vec<BrokerId> = admin.client().metadata().brokers.keys().copied().collect();
-    for broker in brokers {
+    for broker in in_service(admin).await {
         let dirs = admin.describe_log_dirs(broker).await.unwrap_or_else(|error| {
             remark(&format!("cannot list the moves between the directories of broker {}: {error}", broker.get()));
             Vec::new()

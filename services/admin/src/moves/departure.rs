@@ -1,22 +1,32 @@
-//! Tells whether a request has failed because its broker has left the cluster.
+//! Tells which brokers are in service, and whether a request has failed because its broker has left the cluster.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use weir_client::{Admin, ClientError};
 use weir_protocol::ids::BrokerId;
 
-/// Whether one of these brokers is no longer in service after `error`; `false` if the cluster does not tell. A broker that has
-/// just stopped may be listed for a moment, so this looks several times if a connection has failed.
-pub async fn any_has_left(admin: &Admin, error: &ClientError, brokers: impl IntoIterator<Item = &BrokerId>) -> bool {
-    const LOOKS: u32 = 10;
-    const PAUSE: Duration = Duration::from_millis(200);
-    let brokers: Vec<_> = brokers.into_iter().collect();
-    for _ in 0..LOOKS {
-        let Ok(now) = admin.client().refresh(Some(&[]), false).await else { break };
-        if brokers.iter().any(|id| !now.brokers.contains_key(*id)) {
+/// The longest wait for the cluster to notice that a broker has stopped: more than Kafka's default session.
+const PATIENCE: Duration = Duration::from_secs(12);
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The brokers in the client's metadata, without those that are out of service. Metadata list a broker for a moment after
+/// its stop. Older clusters do not tell which are out of service.
+pub async fn in_service(admin: &Admin) -> Vec<BrokerId> {
+    let registered = admin.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
+    let is_up = |id: &BrokerId| !registered.iter().any(|it| it.is_fenced && it.broker_id.0 == id.get());
+    admin.client().metadata().brokers.keys().copied().filter(is_up).collect()
+}
+
+/// Whether one of these brokers is no longer in service after `error`; `false` if the cluster does not tell. This looks
+/// several times if a connection has failed.
+pub(super) async fn any_has_left(admin: &Admin, error: &ClientError, brokers: &[BrokerId]) -> bool {
+    let began = Instant::now();
+    while admin.client().refresh(Some(&[]), false).await.is_ok() {
+        let serving = in_service(admin).await;
+        if brokers.iter().any(|id| !serving.contains(id)) {
             return true;
         }
-        if !error.is_of_connection() {
+        if !error.is_of_connection() || began.elapsed() > PATIENCE {
             break;
         }
         tokio::time::sleep(PAUSE).await;

@@ -19,5 +19,5 @@ pub mod throttle;
 
 pub use assignment::assignment;
 pub use cancel::cancel;
-pub use departure::any_has_left;
+pub use departure::in_service;
 pub use directories::{DirectoryMove, directory_moves, origin};

@@ -8,7 +8,7 @@ use weir_controller::balance::{BrokerCapacity, ClusterLoad, PartitionLoad, Parti
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
-use super::any_has_left;
+use super::departure::{any_has_left, in_service};
 use crate::failure::Failed;
 
 /// The config that lists the directories of a broker that take no new replicas (KIP-1066).
@@ -20,15 +20,23 @@ const MAX_REPETITIONS: usize = 5;
 
 /// The load of the cluster. The write rate of a partition is what it grows by during `sample`; 0 if that is zero.
 pub async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoad, Failed> {
+    among_serving(admin, |ids| survey_once(admin, ids, sample)).await
+}
+
+/// Calls `ask` with the brokers in service, and again if one of them leaves meanwhile.
+async fn among_serving<T, F: Future<Output = Result<T, Failed>>>(
+    admin: &Admin,
+    ask: impl Fn(Vec<BrokerId>) -> F,
+) -> Result<T, Failed> {
     let mut repetitions = 0;
     loop {
-        // The next three requests go to the broker that answers this one, because another broker may lag behind it.
-        let found = admin.client().refresh(Some(&[]), false).await;
-        let found = found.map_err(|error| Failed::new("get the brokers", error))?;
-        match survey_once(admin, sample).await {
+        // The next requests go to the broker that answers this one, because another broker may lag behind it.
+        admin.client().refresh(Some(&[]), false).await.map_err(|error| Failed::new("get the brokers", error))?;
+        let serving = in_service(admin).await;
+        match ask(serving.clone()).await {
             // Serverless mode stops a broker as soon as it is empty.
             Err(Failed { source, .. })
-                if repetitions < MAX_REPETITIONS && any_has_left(admin, &source, found.brokers.keys()).await =>
+                if repetitions < MAX_REPETITIONS && any_has_left(admin, &source, &serving).await =>
             {
                 repetitions += 1
             }
@@ -37,14 +45,13 @@ pub async fn survey(admin: &Admin, sample: Duration) -> Result<ClusterLoad, Fail
     }
 }
 
-async fn survey_once(admin: &Admin, sample: Duration) -> Result<ClusterLoad, Failed> {
+async fn survey_once(admin: &Admin, ids: Vec<BrokerId>, sample: Duration) -> Result<ClusterLoad, Failed> {
     // Asked before the topics and after them: a partition that moved at either time may be listed with its old and its
     // new replicas together, which no plan may take for the final ones.
     let mut removing = removing(admin).await?;
     let topics = admin.list_topics().await.map_err(|error| Failed::new("list the topics", error))?;
     removing.extend(self::removing(admin).await?);
     let metadata = admin.client().metadata();
-    let ids: Vec<BrokerId> = metadata.brokers.keys().copied().collect();
     let dirs = log_dirs(admin, &ids).await?;
     let sizes = sizes(&dirs);
     let later = if sample.is_zero() {
@@ -54,7 +61,8 @@ async fn survey_once(admin: &Admin, sample: Duration) -> Result<ClusterLoad, Fai
         self::sizes(&log_dirs(admin, &ids).await?)
     };
     let mut load = ClusterLoad::default();
-    for (id, broker) in &metadata.brokers {
+    for id in &ids {
+        let Some(broker) = metadata.brokers.get(id) else { continue };
         let cordoned = cordoned_dirs(admin, *id).await?;
         let usable = dirs.get(id).into_iter().flatten().filter(|dir| dir.is_online && !is_cordoned(dir, &cordoned));
         let free_bytes = usable.map(|dir| dir.space.map(|(_, free)| free));
@@ -90,10 +98,14 @@ pub async fn log_dirs(admin: &Admin, brokers: &[BrokerId]) -> Result<BTreeMap<Br
     Ok(found)
 }
 
+/// The directories of each broker in service.
+pub async fn all_log_dirs(admin: &Admin) -> Result<BTreeMap<BrokerId, Vec<LogDir>>, Failed> {
+    among_serving(admin, |ids| async move { log_dirs(admin, &ids).await }).await
+}
+
 /// The size of each partition.
 pub async fn partition_sizes(admin: &Admin) -> Result<PartitionSizes, Failed> {
-    let brokers: Vec<BrokerId> = admin.client().metadata().brokers.keys().copied().collect();
-    Ok(sizes(&log_dirs(admin, &brokers).await?))
+    Ok(sizes(&all_log_dirs(admin).await?))
 }
 
 fn sizes(dirs: &BTreeMap<BrokerId, Vec<LogDir>>) -> PartitionSizes {

@@ -2,10 +2,10 @@
 
 use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottleChange, ThrottledResource};
-use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use super::any_has_left;
+use super::departure::{any_has_left, in_service};
 use crate::failure::Failed;
 use crate::text::quantity;
 
@@ -28,11 +28,7 @@ pub async fn find_set(admin: &Admin) -> Result<Throttle, Failed> {
     let set = admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await.map_err(failed)?;
     let throttled = set.into_iter().filter(|(_, configs)| !configs.is_empty());
     let mut resources: Vec<_> = throttled.map(|(topic, _)| ThrottledResource::Topic(topic.into())).collect();
-    // Metadata list a broker for a moment after its stop. Older clusters do not tell which are out of service.
-    let registered = admin.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
-    let is_up = |id: &BrokerId| !registered.iter().any(|it| it.is_fenced && it.broker_id.0 == id.get());
-    let brokers: Vec<_> =
-        admin.client().metadata().brokers.keys().copied().filter(is_up).map(ConfigResource::Broker).collect();
+    let brokers = Vec::from_iter(in_service(admin).await.into_iter().map(ConfigResource::Broker));
     for (resource, configs) in admin.describe_configs(&brokers).await.map_err(failed)? {
         let is_rate = |config: &DescribeConfigsResourceResult| {
             config.config_source == BROKER_CONFIG_SOURCE && RATE_CONFIGS.contains(&&*config.name)
@@ -110,7 +106,7 @@ async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<()
     let done = admin.alter_configs(&resource, &changes, false).await;
     if let Err(error) = &done
         && let ThrottledResource::Broker(id) = &change.resource
-        && any_has_left(admin, error, [id]).await
+        && any_has_left(admin, error, &[*id]).await
     {
         return Ok(());
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
-use weir_admin::moves::survey::log_dirs;
+use weir_admin::moves::survey::{all_log_dirs, log_dirs};
 use weir_client::{Admin, LogDir, ReplicaLog};
 use weir_controller::balance::Resource;
 use weir_protocol::ids::BrokerId;
@@ -51,12 +51,9 @@ struct Replica {
 }
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let brokers: Vec<BrokerId> = if arguments.brokers.is_empty() {
-        admin.client().metadata().brokers.keys().copied().collect()
-    } else {
-        arguments.brokers.iter().copied().map(BrokerId).collect()
-    };
-    let found = directories(log_dirs(admin, &brokers).await?, arguments.topic.as_deref());
+    let brokers = Vec::from_iter(arguments.brokers.iter().copied().map(BrokerId));
+    let dirs = if brokers.is_empty() { all_log_dirs(admin).await? } else { log_dirs(admin, &brokers).await? };
+    let found = directories(dirs, arguments.topic.as_deref());
     if let Some(topic) = &arguments.topic
         && found.iter().all(|dir| dir.replicas.is_empty())
     {

@@ -3,7 +3,7 @@
 
 use serde::Serialize;
 use weir_admin::moves::survey::log_dirs;
-use weir_admin::moves::{DirectoryMove, directory_moves, throttle};
+use weir_admin::moves::{DirectoryMove, directory_moves, in_service, throttle};
 use weir_client::{Admin, LogDir, Reassignment};
 use weir_controller::balance::Resource;
 use weir_protocol::ids::BrokerId;
@@ -23,9 +23,8 @@ struct MoveRow {
 
 pub(super) async fn show(admin: &Admin, format: Format) -> Result<(), CommandError> {
     let moves = admin.list_reassignments().await.map_err(|error| CommandError::client("list the moves", error))?;
-    let brokers: Vec<BrokerId> = admin.client().metadata().brokers.keys().copied().collect();
     let mut rows: Vec<MoveRow> = moves.iter().map(MoveRow::between_brokers).collect();
-    for broker in brokers {
+    for broker in in_service(admin).await {
         match log_dirs(admin, &[broker]).await {
             Ok(dirs) => rows.extend(dirs.iter().flat_map(|(broker, dirs)| between_directories(*broker, dirs))),
             // The moves on other brokers are still shown.
