@@ -153,6 +153,8 @@ def test_task_09_a_broker_has_died_what_now(tab, cluster):
         visit(tab)
         for words in (f"1 broker out of service: {dead}", "start it again", f"weir cluster unregister {dead}"):
             expect(tab.locator("#health")).to_contain_text(words)
+        expect(tab.locator("#health .finding")).to_have_count(1)
+        expect(tab.locator("#health")).to_contain_text("well on the brokers and disks that work")
         follow(tab, "Topics", topic)
         expect(tab.locator("main")).to_contain_text("reads and writes continue")
         cluster.produce(topic, [{"value": "meanwhile", "partition": it} for it in range(3)])

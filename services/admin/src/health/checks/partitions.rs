@@ -8,7 +8,7 @@ use weir_protocol::ordered::Ordered;
 
 use super::brokers::start_again;
 use crate::finding::{Finding, Outcome, Severity, counted, named};
-use crate::health::survey::Survey;
+use crate::health::survey::{Contact, Survey};
 use crate::moves::assignment;
 
 /// Every partition has a leader in service.
@@ -113,10 +113,11 @@ pub fn replicas_in_sync(survey: &Survey) -> Outcome {
     if let Some(outdated) = outdated(survey) {
         return outdated;
     }
-    // Other checks tell of brokers that are away and of failed disks.
+    // Other checks tell of brokers that are out of service or unreachable, and of failed disks.
     let failed = survey.log_dirs().filter(|(_, dir)| !dir.is_online).map(|(broker, _)| broker).into_set();
     let is_behind = |partition: &TopicPartition, it: &PartitionMetadata, broker: BrokerId| {
-        let is_explained = !survey.is_in_service(broker) || failed.contains(&broker);
+        let is_unreachable = matches!(survey.contacts.get(&broker), Some(Contact::Unreachable(_)));
+        let is_explained = !survey.is_in_service(broker) || is_unreachable || failed.contains(&broker);
         !it.isr.contains(&broker) && !is_explained && !survey.adding(partition).contains(&broker)
     };
     let has_one = |(partition, it): &(TopicPartition, &PartitionMetadata)| {

@@ -13,6 +13,7 @@ pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Markup {
         outcomes.iter().filter_map(|(_, it)| if let Outcome::Found(finding) = it { Some(finding) } else { None });
     let (problems, notes): (Vec<_>, Vec<_>) = found.partition(|it| it.severity == Severity::Problem);
     let unanswered = outcomes.iter().filter(|(_, it)| matches!(it, Outcome::Unanswered(_))).count();
+    let has_problem = !problems.is_empty();
     let stuck = survey.stuck_groups();
     let (tone, verdict) = match problems.len() {
         0 if stuck > 0 => (Tone::Warning, figures::counted(stuck, "stuck consumer group")),
@@ -20,6 +21,11 @@ pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Markup {
         0 if unanswered > 0 => (Tone::Plain, "No problem was found".to_owned()),
         0 => (Tone::Good, "All is well".to_owned()),
         count => (Tone::Bad, figures::counted(count, "problem")),
+    };
+    let line = |name: &str, outcome: &Outcome| {
+        // The replicas of a dead broker are out of sync, and that broker's finding tells of them.
+        let is_partial = name == "replicas-in-sync" && *outcome == Outcome::Well && has_problem;
+        html! { (in_short(outcome)) @if is_partial { " on the brokers and disks that work" } }
     };
     html! {
         div #health .stack {
@@ -36,7 +42,7 @@ pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Markup {
                         }
                     }
                     div.stack {
-                        dl.facts { @for (name, outcome) in &outcomes { (parts::fact(name, in_short(outcome))) } }
+                        dl.facts { @for (name, outcome) in &outcomes { (parts::fact(name, line(name, outcome))) } }
                         (parts::command("weir health --verbose"))
                     }
                 }

@@ -110,4 +110,7 @@ fn a_replica_that_lags_is_told_unless_something_explains_it() {
     survey.moves = Ok([].into());
     survey.contacts.insert(BrokerId(3), Contact::Reached(Ok(vec![directory("/data", None)])));
     assert_eq!(replicas_in_sync(&survey), Outcome::Well, "its disk has failed");
+
+    survey.contacts.insert(BrokerId(3), Contact::Unreachable("connection refused".into()));
+    assert_eq!(replicas_in_sync(&survey), Outcome::Well, "it has died, and is not fenced yet");
 }
