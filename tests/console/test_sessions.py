@@ -5,6 +5,7 @@ import hmac
 import json
 import re
 import subprocess
+import time
 from contextlib import closing
 from functools import reduce
 
@@ -14,6 +15,7 @@ from test_sign_in import at, open_link, restart, signed_in, who
 
 NO_KEY_FILE = {"secrets.key.file": "", "listener.name.clients_tls.sasl.enabled.mechanisms": "SCRAM-SHA-512"}
 AUTHORITY = "[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n"
+AUTHORITY += "new_certs_dir=.\nrand_serial=yes\npolicy=any\n[any]\nCN=supplied\n[leaf]\nbasicConstraints=CA:FALSE\n"
 
 
 def test_signing_out_ends_each_copy_of_that_cookie_on_every_node(secured):
@@ -106,6 +108,17 @@ def test_the_session_of_a_link_ends_with_its_certificate_or_its_authority(certif
     (certified.folder / "trusted.pem").write_text((certified.folder / "staff.pem").read_text())
     eventually(lambda: not who(eve))
     assert who(bob)
+
+
+def test_the_session_of_a_link_ends_when_its_certificate_expires(certified):
+    bob = by_link(certified, "bob")
+    openssl(certified, "req -new -key ann.key -subj /CN=ann -out ann.csr")
+    end = int(time.time()) + 20
+    date = time.strftime("%y%m%d%H%M%SZ", time.gmtime(end))
+    authority(certified, f"-batch -notext -in ann.csr -out ann.pem -extensions leaf -enddate {date}")
+    ann, unused = by_link(certified, "ann"), link_of(certified, "ann")
+    eventually(lambda: not who(ann))
+    assert time.time() >= end and who(bob) and open_link(certified.stranger(), unused).status == 401
 
 
 def cookie_from_metadata(cluster, session):
