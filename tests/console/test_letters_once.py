@@ -1,14 +1,12 @@
 """A dead letter is sent once, whichever command overlaps its redrive, and wherever that is stalled or killed."""
 
 import os
-import signal
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from threading import Event
 
 import pytest
-from harness import PATIENCE_S, unique
-from links.gate import Gate
+from harness import unique
+from links.gate import Gate, killed, stalled
 from test_letters import dead, values, with_letters
 from test_queues import connect
 
@@ -26,40 +24,15 @@ def cluster(module_cluster):
 
 
 @contextmanager
-def holding(cluster, moment):
-    """Holds the last of these requests until the block ends. Yields an event that is set when it has come."""
-    awaited, is_held, is_released = list(moment), Event(), Event()
-
-    def hold(key, _):
-        if awaited[:1] == [key]:
-            awaited.pop(0)
-            if not awaited:
-                is_held.set()
-                is_released.wait()
-
-    cluster.gate.on_request = hold
+def expired_producers(cluster):
+    """A log forgets its producers when it is opened within the block."""
+    cluster.weir("config", "set", "brokers", "producer.id.expiration.ms=1")
     try:
-        yield is_held
-    finally:
-        is_released.set()
-
-
-@contextmanager
-def stalled(cluster, moment, *command):
-    """Yields the future of a command that goes on only after the block."""
-    with ThreadPoolExecutor() as pool, holding(cluster, moment) as is_held:
-        future = pool.submit(cluster.weir, *command, check=False)
-        assert is_held.wait(PATIENCE_S)
-        yield future
-
-
-@contextmanager
-def killed(cluster, moment, line):
-    with holding(cluster, moment) as is_held:
-        process = int(cluster.shell(f'"$0" {line} >/dev/null 2>&1 & echo $!'))
-        assert is_held.wait(PATIENCE_S)
-        os.kill(process, signal.SIGKILL)
+        cluster.nodes[1].stop()
+        cluster.nodes[1].start()
         yield
+    finally:
+        cluster.weir("config", "unset", "brokers", "producer.id.expiration.ms")
 
 
 @both_moments
@@ -97,14 +70,38 @@ def test_a_redrive_that_is_killed_between_two_batches_is_completed_after_a_resta
 def test_a_killed_redrive_is_not_repeated_after_its_producer_has_expired(cluster):
     queue = with_letters(cluster, ["a", "b"])
     with killed(cluster, AFTER_WRITE, f"queue redrive {queue} --max 1"):
-        cluster.weir("config", "set", "brokers", "producer.id.expiration.ms=1")
-        # A log forgets expired producers when it is opened.
-        cluster.nodes[1].stop()
-        cluster.nodes[1].start()
-        assert values(cluster, queue)[2:] == ["a"]
-        cluster.weir("config", "unset", "brokers", "producer.id.expiration.ms")
+        with expired_producers(cluster):
+            assert values(cluster, queue)[2:] == ["a"]
         cluster.weir("queue", "redrive", queue)
     assert values(cluster, queue)[2:] == ["a", "b"]
+
+
+def test_a_fenced_redrive_writes_nothing_after_its_fence_has_expired(cluster):
+    queue = with_letters(cluster, ["a"])
+    with stalled(cluster, BEFORE_WRITE, "queue", "redrive", queue) as late:
+        cluster.weir("queue", "redrive", queue)
+        # The restart makes it repeat its batch.
+        with expired_producers(cluster):
+            told = late.result().stderr
+    assert values(cluster, queue) == ["a", "a"] and "producer.id.expiration.ms ago" in told
+
+
+@pytest.mark.parametrize("decision", ["send", "discard"])
+def test_letters_in_doubt_are_named_and_wait_for_a_decision(cluster, decision):
+    queue, visitor = with_letters(cluster, list("abcd")), cluster.visitor()
+    with killed(cluster, AFTER_WRITE, f"queue redrive {queue} --max 3"), expired_producers(cluster):
+        cluster.weir("topic", "trim", queue, "--before", 7, "--yes")
+    for line in (f"queue redrive {queue}", f"dead-letter retry 0 --queue {queue}"):
+        told = cluster.weir(*line.split(), check=False).stderr
+        assert f"dlq.{queue}-0 at 0 to 2: {queue}-0 no longer has" in told and "--in-doubt send" in told
+    cluster.weir("dead-letter", "discard", 1, "--queue", queue, "--yes")
+    page = visitor.act(f"queues/{queue}/redrive")
+    assert page.status == 409 and "at 0, 2:" in page and values(cluster, queue) == [] and dead(cluster, queue) == 3
+    if decision == "send":
+        cluster.weir("queue", "redrive", queue, "--in-doubt", decision)
+    else:
+        assert "at 0, 2, which were in doubt" in visitor.act(f"queues/{queue}/redrive", {"in-doubt": decision}, sure=True)
+    assert values(cluster, queue) == list("acd" if decision == "send" else "d") and dead(cluster, queue) == 0
 
 
 def test_a_record_that_is_refused_does_not_make_the_next_run_repeat_the_others(laptop):

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use weir_coordinator::Producer;
+use weir_private::settlement::FIRST_SHIPMENT_ID;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::records::Screen;
@@ -61,6 +62,14 @@ pub struct Appended {
     pub required_offset: Offset,
     /// The leader epoch in which it was appended, and in which alone it can be acknowledged.
     pub leader_epoch: LeaderEpoch,
+}
+
+/// Whether `batch` has dead letters whose seal the log may have forgotten. Their timestamp precedes any seal.
+fn is_stale_shipment(batch: &[u8], log: &Log, now_ms: i64) -> bool {
+    BatchHeader::parse(batch).is_ok_and(|it| {
+        it.producer_id >= FIRST_SHIPMENT_ID
+            && now_ms.saturating_sub(it.max_timestamp) >= log.producer_id_expiration_ms()
+    })
 }
 
 impl Partition {
@@ -118,6 +127,10 @@ impl Partition {
         }
         let leader_epoch = held.tenure().check_leadership(LeaderEpoch::NONE)?;
         self.refuse_if_copy()?;
+        if origin == ProduceOrigin::Client && is_stale_shipment(records, held.log(), now_ms) {
+            let message = "the redrive began more than producer.id.expiration.ms ago, or its machine's clock is behind";
+            return Err(PartitionError::new(ErrorCode::InvalidTimestamp, message));
+        }
         let origin = match origin {
             ProduceOrigin::Client => AppendOrigin::Client,
             ProduceOrigin::Coordinator => AppendOrigin::Coordinator,

@@ -220,6 +220,11 @@ impl Log {
         self.cleaning_settings_since.lock().elapsed()
     }
 
+    /// The time for which a silent producer is remembered.
+    pub fn producer_id_expiration_ms(&self) -> i64 {
+        self.producer_id_expiration_ms.load(Ordering::Relaxed)
+    }
+
     /// Sets the time for which a silent producer is remembered (`producer.id.expiration.ms`).
     pub fn set_producer_id_expiration_ms(&self, expiration_ms: i64) {
         self.producer_id_expiration_ms.store(expiration_ms, Ordering::Relaxed);

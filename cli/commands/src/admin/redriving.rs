@@ -5,6 +5,7 @@ use std::pin::pin;
 use clap::Args;
 use weir_admin::finding::counted;
 use weir_admin::queues::dead_letters::{LetterError, Owner};
+use weir_admin::queues::doubt::Decision;
 use weir_admin::queues::redrive::{Limits, Redrive, Report};
 use weir_admin::text::shell::quoted;
 use weir_client::Admin;
@@ -23,6 +24,9 @@ pub(crate) struct RedriveOptions {
     /// Only count the dead letters that would be redriven.
     #[arg(long)]
     dry_run: bool,
+    /// Decide about the letters that the last run named as perhaps sent: `send` them again, or `discard` them.
+    #[arg(long, value_name = "DECISION", conflicts_with = "dry_run")]
+    in_doubt: Option<Decision>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -35,6 +39,11 @@ enum RedriveError {
 
 impl Failure for RedriveError {
     fn hint(&self) -> Option<String> {
+        if matches!(self, Self::Letters(LetterError::InDoubt(_))) {
+            let hint = "once that command has ended, redrive with `--in-doubt send`, which may double their records, or \
+                        with `--in-doubt discard`, which may leave them unsent";
+            return Some(hint.to_owned());
+        }
         let Self::Unsendable { topic, .. } = self else { return None };
         Some(format!(
             "`weir consume {} --from earliest -e -o json` shows all dead letters; none is deleted",
@@ -49,9 +58,12 @@ impl From<LetterError> for CommandError {
             LetterError::Failed(failed) => failed.into(),
             LetterError::Position(error) => error.into(),
             LetterError::Copy(error) => error.into(),
-            LetterError::Shortened(_) | LetterError::Busy(_) | LetterError::TooFar => {
-                RedriveError::Letters(error).into()
-            }
+            LetterError::Shortened(_)
+            | LetterError::Busy(_)
+            | LetterError::TooFar
+            | LetterError::InDoubt(_)
+            | LetterError::Stale
+            | LetterError::Upgrading(_) => RedriveError::Letters(error).into(),
         }
     }
 }
@@ -76,6 +88,7 @@ impl RedriveOptions {
             let asked = leave_out_marked(admin.client(), topic, &mut redrive).await;
             asked.map_err(|error| deliveries::failed("find the letters that were retried or discarded", error))?;
         }
+        redrive.decide(self.in_doubt);
         if includes_superseded {
             redrive.include_superseded();
         }

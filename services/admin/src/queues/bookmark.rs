@@ -25,6 +25,14 @@ use weir_protocol::messages::{
 
 use crate::failure::Failed;
 
+/// The errors of Kafka's share coordinator.
+const UNREAD_STATE: [ErrorCode; 4] = [
+    ErrorCode::CoordinatorNotAvailable,
+    ErrorCode::CoordinatorLoadInProgress,
+    ErrorCode::NotCoordinator,
+    ErrorCode::UnknownServerError,
+];
+
 /// The settled letters of one owner, at one moment.
 #[derive(Debug, Default)]
 pub struct Bookmark(BTreeMap<TopicPartition, (i64, Finished)>);
@@ -37,7 +45,11 @@ impl Bookmark {
             .with_groups(vec![AskedGroup::default().with_group_id(group_id(group)).with_topics(None)])
             .with_unknown_tagged_field(FINISHED_TAG, Bytes::new());
         let code = |response: &DescribeShareGroupOffsetsResponse| {
-            ErrorCode::from_code(response.groups.first().map_or(0, |it| it.error_code))
+            // A state that cannot be read now must not pass for an absent one, from which all letters would be sent.
+            let partitions = response.groups.iter().flat_map(|it| &it.topics).flat_map(|it| &it.partitions);
+            let mut codes = partitions.filter(|it| it.start_offset <= 0).map(|it| ErrorCode::from_code(it.error_code));
+            let of_group = ErrorCode::from_code(response.groups.first().map_or(0, |it| it.error_code));
+            codes.find(|code| UNREAD_STATE.contains(code)).unwrap_or(of_group)
         };
         let response = admin.client().ask_coordinator(CoordinatorKind::Group, group, &request, code).await;
         let response = response.map_err(failed)?;

@@ -11,6 +11,7 @@ use weir_protocol::ordered::Ordered;
 
 use super::bookmark::Bookmark;
 use super::copies::CopyError;
+use super::doubt::Doubt;
 use super::letter::Letter;
 use crate::failure::Failed;
 use crate::log_position::{self, LogPosition, PositionError};
@@ -45,6 +46,17 @@ pub enum LetterError {
     /// Other commands keep the bookmark busy.
     #[error("other redrives or retries keep working on the dead letters in {0}; try again when they have ended")]
     Busy(TopicPartition),
+    /// Letters may have been sent, and the user must decide.
+    #[error("{0}")]
+    InDoubt(Box<Doubt>),
+    /// The command has taken so long that another may have sent its letters.
+    #[error("the command was suspended or stalled for too long to go on safely; run it again")]
+    Stale,
+    /// The leader would ignore the marks and the shipment that an upgraded leader has stored.
+    #[error(
+        "the leader of {0} is not upgraded yet, and may not know which letters are settled; finish the upgrade first"
+    )]
+    Upgrading(TopicPartition),
     /// The bookmark cannot hold the mark.
     #[error("two million unsettled letters precede this one; redrive or purge those first")]
     TooFar,
@@ -79,6 +91,11 @@ impl<'a> Owner<'a> {
             Self::Queue(queue) => format!("{queue}{BOOKMARK_SUFFIX}"),
             Self::Topic(topic) => format!("{topic}{TOPIC_BOOKMARK_SUFFIX}"),
         }
+    }
+
+    /// The group that holds its claims, on brokers that store no shipments. No queue can have this bookmark.
+    pub fn claim_group(self) -> String {
+        self.bookmark_group() + BOOKMARK_SUFFIX
     }
 }
 

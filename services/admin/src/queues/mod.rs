@@ -6,6 +6,7 @@
 //! | `settlement` | purges and marks, at a partition's leader |
 //! | `dead_letters`, `bookmark`, `count` | a dead-letter topic; the letters that are settled; the number of the others |
 //! | `copies` | the refusal of changes on a link's copy |
+//! | `doubt` | letters that may have been sent, and the user's decision |
 //! | `reader` | records by their offsets |
 //! | `later`, `screen` | whether a letter's key has a later record; the letters that `weir topic redrive` skips |
 //! | `readers` | the topics that each group reads |
@@ -15,6 +16,7 @@ pub mod bookmark;
 pub mod copies;
 pub mod count;
 pub mod dead_letters;
+pub mod doubt;
 pub mod later;
 pub mod letter;
 mod reader;

@@ -5,9 +5,9 @@
 //! ```
 //!
 //! A run ends where the dead-letter topic ended at its start, so records that die again wait for the next. No letter is
-//! deleted. The letters of a topic pass a `Screen` first. Kafka and earlier releases store no shipments: there, a run that is
-//! killed loses no letter, and the next one repeats at most one portion.
+//! deleted. The letters of a topic pass a `Screen` first.
 
+mod claim;
 mod courier;
 mod seal;
 pub mod single;
@@ -25,6 +25,7 @@ use weir_protocol::records::Record;
 
 use super::bookmark::Bookmark;
 use super::dead_letters::{self, LETTER_ISOLATION, LetterError, MAX_TOPIC_BYTES, Owner, Ranges, Unsettled};
+use super::doubt::Decision;
 use super::later::Standing;
 use super::letter::{self, Letter, Origin};
 use super::reader::Reader;
@@ -80,6 +81,9 @@ pub struct Report {
     /// The delivery that has written the last letter, if one has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delivery: Option<String>,
+    /// The letters in doubt that were discarded, in words.
+    #[serde(skip)]
+    discarded: Option<String>,
     /// Whether keys were not checked, because the user may not see if the topic is compacted.
     #[serde(skip)]
     is_unchecked: bool,
@@ -110,6 +114,7 @@ impl Report {
             skipped(self.repeated, "whose record an earlier one stands for"),
             skipped(self.superseded, "whose key has a later record"),
             skipped(self.forgotten, "that a delivery has redriven or discarded long ago"),
+            self.discarded.as_ref().map(|letters| format!("discarded {letters}, which were in doubt")),
             self.is_unchecked.then_some(unchecked),
             self.delivery.as_ref().map(better),
         ];
@@ -187,6 +192,13 @@ impl<'a> Redrive<'a> {
         self.checks_keys = false;
     }
 
+    /// Decides about the first letters in doubt that the run meets. Without a decision, they end the run.
+    pub fn decide(&mut self, decision: Option<Decision>) {
+        if let Some(courier) = &mut self.courier {
+            courier.decision = decision;
+        }
+    }
+
     /// Leaves out the letters that are settled by other means than the bookmark.
     pub fn leave_out(&mut self, test: impl Fn(&Record) -> Option<LeftOut> + Send + Sync + 'static) {
         self.left_out = Box::new(test);
@@ -202,21 +214,22 @@ impl<'a> Redrive<'a> {
         &self.report
     }
 
-    /// Sends the next letters, and calls `remark` for each that it passes over. After an error, the run is over.
-    pub async fn send_portion(&mut self, remark: impl FnMut(String)) -> Result<(), LetterError> {
+    /// Sends the next letters, and calls `remark` for each that it skips, and with warnings. After an error, the run is over.
+    pub async fn send_portion(&mut self, mut remark: impl FnMut(String)) -> Result<(), LetterError> {
         let Some((partition, mut offsets)) = self.unread.pop_first() else { return Ok(()) };
-        let letters = self.read_portion(&partition, &mut offsets, remark).await?;
+        let letters = self.read_portion(&partition, &mut offsets, &mut remark).await?;
         if let Some(courier) = &mut self.courier {
             if let Some(first) = letters.first() {
                 // This also proves the right to move the bookmark, without which each run would send the same letters.
-                courier.move_to(&partition, first.offset).await?;
+                Box::pin(courier.move_to(&partition, first.offset)).await?;
             }
             // Boxed, to keep the futures of the callers small.
             let unshipped = Box::pin(courier.send(&partition, letters, |letter| self.report.add(letter))).await?;
-            let written = writer::write(self.admin, None, &unshipped).await;
-            unshipped.iter().filter(|it| written.letters.contains(&it.offset)).for_each(|it| self.report.add(it));
-            written.failure.map_or(Ok(()), Err)?;
-            courier.move_to(&partition, offsets.start).await?;
+            if !unshipped.is_empty() {
+                Box::pin(courier.send_claimed(&partition, unshipped, |letter| self.report.add(letter), remark)).await?;
+            }
+            self.report.discarded.clone_from(&courier.discarded);
+            Box::pin(courier.move_to(&partition, offsets.start)).await?;
         } else {
             letters.iter().for_each(|letter| self.report.add(letter));
         }

@@ -22,6 +22,14 @@ pub(super) async fn settle(
     at_leader(client, partition, |leader| ask(client, leader, group, partition, settlement)).await
 }
 
+/// Whether any broker that answers knows settlements. No shipment has the id 0, so the request changes nothing.
+pub(super) async fn is_known(client: &Client, group: &str, partition: &TopicPartition) -> bool {
+    let probe = Settlement::End(0);
+    let asked = Vec::from_iter(client.metadata().brokers.keys().map(|id| ask(client, *id, group, partition, &probe)));
+    let answers = futures_util::future::join_all(asked).await;
+    answers.iter().any(|it| matches!(it, Ok(Some(_)) | Err(ClientError::Refused { api: ApiKey::ShareAcknowledge, .. })))
+}
+
 /// Makes a request at a partition's leader, and repeats it after a retriable error.
 pub(super) async fn at_leader<T, F: Future<Output = Result<T, ClientError>>>(
     client: &Client,

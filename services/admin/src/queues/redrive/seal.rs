@@ -1,7 +1,8 @@
 //! Fences the producer of a shipment in its targets, and finds out which of its records they have.
 //!
 //! A leader counts the records by the producer's last sequence. It lacks that after `producer.id.expiration.ms`, and for
-//! batches that a link has copied. The log is searched then.
+//! batches that a link has copied. The log is searched then. A record counts as unwritten only if its producer is fenced, and
+//! the search has seen every offset at which it could be.
 
 use std::slice;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use weir_protocol::records::{NO_PRODUCER_EPOCH, batches};
 
 use crate::failure::Failed;
 use crate::queues::dead_letters::{self, LetterError};
+use crate::queues::doubt::Cause;
 use crate::queues::settlement::at_leader;
 use crate::topics::lookup;
 
@@ -26,10 +28,19 @@ const MAX_FETCHES: usize = 256;
 const FETCH_BYTES: i32 = 1 << 20;
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 
-/// The offsets of the letters whose records are written. No further one can follow.
-pub(super) async fn written_letters(admin: &Admin, shipment: &Shipment) -> Result<Vec<i64>, LetterError> {
+/// The fate of a shipment's letters, by their offsets. The records of all others are not written, and never will be.
+#[derive(Default)]
+pub(super) struct Fates {
+    pub(super) written: Vec<i64>,
+    pub(super) in_doubt: Vec<i64>,
+    /// The cause of the first doubt.
+    pub(super) cause: Option<Cause>,
+}
+
+/// Seals each target of the shipment.
+pub(super) async fn fates(admin: &Admin, shipment: &Shipment) -> Result<Fates, LetterError> {
     let client = admin.client();
-    let mut letters = Vec::new();
+    let mut fates = Fates::default();
     for parcel in &shipment.parcels {
         let target = &parcel.target;
         let topic = lookup::find(admin, &target.topic).await.map_err(|error| failed(target, error))?;
@@ -37,17 +48,28 @@ pub(super) async fn written_letters(admin: &Admin, shipment: &Shipment) -> Resul
             continue;
         }
         let sealed = at_leader(client, target, |leader| seal(client, leader, target, shipment.id)).await;
-        let count = match sealed.map_err(|error| failed(target, error))? {
-            0 => search(admin, shipment.id, parcel).await?,
-            count => count,
+        let (count, cause) = match sealed.map_err(|error| failed(target, error))? {
+            Some(count @ 1..) => (count, None),
+            sealed => search(admin, shipment.id, parcel, sealed.is_some()).await?,
         };
-        letters.extend(parcel.letters.iter().take(count));
+        let (written, rest) = parcel.letters.split_at(count.min(parcel.letters.len()));
+        fates.written.extend(written);
+        if let Some(cause) = cause.filter(|_| !rest.is_empty()) {
+            fates.in_doubt.extend(rest);
+            fates.cause.get_or_insert(cause);
+        }
     }
-    Ok(letters)
+    fates.in_doubt.sort_unstable();
+    Ok(fates)
 }
 
-/// Returns the number of the producer's records that the leader knows of.
-async fn seal(client: &Client, leader: BrokerId, target: &TopicPartition, id: i64) -> Result<usize, ClientError> {
+/// Returns the number of the producer's records that the leader knows of. `None` if the leader is of an earlier release.
+async fn seal(
+    client: &Client,
+    leader: BrokerId,
+    target: &TopicPartition,
+    id: i64,
+) -> Result<Option<usize>, ClientError> {
     let topic = WritableTxnMarkerTopic::default()
         .with_name(TopicName(StrBytes::from_string(target.topic.to_string())))
         .with_partition_indexes(vec![target.partition.get()]);
@@ -58,7 +80,7 @@ async fn seal(client: &Client, leader: BrokerId, target: &TopicPartition, id: i6
         .with_unknown_tagged_field(SEAL_TAG, Bytes::new());
     let response = client.ask_broker(leader, &request).await?;
     let Some(&count) = response.unknown_tagged_fields.get(&SEAL_TAG).and_then(|field| field.first_chunk()) else {
-        return Ok(0);
+        return Ok(None);
     };
     let code = response
         .markers
@@ -68,34 +90,54 @@ async fn seal(client: &Client, leader: BrokerId, target: &TopicPartition, id: i6
         .next()
         .map_or(0, |it| it.error_code);
     check(client, leader, ApiKey::WriteTxnMarkers, target, code).await?;
-    Ok(u16::from_be_bytes(count).into())
+    Ok(Some(u16::from_be_bytes(count).into()))
 }
 
-/// Counts a parcel's records by the headers of batches. A user who may only write to the topic finds none.
-async fn search(admin: &Admin, id: i64, parcel: &Parcel) -> Result<usize, LetterError> {
+/// Counts a parcel's records by the headers of batches. Also returns the reason why there may be more, if any.
+async fn search(
+    admin: &Admin,
+    id: i64,
+    parcel: &Parcel,
+    is_sealed: bool,
+) -> Result<(usize, Option<Cause>), LetterError> {
     let client = admin.client();
     let target = &parcel.target;
     let mut kept = dead_letters::kept(admin, slice::from_ref(target), Isolation::ReadUncommitted).await?;
     let kept = kept.remove(target).unwrap_or_default();
     let mut offset = parcel.from.max(kept.start);
+    // The last offset has the seal, or follows it.
+    let end = kept.end - i64::from(is_sealed);
+    let mut has_gap = !(kept.start..=end).contains(&parcel.from);
     let mut count = 0;
     for _ in 0..MAX_FETCHES {
-        if offset >= kept.end || count >= parcel.letters.len() {
+        if offset >= end || count >= parcel.letters.len() {
             break;
         }
         let bytes = match at_leader(client, target, |leader| fetch(client, leader, target, offset)).await {
-            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => break,
+            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
+                return Ok((count, Some(Cause::Unreadable(target.clone()))));
+            }
             fetched => fetched.map_err(|error| failed(target, error))?,
         };
         for (header, _) in batches(&bytes).map_while(Result::ok) {
+            has_gap |= header.base_offset > offset;
             offset = header.next_offset();
             if header.producer_id == id && !header.is_control() {
+                // Its sequence also counts the records in earlier gaps.
+                has_gap = false;
                 count = usize::try_from(header.base_sequence.saturating_add(header.last_offset_delta))
                     .map_or(0, |last| last + 1);
             }
         }
     }
-    Ok(count)
+    let cause = if !is_sealed {
+        Some(Cause::Unfenced)
+    } else if has_gap {
+        Some(Cause::Removed(target.clone()))
+    } else {
+        (offset < end).then(|| Cause::TooLong(target.clone()))
+    };
+    Ok((count, cause))
 }
 
 async fn fetch(client: &Client, leader: BrokerId, target: &TopicPartition, offset: i64) -> Result<Bytes, ClientError> {

@@ -85,7 +85,13 @@ impl From<LetterError> for Problem {
             LetterError::Failed(failed) => failed.into(),
             LetterError::Position(error) => error.into(),
             LetterError::Copy(error) => error.into(),
-            LetterError::Busy(_) => Self::new(StatusCode::CONFLICT, error),
+            LetterError::InDoubt(doubt) => Self::new(
+                StatusCode::CONFLICT,
+                format_args!("{doubt}. Decide under “Letters in doubt” in the form “Redrive”."),
+            ),
+            LetterError::Busy(_) | LetterError::Stale | LetterError::Upgrading(_) => {
+                Self::new(StatusCode::CONFLICT, error)
+            }
             LetterError::TooFar => Self::input(error),
             LetterError::Shortened(_) => Self::coded(None, error),
         }

@@ -7,6 +7,7 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use tokio::sync::Mutex;
 use weir_admin::queues::dead_letters::Owner;
+use weir_admin::queues::doubt::Decision;
 use weir_admin::queues::redrive::{Limits, PORTION_BYTES, Redrive};
 use weir_delivery::api::letter::leave_out_marked;
 
@@ -23,13 +24,14 @@ const PATIENCE: Duration = Duration::from_secs(20);
 const MEMORY_BYTES: usize = 2 * PORTION_BYTES + 2 * MAX_BATCH_BYTES;
 const MAX_REMARKS: usize = 20;
 
-/// Held by the one run of this node. At a leader of an earlier release, a double click would send each letter twice.
+/// Held by the one run of this node, so that a double click starts no second one.
 static TURN: Mutex<()> = Mutex::const_new(());
 
 struct Order<'a> {
     topic: &'a str,
     owner: Owner<'a>,
     max: usize,
+    decision: Option<Decision>,
 }
 
 pub(crate) async fn of_queue(visit: &Visit) -> Result<Reply, Problem> {
@@ -46,7 +48,7 @@ pub(crate) async fn of_queue(visit: &Visit) -> Result<Reply, Problem> {
     };
     let page = || groups::action_page(visit, &queue, "Redrive");
     let back = groups::home(visit, &queue).join("dead-letters");
-    let form = Form { page: page(), fields: max_field(visit), back: back.clone() };
+    let form = Form { page: page(), fields: html! { (max_field(visit)) (doubt_field(visit)) }, back: back.clone() };
     form.run(visit, plan, |order| send(visit, order, page(), back)).await
 }
 
@@ -62,7 +64,7 @@ pub(crate) async fn in_topic(visit: &Visit) -> Result<Reply, Problem> {
     };
     let to =
         Field::new(visit, "to", "To the topic").hint("Only dead letters whose headers name this topic are redriven.");
-    let fields = html! { div.row { (to.required().text()) (max_field(visit)) } };
+    let fields = html! { div.row { (to.required().text()) (max_field(visit)) } (doubt_field(visit)) };
     let back = visit.link("topics").join(topic).join("dead-letters");
     let page = || Page::new("Redrive").below("Topics", visit.link("topics")).below(topic, back.clone());
     let form = Form { page: page(), fields, back: back.clone() };
@@ -73,6 +75,12 @@ fn max_field(visit: &Visit) -> Markup {
     Field::new(visit, "max", "At most").example("all").hint("The oldest dead letters of a partition go first.").text()
 }
 
+fn doubt_field(visit: &Visit) -> Markup {
+    Field::new(visit, "in-doubt", "Letters in doubt")
+        .hint("An interrupted redrive can leave letters that may or may not have been sent.")
+        .select([("", "Stop and name them"), ("send", "Send them again"), ("discard", "Discard them")])
+}
+
 async fn plan<'a>(
     visit: &Visit,
     topic: &'a str,
@@ -81,7 +89,8 @@ async fn plan<'a>(
     command: Command,
 ) -> Result<Plan<Order<'a>>, Problem> {
     let max = visit.parsed_as("max", "At most", |text| text.parse().or(Err("write a whole number from 1")))?;
-    let order = Order { topic, owner, max: max.map_or(usize::MAX, NonZeroUsize::get) };
+    let decision = visit.parsed_as("in-doubt", "Letters in doubt", str::parse::<Decision>)?;
+    let order = Order { topic, owner, decision, max: max.map_or(usize::MAX, NonZeroUsize::get) };
     let count = usize::try_from(unsent(visit, topic, owner).await?.upper_bound().letters).unwrap_or(0).min(order.max);
     let warning = repeats(visit, targets).await;
     let preview = html! {
@@ -97,7 +106,14 @@ async fn plan<'a>(
             }
         }
     };
-    Ok(warning.into_iter().fold(Plan::new(order, command.options("max", max)).preview(preview), Plan::destroys))
+    let risk = decision.map(|decision| match decision {
+        Decision::Send => "The records of letters in doubt may arrive twice.".to_owned(),
+        Decision::Discard => "The records of letters in doubt may never arrive.".to_owned(),
+    });
+    let command = command.options("max", max).options("in-doubt", visit.field("in-doubt").map(str::trim));
+    let plan = Plan::new(order, command).preview(preview);
+    let warnings = Vec::from_iter(warning.into_iter().chain(risk));
+    Ok(if warnings.is_empty() { plan } else { plan.destroys(warnings.join(" ")) })
 }
 
 async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result<Page, Problem> {
@@ -109,6 +125,7 @@ async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result
     if matches!(order.owner, Owner::Topic(_)) {
         leave_out_marked(visit.client(), order.topic, &mut redrive).await?;
     }
+    redrive.decide(order.decision);
     while !redrive.is_done() && began.elapsed() < PATIENCE {
         let sent = redrive.send_portion(|remark| remarks.extend((remarks.len() < MAX_REMARKS).then_some(remark))).await;
         if let Err(problem) = sent.map_err(Problem::from) {
