@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use crate::logical::Logical;
 use crate::schema::{Parsed, Schema};
-use crate::shape::{Shape, Sink};
-use crate::terms::{BadPayload, InvalidSchema};
+use crate::shape::{Form, Shape, Sink};
+use crate::terms::{BadPayload, Format, InvalidSchema};
 use crate::{avro, json, protobuf};
 
 /// Reads the payloads of one schema and message. It allocates only for JSON and for errors.
@@ -49,6 +50,23 @@ impl Walker {
     /// The decimal places of a second in the numbers that a payload and its JSON have for a time of this shape.
     pub fn fraction_digits(&self, shape: usize) -> u32 {
         if let Steps::Avro(steps) = &self.steps { steps[shape].fraction_digits() } else { 6 }
+    }
+
+    /// The format of its schema.
+    pub fn format(&self) -> Format {
+        self.schema.format()
+    }
+
+    /// The meaning of a shape's JSON: that which Kafka Connect gives it, or a date or time of Avro.
+    pub fn logical(&self, shape: usize) -> Option<Logical> {
+        let unit_nanos = || 10_i64.pow(9 - self.fraction_digits(shape));
+        match (&self.steps, self.shapes[shape].form) {
+            (Steps::Avro(_), Form::Date) => Some(Logical::Date),
+            (Steps::Avro(_), Form::Time) => Some(Logical::Time(unit_nanos())),
+            (Steps::Avro(_), Form::Timestamp) => Some(Logical::Timestamp(unit_nanos())),
+            (Steps::Avro(_), Form::LocalTimestamp) => Some(Logical::LocalTimestamp(unit_nanos())),
+            _ => self.shapes[shape].logical,
+        }
     }
 
     /// Checks a payload of Avro or Protobuf, and gives its values to `sink`, which may have some of them after an error.

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 
 use weir_json::{Json, Kind};
 
+use super::like::Like;
 use super::order::Bound;
 
 /// A value without others inside.
@@ -34,8 +35,8 @@ pub(super) enum Comparison {
         pieces: Vec<String>,
         ignores_case: bool,
     },
-    /// The same for a query, which also looks into numbers. The pieces are [folded].
-    Resembles(Vec<String>),
+    /// The same for a query, which also looks into numbers.
+    Resembles(Like),
     /// Bounds, each with the sides that it allows.
     Numeric(Vec<(&'static [Ordering], f64)>),
     /// The same for a query, which also compares times, texts, and numbers in quotes.
@@ -83,8 +84,8 @@ impl Comparison {
             (Self::Like { pieces, ignores_case: true }, Some(Scalar::Text(text))) => {
                 is_like(pieces, &text.to_lowercase())
             }
-            (Self::Resembles(pieces), Some(Scalar::Text(text))) => is_like(pieces, &folded(text)),
-            (Self::Resembles(pieces), Some(Scalar::Word(word))) => word != "null" && is_like(pieces, &folded(word)),
+            (Self::Resembles(like), Some(Scalar::Text(text))) => like.matches(text),
+            (Self::Resembles(like), Some(Scalar::Word(word))) => word != "null" && like.matches(word),
             (Self::Numeric(bounds), Some(Scalar::Word(word))) => word.parse().is_ok_and(|number: f64| {
                 bounds.iter().all(|(sides, bound)| number.partial_cmp(bound).is_some_and(|side| sides.contains(&side)))
             }),
@@ -95,12 +96,6 @@ impl Comparison {
             _ => false,
         }
     }
-}
-
-/// The text in lower case. Greek has a second sigma for the end of a word, which a piece of a word would get too.
-pub(super) fn folded(text: &str) -> String {
-    let lower = text.to_lowercase();
-    if lower.is_ascii() { lower } else { lower.replace('ς', "σ") }
 }
 
 /// Whether two numbers have exactly the same value, as 300 and 3.0e2 do. Doubles would merge long ids.

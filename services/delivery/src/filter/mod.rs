@@ -3,7 +3,8 @@
 //! | file | owns |
 //! |---|---|
 //! | `comparison` | one alternative for a scalar: a literal, or an operator |
-//! | `order` | the bound of a query's `<` or `>`: a number, a time or a text |
+//! | `order` | the bound of a query's `<` or `>`: a number, a time, a duration or a text |
+//! | `like` | the pattern of a query's `like` or `contains` |
 //! | `pattern` | objects of fields, and `$or` |
 //! | `content` | a key, a value or the headers as a rule sees them |
 //! | `query` | the same rules, written as `status = "PAID" and total > 800`, for a search |
@@ -12,6 +13,7 @@
 
 mod comparison;
 mod content;
+mod like;
 mod order;
 mod pattern;
 pub mod query;

@@ -1,4 +1,4 @@
-//! The bound of a query's `<` or `>`. Its own form decides how a field is read: as a number, a time or a text.
+//! The bound of a query's `<` or `>`. Its own form decides how a field is read: as a number, a time, a duration or a text.
 
 use std::cmp::Ordering;
 
@@ -6,9 +6,11 @@ use weir_client::timestamp;
 
 use super::comparison::{Scalar, normalized};
 
-pub(super) const MICROSECOND_NS: i128 = 1_000;
-const MILLISECOND_NS: i128 = 1_000 * MICROSECOND_NS;
-const SECOND_NS: i128 = 1_000 * MILLISECOND_NS;
+const MICROSECOND_NS: i128 = 1_000;
+pub(super) const MILLISECOND_NS: i128 = 1_000 * MICROSECOND_NS;
+pub(super) const SECOND_NS: i128 = 1_000 * MILLISECOND_NS;
+const MINUTE_NS: i128 = 60 * SECOND_NS;
+const HOUR_NS: i128 = 60 * MINUTE_NS;
 pub(super) const DAY_NS: i128 = 86_400 * SECOND_NS;
 
 #[derive(Clone, Debug)]
@@ -23,6 +25,10 @@ pub(super) enum Bound {
         start_ns: i128,
         length_ns: i128,
     },
+    /// Nanoseconds since midnight.
+    TimeOfDay(i128),
+    /// Nanoseconds.
+    Duration(i128),
     Text(String),
 }
 
@@ -32,7 +38,10 @@ impl Bound {
             return Self::Number { digits: text.to_owned(), rounded };
         }
         time_of(text)
-            .map_or_else(|| Self::Text(text.to_owned()), |(start_ns, length_ns)| Self::Time { start_ns, length_ns })
+            .map(|(start_ns, length_ns)| Self::Time { start_ns, length_ns })
+            .or_else(|| time_of_day_ns(text).map(Self::TimeOfDay))
+            .or_else(|| duration_ns(text).map(Self::Duration))
+            .unwrap_or_else(|| Self::Text(text.to_owned()))
     }
 
     /// The side of the bound on which `scalar` is; `None` if it is of another kind.
@@ -44,6 +53,8 @@ impl Bound {
                 Some(side.then_with(|| compare_digits(text, digits).unwrap_or(Ordering::Equal)))
             }
             Self::Time { .. } => self.side_of_time(time_of(text).map(|(ns, _)| ns).or_else(|| since_1970_ns(text))?),
+            Self::TimeOfDay(bound_ns) => Some(time_of_day_ns(text)?.cmp(bound_ns)),
+            Self::Duration(bound_ns) => Some(duration_ns(text)?.cmp(bound_ns)),
             Self::Text(bound) => matches!(scalar, Scalar::Text(_)).then(|| str::cmp(text, bound)),
         }
     }
@@ -65,9 +76,61 @@ fn compare_digits(a: &str, b: &str) -> Option<Ordering> {
     Some(if a.starts_with('-') { order.reverse() } else { order })
 }
 
-/// The start and the length of a written time. Java adds the name of its zone in brackets, and the console ` UTC`.
+/// Whether `text` is a date or a time that is taken as UTC because it names no zone.
+pub fn lacks_zone(text: &str) -> bool {
+    timestamp::parse(text).is_some()
+        && text.split_once(':').is_none_or(|(_, rest)| !rest.contains(['Z', 'z', '+', '-']))
+}
+
+/// Reads `9:30`, `09:30:15` or `09:30:15.5`.
+pub(super) fn time_of_day_ns(text: &str) -> Option<i128> {
+    let (hours, rest) = text.split_once(':').filter(|_| !text.contains(['+', '-']))?;
+    let (minutes, seconds) = rest.split_once(':').unwrap_or((rest, "0"));
+    let minutes = minutes.parse().ok().filter(|it: &u8| *it < 60 && minutes.len() == 2)?;
+    let seconds_ns = scaled(seconds, SECOND_NS).filter(|it| *it < MINUTE_NS)?;
+    Some(i128::from(hours.parse::<u8>().ok()?) * HOUR_NS + i128::from(minutes) * MINUTE_NS + seconds_ns)
+}
+
+/// Reads `1.5s`, as Protobuf writes it, or `250ms` and `1h30m`, as Go does.
+pub(super) fn duration_ns(text: &str) -> Option<i128> {
+    let mut rest = text.strip_prefix('-').unwrap_or(text);
+    let mut sum_ns = 0_i128;
+    loop {
+        let (count, after) = rest.split_at(rest.find(char::is_alphabetic)?);
+        rest = after.trim_start_matches(char::is_alphabetic);
+        let unit_ns = match after.strip_suffix(rest)? {
+            "ns" => 1,
+            "us" | "µs" => MICROSECOND_NS,
+            "ms" => MILLISECOND_NS,
+            "s" => SECOND_NS,
+            "m" => MINUTE_NS,
+            "h" => HOUR_NS,
+            "d" => DAY_NS,
+            _ => return None,
+        };
+        sum_ns = sum_ns.checked_add(scaled(count, unit_ns)?)?;
+        if rest.is_empty() {
+            return Some(if text.starts_with('-') { -sum_ns } else { sum_ns });
+        }
+    }
+}
+
+/// The nanoseconds in a decimal count of units.
+fn scaled(count: &str, unit_ns: i128) -> Option<i128> {
+    let (whole, fraction) = count.split_once('.').unwrap_or((count, "0"));
+    let in_ns = |digits: &str| digits.parse::<u64>().ok().map(|it| i128::from(it) * unit_ns);
+    Some(in_ns(whole)? + in_ns(fraction)? / 10_i128.checked_pow(fraction.len().try_into().ok()?)?)
+}
+
+/// The start and the length of a written time. Java adds the name of its zone in brackets, and the console ` UTC` or ` UTC+1`.
 fn time_of(text: &str) -> Option<(i128, i128)> {
     let text = text.split_once('[').map_or(text, |(time, _)| time).trim_end_matches(" UTC");
+    let with_offset = text.split_once(" UTC").and_then(|(time, zone)| {
+        let (sign, offset) = zone.split_at_checked(1)?;
+        let (hours, minutes) = offset.split_once(':').unwrap_or((offset, "00"));
+        Some(format!("{time}{sign}{hours:0>2}:{minutes}"))
+    });
+    let text = with_offset.as_deref().unwrap_or(text);
     let mut start_ns = i128::from(timestamp::parse(text)?) * MILLISECOND_NS;
     let mut length_ns = if text.contains(':') { MILLISECOND_NS } else { DAY_NS };
     let fraction = text.split_once(['.', ',']).map_or("", |(_, fraction)| fraction);

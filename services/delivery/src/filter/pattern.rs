@@ -95,6 +95,14 @@ impl Rule {
         }
         match self {
             Self::Fields(pattern) => pattern.holds(&|name, rule| rule.matches_field(json, name, depth)),
+            // Only queries have this comparison. It looks at all values inside an object.
+            Self::OneOf(all)
+                if matches!(all[..], [Comparison::Resembles(_)])
+                    && json.is_some_and(|it| it.kind() == Kind::Object) =>
+            {
+                let mut members = json.into_iter().flat_map(Json::members);
+                depth < MAX_DEPTH && members.any(|(_, value)| self.matches(Some(value), depth + 1))
+            }
             Self::OneOf(_) => self.accepts(json.and_then(Scalar::of).as_ref()),
             Self::Item(index, rule) => rule.matches_field(json, &index.to_string(), depth),
             Self::Present => json.is_some_and(|json| !matches!(json.kind(), Kind::Null | Kind::Array)),
@@ -120,17 +128,6 @@ impl Rule {
             Some(rest) => depth < MAX_DEPTH && self.matches_field(inner, rest, depth + 1),
             None => self.matches(inner, depth),
         }
-    }
-
-    /// Judges a time whose unit is known. `None` if the rule compares with anything but times.
-    pub(super) fn accepts_time(&self, time_ns: i128) -> Option<bool> {
-        let Self::OneOf(comparisons) = self else { return None };
-        comparisons.iter().try_fold(false, |is_met, comparison| match comparison {
-            Comparison::Ordered(sides, bound) => Some(sides.contains(&bound.side_of_time(time_ns)?) || is_met),
-            // The spelling of a time, which no number has.
-            Comparison::Equals(Scalar::Text(_)) => Some(is_met),
-            _ => None,
-        })
     }
 
     pub(super) fn accepts(&self, scalar: Option<&Scalar<'_>>) -> bool {

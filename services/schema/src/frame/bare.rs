@@ -78,10 +78,9 @@ impl Versions {
         &self.subject
     }
 
-    /// The version that is tried first, and the path of its message.
-    pub fn newest(&self) -> (&Version, &[u32]) {
-        let (version, message) = &self.all[0];
-        (version, message)
+    /// Each version with the path of its message, in the order in which they are tried.
+    pub fn all(&self) -> &[(Version, Vec<u32>)] {
+        &self.all
     }
 
     /// The format of each version.

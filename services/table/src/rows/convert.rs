@@ -34,7 +34,8 @@ const GROUP_DIGITS: usize = 16;
 
 /// The way in which JSON holds bytes.
 #[derive(Clone, Copy)]
-pub(crate) enum Encoding {
+pub enum Encoding {
+    /// That of Protobuf and of Kafka Connect.
     Base64,
     /// Avro's: a character for each byte.
     Latin1,
@@ -165,12 +166,14 @@ fn part(message: Json<'_>, name: &str) -> Option<i32> {
     message.get(name).map_or(absent, |number| number.text().parse().ok())
 }
 
-fn days_of(date: Json<'_>) -> Option<i64> {
+/// The days since 1970 of a `google.type.Date`.
+pub fn days_of(date: Json<'_>) -> Option<i64> {
     let text = format!("{:04}-{:02}-{:02}", part(date, "year")?, part(date, "month")?, part(date, "day")?);
     Some(times::Moment::parse(&text)?.for_column(Primitive::Date)?.value)
 }
 
-fn nanos_of(time: Json<'_>) -> Option<i64> {
+/// The nanoseconds since midnight of a `google.type.TimeOfDay`.
+pub fn nanos_of(time: Json<'_>) -> Option<i64> {
     let mut parts = [("hours", 24), ("minutes", 60), ("seconds", 60), ("nanos", 1_000_000_000)].into_iter();
     parts.try_fold(0, |sum, (name, end)| {
         Some(sum * end + part(time, name).map(i64::from).filter(|it| (0..end).contains(it))?)
@@ -178,7 +181,7 @@ fn nanos_of(time: Json<'_>) -> Option<i64> {
 }
 
 /// The number in the bytes of a decimal, or in a struct with such bytes and their scale.
-pub(crate) fn decimal(value: Json<'_>, scale: Option<i32>, encoding: Encoding) -> Option<String> {
+pub fn decimal(value: Json<'_>, scale: Option<i32>, encoding: Encoding) -> Option<String> {
     let (digits, scale) = match value.kind() {
         JsonKind::Object => (value.get("value")?, part(value, "scale")?),
         _ => (value, scale?),

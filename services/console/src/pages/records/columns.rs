@@ -2,14 +2,13 @@
 
 use maud::{Markup, html};
 use weir_admin::records::payload::Part;
-use weir_delivery::filter::query::{FieldPath, Outline};
-use weir_json::{Json, Kind as JsonKind};
+use weir_delivery::filter::query::{FieldPath, Outline, Typed};
+use weir_json::Json;
 use weir_protocol::records::Record;
-use weir_schema::Format;
+use weir_schema::{Format, Walker};
 
 use super::content::{Content, Kind};
 use super::selection::carried_to;
-use super::times::Times;
 use crate::link::Link;
 use crate::problem::Problem;
 use crate::ui::{figures, text};
@@ -18,6 +17,8 @@ use crate::visit::Visit;
 const MAX_COLUMNS: usize = 8;
 /// The bytes that a cell shows.
 const CELL_BYTES: usize = 80;
+/// The most values of a repeated header that a cell shows.
+const MAX_HEADER_VALUES: usize = 4;
 
 pub(super) struct Column {
     name: String,
@@ -70,9 +71,11 @@ impl Column {
         let shown = match &self.path {
             FieldPath::Time => Some(figures::time(record.timestamp)),
             FieldPath::Header(wanted) => {
-                let value =
-                    record.headers.iter().rfind(|(name, _)| name == wanted.as_str()).and_then(|it| it.1.clone());
-                value.map(|value| Content::plain(value, Default::default()).line(CELL_BYTES))
+                let values =
+                    record.headers.iter().filter(|(name, _)| name == wanted.as_str()).filter_map(|it| it.1.clone());
+                let lines =
+                    values.take(MAX_HEADER_VALUES).map(|it| Content::plain(it, Default::default()).line(CELL_BYTES));
+                lines.reduce(|earlier, line| html! { (earlier) ", " (line) })
             }
             FieldPath::Field(part, names) => contents[*part as usize].and_then(|it| field(record, *part, it, names)),
         };
@@ -90,27 +93,38 @@ impl Column {
 
 /// The values of a field; `None` if the record has none.
 fn field(record: &Record, part: Part, content: &Content, names: &[String]) -> Option<Markup> {
-    let shown = values(&content.bytes, names, Times::of(content).as_ref());
-    let Kind::Schema(registered) = &content.kind else { return shown };
-    // Protobuf's JSON leaves defaults out, and spells names in another way than the schema.
-    shown.or_else(|| {
-        let schema = Some(&registered.schema).filter(|it| it.format() == Format::Protobuf)?;
-        let framed = part.frame(record)?.content(schema).ok()?;
-        let mut json = Vec::new();
-        schema.decode_fields(&framed.message, &framed.payload, &mut json).ok()?;
-        values(&json, names, None).or_else(|| values(&json, &FieldPath::declared(names), None))
-    })
+    let (walker, declared) = types(record, part, content).unzip();
+    // Protobuf's JSON leaves defaults out, so the declared fields may have more values.
+    let documents = declared.as_deref().into_iter().chain([&content.bytes[..]]);
+    let values =
+        documents.filter_map(|it| Some(Typed::parse(it, walker.as_ref())?.values(names))).max_by_key(Vec::len)?;
+    if let [value] = values[..]
+        && let Some(time_ms) = value.meaning().and_then(|it| it.timestamp_ms())
+    {
+        return Some(figures::time(time_ms));
+    }
+    let shown = |value: &Typed<'_>| value.meaning().map_or_else(|| unquoted(value.json()), |it| it.to_string());
+    let texts: Vec<_> = values.iter().take(CELL_BYTES).map(shown).collect();
+    (!texts.is_empty()).then(|| html! { code { (text::line(texts.join(", ").as_bytes(), CELL_BYTES)) } })
 }
 
-fn values(document: &[u8], names: &[String], times: Option<&Times>) -> Option<Markup> {
-    let values = FieldPath::values(Json::parse(document)?, names);
-    if let [value] = values[..]
-        && value.kind() == JsonKind::Number
-        && let Some(time) = times.and_then(|times| times.render(names, value.text()))
-    {
-        return Some(time);
+fn unquoted(json: Json<'_>) -> String {
+    json.as_str().map_or_else(|| json.text().to_owned(), String::from)
+}
+
+/// The shapes of a part with a schema. For Protobuf, also its JSON with all declared fields.
+fn types(record: &Record, part: Part, content: &Content) -> Option<(Walker, Vec<u8>)> {
+    let schema = content.schema().filter(|it| it.format() != Format::Json)?;
+    let read = |message: &[u32], payload: &[u8]| {
+        let mut declared = Vec::new();
+        if schema.format() == Format::Protobuf {
+            schema.decode_fields(message, payload, &mut declared).ok()?;
+        }
+        Some((Walker::new(schema, message, Walker::reading(schema, message, payload)).ok()?, declared))
+    };
+    if let Kind::Bare(_, message) = &content.kind {
+        return read(message, part.of(record)?);
     }
-    let texts: Vec<_> =
-        values.iter().take(CELL_BYTES).map(|value| value.as_str().unwrap_or_else(|| value.text().into())).collect();
-    (!texts.is_empty()).then(|| html! { code { (text::line(texts.join(", ").as_bytes(), CELL_BYTES)) } })
+    let frame = part.frame(record)?;
+    frame.content(schema).into_iter().chain(frame.without_path()).find_map(|it| read(&it.message, &it.payload))
 }

@@ -1,5 +1,7 @@
 //! A key or a value for people: decoded by its schema, or as JSON, text or hex. No number is parsed, so none is rounded.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use maud::{Markup, html};
 use serde::de::IgnoredAny;
@@ -9,7 +11,7 @@ use weir_admin::records::payload::Part;
 use weir_admin::schemas::readable;
 use weir_delivery::filter::query::json_escape;
 use weir_protocol::records::Record;
-use weir_schema::JsonStyle;
+use weir_schema::{JsonStyle, Schema};
 use weir_services::registry::Registered;
 
 use super::schemas::Schemas;
@@ -39,6 +41,8 @@ impl View {
 
 pub(super) enum Kind {
     Schema(Registered),
+    /// Decoded without an id, by a version of the topic's subject and the path of its message.
+    Bare(Arc<Schema>, Vec<u32>),
     /// The text of a decoder that the user has chosen.
     Chosen(Decoder),
     Json,
@@ -77,7 +81,8 @@ impl Content {
         let misfit = match schemas.decode_bare(record, part, JsonStyle::Bare) {
             Some(Ok((version, bytes))) => {
                 let remark = format!("Decoded by version {} of the topic's schema.{part}.subject", version.number);
-                return Some(Self { kind: Kind::Json, bytes, remark: Some(remark) });
+                let kind = Kind::Bare(version.schema.clone(), schemas.bare_message(part, version));
+                return Some(Self { kind, bytes, remark: Some(remark) });
             }
             undecoded => undecoded.and_then(Result::err),
         };
@@ -105,9 +110,18 @@ impl Content {
         Self { kind, bytes, remark: None }
     }
 
+    /// The schema that has decoded it.
+    pub(super) fn schema(&self) -> Option<&Arc<Schema>> {
+        match &self.kind {
+            Kind::Schema(registered) => Some(&registered.schema),
+            Kind::Bare(schema, _) => Some(schema),
+            _ => None,
+        }
+    }
+
     pub(super) fn is_json(&self) -> bool {
         match self.kind {
-            Kind::Schema(_) | Kind::Json => true,
+            Kind::Schema(_) | Kind::Bare(..) | Kind::Json => true,
             Kind::Chosen(decoder) => decoder.gives_json(),
             Kind::Text | Kind::Binary | Kind::Hex => false,
         }

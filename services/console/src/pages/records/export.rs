@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
 use hyper::StatusCode;
 use hyper::header::{CONTENT_DISPOSITION, HeaderValue};
-use weir_admin::records::decoder::Decoder;
+use weir_admin::records::decoder::{Decoder, guess};
 use weir_admin::records::payload::{Decoded, Part};
 use weir_admin::records::{csv, line};
 use weir_admin::search::Found;
@@ -40,7 +40,7 @@ enum Format {
     Lines,
     /// The same with `--decode`, and with the decoders of the address.
     DecodedLines,
-    /// Always decoded.
+    /// Always decoded, with the integers and UUIDs that the page shows for binary data.
     Csv,
 }
 
@@ -151,11 +151,18 @@ impl Export {
         let (partition, mut decoded) = (TopicPartition::new(self.topic.clone(), partition), Decoded::default());
         for part in Part::BOTH {
             let decoder = self.view.0[part as usize];
-            // As on the page, bytes that do not fit the chosen decoder stay as they are.
-            if decoder != Decoder::Auto {
-                decoded.apply(&mut record, part, decoder).ok();
-            } else if let Some((id, json)) = self.schemas.json(&record, part) {
+            // As on the page, bytes that do not fit the chosen decoder are treated as if they had no schema.
+            if decoder != Decoder::Auto && decoded.apply(&mut record, part, decoder).is_ok() {
+                continue;
+            }
+            if decoder == Decoder::Auto
+                && let Some((id, json)) = self.schemas.json(&record, part)
+            {
                 decoded.replace(&mut record, part, id, json);
+            } else if self.format == Format::Csv
+                && let Some((likely, _)) = part.of(&record).and_then(|it| guess(it))
+            {
+                decoded.apply(&mut record, part, likely).ok();
             }
         }
         if self.format == Format::Csv {

@@ -177,7 +177,7 @@ impl Sheet {
                     }
                 },
                 Kind::Chosen(decoder) => (decoder.label()),
-                Kind::Json => "JSON",
+                Kind::Bare(..) | Kind::Json => "JSON",
                 Kind::Text => "Text",
                 Kind::Binary | Kind::Hex => "Hex",
             }

@@ -110,6 +110,12 @@ impl Schemas {
         }
     }
 
+    /// The path of the message in a version that has decoded a part without an id.
+    pub(super) fn bare_message(&self, part: Part, version: &Version) -> Vec<u32> {
+        let mut all = self.bare[part as usize].iter().flatten().flat_map(Versions::all);
+        all.find(|(it, _)| it.number == version.number).map(|(_, message)| message.clone()).unwrap_or_default()
+    }
+
     /// The JSON of a part and the id of its schema, if it is decoded in either way.
     pub(super) fn json(&self, record: &Record, part: Part) -> Option<(SchemaId, Bytes)> {
         match self.decode_bare(record, part, JsonStyle::Plain) {

@@ -56,7 +56,9 @@ pub(super) fn query(visit: &Visit, order: Order) -> Result<Query, Problem> {
         _ => (bound("from", "from")?.unwrap_or(Bound::Start), bound("until", "before")?.or(Some(Bound::End))),
     };
     outline(visit)?;
-    let decoder = |name| visit.parsed(name, str::parse::<Decoder>).map(|it| it.and_then(Decoder::chosen));
+    // Text and hex only change how a part is shown, and earlier releases refuse a search with decoders.
+    let both = visit.parsed("as", str::parse::<Decoder>)?.filter(|it| !matches!(it, Decoder::Text | Decoder::Hex));
+    let decoder = |name| visit.parsed(name, str::parse::<Decoder>).map(|it| it.or(both).and_then(Decoder::chosen));
     let filter = Filter {
         query: query_text(visit).map(str::to_owned),
         decoders: [decoder("key_as")?, decoder("value_as")?],

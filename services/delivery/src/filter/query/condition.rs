@@ -44,6 +44,10 @@ impl Condition {
 #[derive(Clone)]
 pub(super) struct Demand {
     pub(super) rule: Rule,
+    /// The demand for any value that `rule` can compare.
+    pub(super) presence: Rule,
+    /// The kind of such a value, unless all count.
+    pub(super) kind: Option<&'static str>,
     /// Binary data that meet it, because their hex is written in it.
     pub(super) bytes: Vec<Vec<u8>>,
     /// A text that all JSON which meets it contains, unless that has escapes.
@@ -68,7 +72,28 @@ pub(super) struct Field {
 
 impl Demand {
     pub(super) fn of(rule: Rule) -> Self {
-        Self { rule, bytes: Vec::new(), trace: None, reads_json: true, needs_whole_json: false }
+        Self {
+            rule,
+            presence: Rule::Present,
+            kind: None,
+            bytes: Vec::new(),
+            trace: None,
+            reads_json: true,
+            needs_whole_json: false,
+        }
+    }
+
+    /// A place on one of the `sides` of `bound`.
+    pub(super) fn ordered(sides: &'static [Ordering], bound: &Bound) -> Self {
+        let on = |sides| Rule::OneOf(vec![Comparison::Ordered(sides, bound.clone())]);
+        // A bare number has no unit, so the user is told if a field has nothing else.
+        let kind = match bound {
+            Bound::TimeOfDay(_) => "a time of day",
+            Bound::Duration(_) => "a duration with a unit",
+            _ => return Self::of(on(sides)),
+        };
+        let presence = on(&[Ordering::Less, Ordering::Equal, Ordering::Greater]);
+        Self { presence, kind: Some(kind), ..Self::of(on(sides)) }
     }
 
     /// Equality with one of `texts`, each as a string and as the number, boolean or time that it spells.
@@ -94,11 +119,11 @@ impl Demand {
         let content = unquoted.unwrap_or(text);
         let comparisons = [Comparison::Equals(Scalar::Text(content.to_owned().into()))].into_iter().chain(word(text));
         Self {
-            rule: Rule::OneOf(comparisons.collect()),
             bytes: hex::literal(text).into_iter().collect(),
             trace: Some(trace_of(content)),
             reads_json: false,
             needs_whole_json: text == "null" || unquoted.and_then(word).is_some(),
+            ..Self::of(Rule::OneOf(comparisons.collect()))
         }
     }
 
@@ -141,8 +166,9 @@ pub(super) fn on_field(
     label: Option<&str>,
 ) -> Condition {
     let rule = demand.rule.at(&names);
-    let presence = Rule::Present.at(&names);
-    fields.push(Field { part, names, demand, rule, presence, label: label.map(str::to_owned) });
+    let presence = demand.presence.at(&names);
+    let label = label.map(|name| demand.kind.map_or_else(|| name.to_owned(), |kind| format!("{name} that is {kind}")));
+    fields.push(Field { part, names, demand, rule, presence, label });
     Condition::Field(fields.len() - 1)
 }
 

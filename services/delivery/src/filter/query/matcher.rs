@@ -4,17 +4,20 @@
 
 use memchr::memchr;
 use weir_admin::records::decoder::{self, Decoder};
+use weir_admin::records::hex;
 use weir_admin::records::payload::Part;
 use weir_json::Json;
 use weir_private::search::{Filter, Verdict};
 use weir_protocol::records::RecordView;
 
 use super::condition::{self, Condition, Demand, Field};
+use super::meaning::Meaning;
 use super::parse::{QueryError, parse};
 use super::parts::{PartReader, SchemaSource};
 use super::probe::{MAX_FIELDS, is_probed};
 use super::text::Text;
-use crate::filter::comparison::Scalar;
+use super::typed::{Typed, may_be_wrapper};
+use crate::filter::comparison::{Comparison, Scalar};
 use crate::filter::content::Content;
 use crate::filter::pattern::Rule;
 
@@ -112,7 +115,9 @@ impl Reader {
             Condition::Text(text) => self.has_text(text, record),
             Condition::Header(name, demand) => {
                 let mut values = record.headers().filter(|it| it.0 == name.as_bytes()).map(|(_, value)| value);
-                values.any(|value| demand.as_ref().is_none_or(|it| value.is_some_and(|value| meets_plainly(it, value))))
+                values.any(|value| {
+                    demand.as_ref().is_none_or(|it| value.is_some_and(|value| meets_plainly(it, value, Decoder::Auto)))
+                })
             }
             Condition::Time(Rule::Present) => timestamp_ms >= 0,
             Condition::Time(rule) => rule.accepts(Some(&Scalar::Word(timestamp_ms.to_string().into()))),
@@ -121,7 +126,7 @@ impl Reader {
     }
 
     fn has_text(&mut self, text: &Text, record: &RecordView<'_>) -> bool {
-        let Self { parts, source, scratch, .. } = self;
+        let Self { fields, parts, source, scratch } = self;
         for part in parts.iter_mut().rev() {
             let Some(stored) = part.stored(record) else { continue };
             let decoder = part.decoder;
@@ -129,6 +134,12 @@ impl Reader {
             let is_shown_as_stored = json.is_none() || matches!(decoder, Decoder::Text | Decoder::Hex);
             if json.is_some_and(|json| text.is_in(json, scratch))
                 || is_shown_as_stored && (text.is_in(stored, scratch) || text.is_in_digits_of(stored, decoder))
+            {
+                return true;
+            }
+            if text.needs_meanings()
+                && let Some(typed) = part.typed(record, fields, &mut **source)
+                && typed.has_meaning(&mut |meaning| text.is_in_meaning(meaning, scratch))
             {
                 return true;
             }
@@ -144,19 +155,48 @@ impl Reader {
         let Some(stored) = part.stored(record) else { return false };
         if is_probed(field)
             && let Some(hits) = part.hits(record, fields, &mut **source)
+            && (hits.unsure & !hits.met) & (1 << index) == 0
         {
             return hits.met & (1 << index) != 0;
         }
-        let Demand { rule, bytes, trace, .. } = &field.demand;
+        let Demand { rule, trace, needs_whole_json, .. } = &field.demand;
         if field.names.is_empty() {
-            return part.decoder == Decoder::Hex && bytes.iter().any(|it| it == stored)
-                || meets_plainly(&field.demand, stored)
-                || part.json(record, &mut **source).is_some_and(|json| meets_as_json(rule, json));
+            return self.meets_whole(index, record);
         }
         let document = part.json(record, &mut **source).unwrap_or(stored);
         // Most records lack the wanted value altogether, and need no parser.
-        trace.as_ref().is_none_or(|trace| trace.find(document).is_some() || memchr(b'\\', document).is_some())
-            && Content::of(document).passes(&field.rule) == Some(true)
+        if let Some(trace) = trace
+            && trace.find(document).is_none()
+            && memchr(b'\\', document).is_none()
+            && !(Meaning::may_contain(trace.needle()) && may_be_wrapper(document))
+        {
+            return false;
+        }
+        if !needs_whole_json && let Some(typed) = part.typed(record, fields, &mut **source) {
+            return typed.meets(&field.names, rule);
+        }
+        Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(&field.rule) == Some(true)
+    }
+
+    /// Judges all of a key or a value, as it is shown.
+    fn meets_whole(&mut self, index: usize, record: &RecordView<'_>) -> bool {
+        let Self { fields, parts, source, .. } = self;
+        let Field { part, demand, .. } = &fields[index];
+        let part = &mut parts[*part as usize];
+        let Some(stored) = part.stored(record) else { return false };
+        // The search for the partitions of a key spells its bytes, whatever schema they name.
+        if part.uses_schemas() && spells(demand, stored)
+            || matches!(part.decoder, Decoder::Hex | Decoder::Uuid) && demand.bytes.iter().any(|it| it == stored)
+        {
+            return true;
+        }
+        let decoder = part.decoder;
+        let has_meaning = |typed: &Typed<'_>| typed.meaning().is_some();
+        if let Some(typed) = part.typed(record, fields, &mut **source).filter(has_meaning) {
+            return typed.meets(&[], &demand.rule);
+        }
+        let json = part.json(record, &mut **source);
+        json.map_or_else(|| meets_plainly(demand, stored, decoder), |json| meets_as_json(&demand.rule, json))
     }
 
     fn has_value(&mut self, index: usize, record: &RecordView<'_>) -> bool {
@@ -164,22 +204,49 @@ impl Reader {
         let field = &fields[index];
         let part = &mut parts[field.part as usize];
         let Some(stored) = part.stored(record) else { return false };
-        if let Some(hits) = part.hits(record, fields, &mut **source) {
+        if let Some(hits) = part.hits(record, fields, &mut **source)
+            && (hits.unsure & !hits.present) & (1 << index) == 0
+        {
             return hits.present & (1 << index) != 0;
+        }
+        if let Some(typed) = part.typed(record, fields, &mut **source) {
+            return typed.meets(&field.names, &field.demand.presence);
         }
         Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(&field.presence) == Some(true)
     }
 }
 
 /// Judges all of a key, a value or a header by its bytes: as text, or as the hex, integer or UUID that they are shown as.
-fn meets_plainly(demand: &Demand, stored: &[u8]) -> bool {
-    let Demand { rule, bytes, reads_json, .. } = demand;
-    let text = str::from_utf8(stored).ok();
-    let may_be_json = *reads_json && matches!(stored.first(), Some(b'"' | b'{' | b'-' | b'0'..=b'9'));
-    text.map_or(Content::Opaque, Content::Text).passes(rule) == Some(true)
-        || may_be_json && Json::parse(stored).is_some_and(|json| Content::Json(json).passes(rule) == Some(true))
-        || bytes.iter().any(|it| it == stored) && (text.is_none() || decoder::is_binary(stored))
-        || decoder::guess(stored).is_some_and(|(_, text)| rule.accepts(Some(&Scalar::Text(text.into()))))
+fn meets_plainly(demand: &Demand, stored: &[u8], chosen: Decoder) -> bool {
+    let passes = |content: Content<'_>| content.passes(&demand.rule) == Some(true);
+    let is_part_of_hex =
+        |it: &Comparison| matches!(it, Comparison::Resembles(like) if like.matches(&hex::pairs(stored)));
+    let guess = decoder::guess(stored);
+    if spells(demand, stored) || guess.as_ref().is_some_and(|(_, text)| passes(Content::Text(text))) {
+        return true;
+    }
+    if guess.is_some() && !matches!(chosen, Decoder::Text | Decoder::Hex) {
+        return false;
+    }
+    let may_be_json = demand.reads_json && matches!(stored.first(), Some(b'"' | b'{' | b'-' | b'0'..=b'9'));
+    passes(str::from_utf8(stored).map_or(Content::Opaque, Content::Text))
+        || may_be_json && Json::parse(stored).is_some_and(|json| passes(Content::Json(json)))
+        || chosen == Decoder::Hex && matches!(&demand.rule, Rule::OneOf(all) if all.iter().any(is_part_of_hex))
+}
+
+/// Whether a demand is an equality with exactly these bytes: as text, or as the hex of binary data.
+fn spells(demand: &Demand, stored: &[u8]) -> bool {
+    let Rule::OneOf(all) = &demand.rule else { return false };
+    let is_same = |it: &Comparison| matches!(it, Comparison::Equals(Scalar::Text(text)) if text.as_bytes() == stored);
+    // Beside an integer, `10000000` is a decimal number.
+    let is_decimal = |it: &Comparison| {
+        matches!(it, Comparison::Equals(Scalar::Word(word)) if hex::literal(word).is_some_and(|it| it == stored))
+            && matches!(decoder::guess(stored), Some((Decoder::Int, _)))
+    };
+    all.iter().any(is_same)
+        || demand.bytes.iter().any(|it| it == stored)
+            && (str::from_utf8(stored).is_err() || decoder::is_binary(stored))
+            && !all.iter().any(is_decimal)
 }
 
 /// Judges all of a decoded key or value: as the scalar that it is, or else as its text.

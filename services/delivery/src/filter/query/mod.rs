@@ -3,7 +3,8 @@
 //! | file | owns |
 //! |---|---|
 //! | `tokens`, `parse` | the text of a query |
-//! | `path` | the name of a field, and the values that it has in a document |
+//! | `path` | the name of a field |
+//! | `typed`, `meaning` | the values of a field in a document; the dates, times and decimals that a schema makes of them |
 //! | `condition` | the tree of conditions, from a query and from the options `--key`, `--field` and the like |
 //! | `text` | the look-up of a text, in any spelling |
 //! | `probe` | judges fields of Avro and Protobuf without making JSON of the whole record |
@@ -14,6 +15,7 @@
 
 mod condition;
 mod matcher;
+mod meaning;
 mod parse;
 mod parts;
 mod path;
@@ -22,9 +24,14 @@ mod probe;
 mod tests;
 mod text;
 mod tokens;
+mod typed;
 
 pub use matcher::Matcher;
+pub use meaning::Meaning;
 pub use parse::{Outline, QueryError, outline};
 pub use parts::SchemaSource;
 pub use path::FieldPath;
 pub use text::json_escape;
+pub use typed::Typed;
+
+pub use super::order::lacks_zone;

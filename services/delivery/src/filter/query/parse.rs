@@ -16,8 +16,9 @@ use super::condition::{Condition, Demand, Field, on_field};
 use super::path::FieldPath;
 use super::text::Text;
 use super::tokens::{self, Token};
-use crate::filter::comparison::{Comparison, Scalar, folded, sides_of};
-use crate::filter::order::Bound;
+use crate::filter::comparison::{Comparison, Scalar, sides_of};
+use crate::filter::like::{self, Like};
+use crate::filter::order::{Bound, lacks_zone};
 use crate::filter::pattern::Rule;
 
 /// The most comparisons and texts in a query.
@@ -45,6 +46,8 @@ pub struct Outline {
     pub is_text: bool,
     /// Whether a record may match although it fails one of the conditions.
     pub has_alternatives: bool,
+    /// Whether it has a date or a time without a zone, which is taken as UTC.
+    pub assumes_utc: bool,
 }
 
 /// Checks a query.
@@ -76,7 +79,12 @@ pub(super) fn parse(query: &str, fields: &mut Vec<Field>) -> Result<(Condition, 
         }
         Err(_) => {
             fields.truncate(known_fields);
-            let outline = Outline { texts: vec![query.to_owned()], is_text: true, ..Outline::default() };
+            let outline = Outline {
+                texts: vec![query.to_owned()],
+                is_text: true,
+                assumes_utc: lacks_zone(query),
+                ..Outline::default()
+            };
             Ok((Condition::Text(Text::in_any_case(query).into()), outline))
         }
     }
@@ -141,7 +149,7 @@ impl Parser<'_> {
         if let Some(sign) = ["<", "<=", ">", ">="].into_iter().find(|sign| self.take(sign)) {
             let sides = sides_of(sign).expect("these are its signs");
             let bound = self.bound()?;
-            return Ok((Demand::of(Rule::OneOf(vec![Comparison::Ordered(sides, bound)])), false));
+            return Ok((Demand::ordered(sides, &bound), false));
         }
         if let Some(sign) = ["=", "!=", "is"].into_iter().find(|sign| self.take(sign)) {
             let is_negated = sign == "!=" || sign == "is" && self.take("not");
@@ -158,13 +166,14 @@ impl Parser<'_> {
             };
         }
         let is_negated = self.take("not");
-        let like = |pieces| Demand::of(Rule::OneOf(vec![Comparison::Resembles(pieces)]));
+        let like = |pattern| Demand::of(Rule::OneOf(vec![Comparison::Resembles(pattern)]));
         let demand = if self.take("in") {
             Demand::one_of(&self.list()?)
         } else if self.take("contains") {
-            like(vec![String::new(), folded(&self.value("a text")?), String::new()])
+            like(Like::containing(&self.value("a text")?))
         } else if self.take("like") {
-            like(folded(&self.value("a pattern")?).split(['*', '%']).map(str::to_owned).collect())
+            let too_long = || QueryError(format!("a pattern with _ has at most {} characters", like::MAX_CHARS));
+            like(Like::parse(&self.value("a pattern")?).ok_or_else(too_long)?)
         } else if self.take("exists") {
             Demand::of(Rule::Present)
         } else {
@@ -246,6 +255,7 @@ impl Parser<'_> {
             _ => return self.expected(wanted),
         };
         self.rest = &self.rest[1..];
+        self.outline.assumes_utc |= lacks_zone(&text);
         Ok(text)
     }
 
@@ -267,9 +277,10 @@ impl Parser<'_> {
 /// Whether a rule compares only with times and numbers.
 fn fits_timestamp(rule: &Rule) -> bool {
     let Rule::OneOf(comparisons) = rule else { return true };
+    let fits = |bound: &Bound| matches!(bound, Bound::Number { .. } | Bound::Time { .. });
     comparisons.iter().all(|comparison| match comparison {
-        Comparison::Ordered(_, bound) => !matches!(bound, Bound::Text(_)),
-        Comparison::Equals(Scalar::Text(text) | Scalar::Word(text)) => !matches!(Bound::of(text), Bound::Text(_)),
+        Comparison::Ordered(_, bound) => fits(bound),
+        Comparison::Equals(Scalar::Text(text) | Scalar::Word(text)) => fits(&Bound::of(text)),
         _ => false,
     })
 }

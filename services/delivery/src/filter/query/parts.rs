@@ -6,11 +6,12 @@ use weir_admin::records::decoder::Decoder;
 use weir_admin::records::payload::Part;
 use weir_protocol::records::RecordView;
 use weir_schema::frame::bare::Versions;
-use weir_schema::frame::{Frame, SchemaId};
-use weir_schema::{JsonStyle, Schema};
+use weir_schema::frame::{Content, Frame, SchemaId};
+use weir_schema::{Format, JsonStyle, Schema};
 
 use super::condition::Field;
 use super::probe::{Hits, Probes};
+use super::typed::{Typed, may_be_wrapper};
 
 /// The schemas of one topic that the user of a search may read. Its methods may block while they load one.
 pub trait SchemaSource {
@@ -93,27 +94,42 @@ impl PartReader {
         (self.decoding == Some(Decoding::Json)).then_some(&self.json[..])
     }
 
+    /// Its JSON with its type, if it is Avro or Protobuf, or may have the wrapper of Kafka Connect.
+    pub(super) fn typed<'a>(
+        &'a mut self,
+        record: &RecordView<'a>,
+        fields: &[Field],
+        source: &mut dyn SchemaSource,
+    ) -> Option<Typed<'a>> {
+        let is_decoded = self.json(record, source).is_some();
+        if is_decoded && self.hits(record, fields, source).is_some() {
+            return Typed::parse(&self.json, self.probes.walker());
+        }
+        let document = if is_decoded { &self.json[..] } else { self.stored(record)? };
+        if may_be_wrapper(document) { Typed::parse(document, None) } else { None }
+    }
+
     /// Text and hex only change how a part is shown.
-    fn uses_schemas(&self) -> bool {
+    pub(super) fn uses_schemas(&self) -> bool {
         matches!(self.decoder, Decoder::Auto | Decoder::Text | Decoder::Hex)
     }
 
     fn probe(&mut self, record: &RecordView<'_>, fields: &[Field], source: &mut dyn SchemaSource) -> Option<Hits> {
         let data = self.stored(record).filter(|_| self.uses_schemas())?;
         if let Some(versions) = self.versions(record, source) {
-            let (version, message) = versions.newest();
-            if let Some(hits) = self.probes.judge(fields, self.part, &version.schema, message, data) {
-                return Some(hits);
-            }
             // An older version comes before an id, as in `decode`.
-            if versions.validate(data).is_ok() {
-                return None;
+            for (version, message) in versions.all() {
+                let hits = self.probes.judge(fields, self.part, &version.schema, message, data);
+                if hits.is_some() || version.schema.validate(message, data).is_ok() {
+                    return hits;
+                }
             }
         }
         let frame = self.frame(record, data)?;
         let schema = source.schema(self.part, frame)?;
-        let content = frame.content(schema).ok()?;
-        self.probes.judge(fields, self.part, schema, &content.message, &content.payload)
+        let mut judge = |it: Content<'_>| self.probes.judge(fields, self.part, schema, &it.message, &it.payload);
+        let hits = frame.content(schema).ok().and_then(&mut judge);
+        hits.or_else(|| frame.without_path().filter(|_| schema.format() == Format::Protobuf).and_then(judge))
     }
 
     fn decode(&mut self, record: &RecordView<'_>, source: &mut dyn SchemaSource) -> Decoding {

@@ -1,12 +1,10 @@
-//! The name of a field, such as `customer.id`, `items[0].sku` or `key.region`, and the values that it has in a document.
+//! The name of a field, such as `customer.id`, `items[0].sku` or `key.region`.
 
 use std::str::FromStr;
 
 use weir_admin::records::payload::Part;
-use weir_json::{Json, Kind};
-use weir_table::connect::Wrapper;
 
-/// The most names in a path, and the deepest nesting that is followed.
+/// The most names in a path.
 pub(super) const MAX_NAMES: usize = 32;
 
 /// A place in a record.
@@ -39,24 +37,6 @@ impl FromStr for FieldPath {
     }
 }
 
-impl FieldPath {
-    /// The values at `names` in `json`, which may have the wrapper of Kafka Connect. An array on the way gives several.
-    pub fn values<'a>(json: Json<'a>, names: &[String]) -> Vec<Json<'a>> {
-        let mut values = Vec::new();
-        collect(json, names, 0, &mut values);
-        if let Some(wrapper) = Wrapper::of(json).filter(|_| values.is_empty()) {
-            collect(wrapper.payload, names, 0, &mut values);
-        }
-        values
-    }
-
-    /// The names as Protobuf's style declares them: `unit_price` for the `unitPrice` of its JSON.
-    pub fn declared(names: &[String]) -> Vec<String> {
-        let letters = |it: char| it.is_ascii_uppercase().then_some('_').into_iter().chain([it.to_ascii_lowercase()]);
-        names.iter().map(|name| name.chars().flat_map(letters).collect()).collect()
-    }
-}
-
 /// The names in a dotted path, or in the JSONPath that says the same. There is at least one.
 pub(super) fn names(text: &str) -> Option<Vec<String>> {
     let text = text.strip_prefix("$.").or_else(|| text.strip_prefix('.')).unwrap_or(text);
@@ -78,20 +58,4 @@ pub(super) fn names(text: &str) -> Option<Vec<String>> {
         }
     }
     (1..=MAX_NAMES).contains(&names.len()).then_some(names)
-}
-
-fn collect<'a>(json: Json<'a>, names: &[String], depth: usize, values: &mut Vec<Json<'a>>) {
-    let Some((first, rest)) = names.split_first() else { return values.push(json) };
-    match (json.kind(), first.parse::<usize>()) {
-        _ if depth >= MAX_NAMES => {}
-        (Kind::Array, Ok(index)) => {
-            json.items().nth(index).into_iter().for_each(|it| collect(it, rest, depth + 1, values))
-        }
-        (Kind::Array, Err(_)) => json.items().for_each(|item| collect(item, names, depth + 1, values)),
-        // A member's own name may have dots.
-        _ => (1..=names.len())
-            .find_map(|count| Some((json.get(&names[..count].join("."))?, &names[count..])))
-            .into_iter()
-            .for_each(|(member, rest)| collect(member, rest, depth + 1, values)),
-    }
 }

@@ -1,19 +1,19 @@
 //! Judges fields of an Avro or Protobuf payload in one walk, which makes JSON only of those fields and skips the others.
 //!
 //! A path is followed through records and lists. At any other shape, or at an index, the walk gives that shape as JSON, and
-//! a rule follows the rest of the path. A field of Protobuf has its declared name and that of its JSON, and its default.
+//! [`Typed`] follows the rest of the path. A field of Protobuf has its declared name and that of its JSON, and its default.
 
 use std::sync::Arc;
 
+use memchr::memmem;
 use weir_admin::records::payload::Part;
-use weir_json::{Json, Kind};
+use weir_json::Json;
 use weir_schema::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
 use weir_schema::{BadPayload, Format, Schema, Walker};
 
 use super::condition::Field;
-use super::path::FieldPath;
+use super::typed::{Typed, child_named};
 use crate::filter::comparison::Scalar;
-use crate::filter::order::{DAY_NS, MICROSECOND_NS};
 use crate::filter::pattern::Rule;
 
 /// The most schemas and messages that are kept ready for one part. All are forgotten when one more comes.
@@ -28,18 +28,34 @@ pub(super) struct Hits {
     pub(super) met: u64,
     /// The payload has a value there.
     pub(super) present: u64,
+    /// Its path may lead into an `Any`, whose fields the walk knows only by their declared names.
+    pub(super) unsure: u64,
+}
+
+impl Hits {
+    fn add(&mut self, other: Self) {
+        self.met |= other.met;
+        self.present |= other.present;
+        self.unsure |= other.unsure;
+    }
 }
 
 /// The probes for the keys or for the values of a search.
 #[derive(Default)]
-pub(super) struct Probes(Vec<Prepared>);
+pub(super) struct Probes {
+    prepared: Vec<Prepared>,
+    /// The index of the probe that has judged the latest payload.
+    latest: usize,
+    /// Memory for the text of an integer.
+    digits: Vec<u8>,
+}
 
 struct Prepared {
     schema: Arc<Schema>,
     message: Vec<u32>,
     reading: usize,
     /// `None` if the schema has too many shapes.
-    probe: Option<(Walker, Probe)>,
+    probe: Option<(Walker, Vec<Stop>)>,
 }
 
 impl Probes {
@@ -57,100 +73,73 @@ impl Probes {
         }
         let reading = Walker::reading(schema, message, payload);
         let fits = |it: &Prepared| Arc::ptr_eq(&it.schema, schema) && it.message == message && it.reading == reading;
-        let place = self.0.iter().position(fits).unwrap_or_else(|| {
-            if self.0.len() == MAX_PROBES {
-                self.0.clear();
+        self.latest = self.prepared.iter().position(fits).unwrap_or_else(|| {
+            if self.prepared.len() == MAX_PROBES {
+                self.prepared.clear();
             }
             let probe = Walker::new(schema, message, reading).ok().map(|walker| {
-                let probe = Probe::new(walker.shapes(), schema.format(), fields, part);
-                (walker, probe)
+                let stops = stops(&walker, fields, part);
+                (walker, stops)
             });
-            self.0.push(Prepared { schema: schema.clone(), message: message.to_vec(), reading, probe });
-            self.0.len() - 1
+            self.prepared.push(Prepared { schema: schema.clone(), message: message.to_vec(), reading, probe });
+            self.prepared.len() - 1
         });
-        let (walker, probe) = self.0[place].probe.as_mut()?;
-        probe.hits = Hits::default();
-        walker.walk(payload, probe).ok().map(|()| probe.hits)
+        let (walker, stops) = self.prepared[self.latest].probe.as_mut()?;
+        let mut probe = Probe { walker, fields, stops, digits: &mut self.digits, hits: Hits::default() };
+        let outcome = walker.walk(payload, &mut probe);
+        probe.settle(ROOT);
+        outcome.ok().map(|()| probe.hits)
+    }
+
+    /// The walker of the latest payload that was judged.
+    pub(super) fn walker(&self) -> Option<&Walker> {
+        self.prepared.get(self.latest)?.probe.as_ref().map(|(walker, _)| walker)
     }
 }
 
-struct Probe {
-    /// For each shape.
-    stops: Vec<Stop>,
-    hits: Hits,
-}
-
+/// The work at one shape.
 struct Stop {
     wanted: Wanted,
-    /// The demands on its JSON.
+    /// The demands on its value.
     tests: Vec<Test>,
-    /// Its children that have tests.
+    /// The shapes with tests inside it, and itself if it has some.
     tested: Vec<usize>,
-    /// Whether the current record has given it a value.
-    has_value: bool,
-    /// The unit of its value, if it is read as a time.
-    unit_ns: Option<i128>,
+    /// The verdicts on its latest value, which Protobuf may still replace.
+    pending: Option<Hits>,
 }
 
 struct Test {
-    bit: u64,
-    rule: Rule,
-    presence: Rule,
+    /// The index of the field.
+    field: usize,
+    /// The names of its path below the shape.
+    rest: Vec<String>,
 }
 
-impl Probe {
-    fn new(shapes: &[Shape], format: Format, fields: &[Field], part: Part) -> Self {
-        let stop = |_| Stop {
-            wanted: Wanted::Nothing,
-            tests: Vec::new(),
-            tested: Vec::new(),
-            has_value: false,
-            unit_ns: None,
-        };
-        let mut stops: Vec<_> = shapes.iter().map(stop).collect();
-        let own = fields.iter().enumerate().filter(|(_, field)| field.part == part && is_probed(field));
-        let routes: Vec<_> = own.filter_map(|(index, it)| Some((index, route(shapes, &it.names)?))).collect();
-        for (shape, _) in routes.iter().filter_map(|(_, route)| route.last()) {
-            stops[*shape].wanted = Wanted::Json;
+/// A stop for each shape.
+fn stops(walker: &Walker, fields: &[Field], part: Part) -> Vec<Stop> {
+    let shapes = walker.shapes();
+    let stop = |_| Stop { wanted: Wanted::Nothing, tests: Vec::new(), tested: Vec::new(), pending: None };
+    let mut stops: Vec<_> = shapes.iter().map(stop).collect();
+    let own = fields.iter().enumerate().filter(|(_, field)| field.part == part && is_probed(field));
+    let routes: Vec<_> = own.filter_map(|(index, it)| Some((index, route(shapes, &it.names)?))).collect();
+    let ends: Vec<_> = routes.iter().filter_map(|(_, route)| Some(route.last()?.0)).collect();
+    for (field, route) in routes {
+        // Another field may need a shape on the way as JSON already.
+        let last = route.iter().position(|(shape, _)| ends.contains(shape)).expect("its own end is among them");
+        let (end, rest) = route[last];
+        for (shape, _) in &route[..=last] {
+            stops[*shape].wanted = Wanted::Typed;
+            stops[*shape].tested.push(end);
         }
-        for (index, route) in routes {
-            // Another field may need a shape on the way as JSON already.
-            for (shape, rest) in route {
-                if stops[shape].wanted != Wanted::Json {
-                    stops[shape].wanted = Wanted::Typed;
-                    continue;
-                }
-                let declared = Some(FieldPath::declared(rest)).filter(|it| format == Format::Protobuf && it != rest);
-                for names in declared.as_deref().into_iter().chain([rest]) {
-                    let rule = fields[index].demand.rule.at(names);
-                    stops[shape].tests.push(Test { bit: 1 << index, rule, presence: Rule::Present.at(names) });
-                }
-                break;
-            }
+        stops[end].tests.push(Test { field, rest: rest.to_vec() });
+        // Avro's UUID of fixed size has the form of a string, but bytes in JSON.
+        let is_text = shapes[end].form == Form::String && walker.format() == Format::Protobuf;
+        let is_integer = matches!(shapes[end].form, Form::Int | Form::Long) && shapes[end].logical.is_none();
+        if !is_text && !is_integer {
+            stops[end].wanted = Wanted::Json;
         }
-        for (index, shape) in shapes.iter().enumerate() {
-            let tested = shape.children.iter().copied().filter(|child| !stops[*child].tests.is_empty()).collect();
-            let stop = &mut stops[index];
-            stop.tested = tested;
-            // Avro's JSON has a time as a number without its unit.
-            let needs_time = format == Format::Avro
-                && !stop.tests.is_empty()
-                && stop.tests.iter().all(|it| it.rule.accepts_time(0).is_some());
-            stop.unit_ns = unit_ns(&shape.form).filter(|_| needs_time);
-            if stop.unit_ns.is_some() {
-                stop.wanted = Wanted::Typed;
-            }
-        }
-        Self { stops, hits: Hits::default() }
     }
-}
-
-fn unit_ns(form: &Form) -> Option<i128> {
-    match form {
-        Form::Date => Some(DAY_NS),
-        Form::Timestamp | Form::LocalTimestamp => Some(MICROSECOND_NS),
-        _ => None,
-    }
+    stops
 }
 
 /// Whether a probe can judge the field.
@@ -167,8 +156,7 @@ fn route<'a>(shapes: &[Shape], mut names: &'a [String]) -> Option<Vec<(usize, &'
         let Shape { form, children, .. } = &shapes[index];
         match (form, names) {
             (Form::Record, [name, rest @ ..]) => {
-                let named = children.iter().find(|child| shapes[**child].name == *name);
-                index = *named.or_else(|| children.iter().find(|child| shapes[**child].aliases.contains(name)))?;
+                index = child_named(shapes, index, name)?;
                 names = rest;
             }
             (Form::List, [name, ..]) if name.parse::<usize>().is_err() => index = children[0],
@@ -177,47 +165,90 @@ fn route<'a>(shapes: &[Shape], mut names: &'a [String]) -> Option<Vec<(usize, &'
     }
 }
 
-impl Sink for Probe {
+/// The walk of one payload.
+struct Probe<'a> {
+    walker: &'a Walker,
+    fields: &'a [Field],
+    stops: &'a mut [Stop],
+    digits: &'a mut Vec<u8>,
+    hits: Hits,
+}
+
+impl Probe<'_> {
+    /// Makes the pending verdicts inside a shape final.
+    fn settle(&mut self, shape: usize) {
+        let hits = self.take_pending(shape);
+        self.hits.add(hits);
+    }
+
+    fn take_pending(&mut self, shape: usize) -> Hits {
+        let mut hits = Hits::default();
+        for place in 0..self.stops[shape].tested.len() {
+            let inner = self.stops[shape].tested[place];
+            hits.add(self.stops[inner].pending.take().unwrap_or_default());
+        }
+        hits
+    }
+
+    fn judge_text(&self, shape: usize, text: &[u8], is_number: bool) -> Option<Hits> {
+        let text = str::from_utf8(text).ok()?.into();
+        let scalar = if is_number { Scalar::Word(text) } else { Scalar::Text(text) };
+        let meets = |rule: &Rule| matches!(rule, Rule::Present) || rule.accepts(Some(&scalar));
+        let mut hits = Hits::default();
+        for Test { field, .. } in self.stops[shape].tests.iter().filter(|test| test.rest.is_empty()) {
+            let demand = &self.fields[*field].demand;
+            hits.met |= u64::from(meets(&demand.rule)) << field;
+            hits.present |= u64::from(meets(&demand.presence)) << field;
+        }
+        Some(hits)
+    }
+
+    fn judge_json(&self, shape: usize, json: &[u8]) -> Option<Hits> {
+        let value = Typed::of_shape(Json::parse(json)?, self.walker, shape);
+        let mut hits = Hits::default();
+        for Test { field, rest } in &self.stops[shape].tests {
+            let demand = &self.fields[*field].demand;
+            if value.meets(rest, &demand.presence) {
+                hits.present |= 1 << field;
+                hits.met |= u64::from(value.meets(rest, &demand.rule)) << field;
+            } else if memmem::find(json, br#""@type""#).is_some() {
+                hits.unsure |= 1 << field;
+            }
+        }
+        Some(hits)
+    }
+}
+
+impl Sink for Probe<'_> {
     #[inline]
     fn wanted(&self, shape: usize) -> Wanted {
         self.stops[shape].wanted
     }
 
     fn value(&mut self, shape: usize, value: Value<'_>) -> Result<(), BadPayload> {
-        let stop = &mut self.stops[shape];
-        stop.has_value = true;
-        if let (Value::Integer(count), Some(unit_ns)) = (value, stop.unit_ns) {
-            for test in &stop.tests {
-                self.hits.present |= test.bit;
-                self.hits.met |=
-                    if test.rule.accepts_time(i128::from(count) * unit_ns) == Some(true) { test.bit } else { 0 };
-            }
+        if matches!(self.walker.shapes()[shape].form, Form::Record | Form::List | Form::Map | Form::Json) {
+            // A second value continues the first.
+            self.settle(shape);
         }
-        let Value::Text(text) = value else { return Ok(()) };
-        let json = Json::parse(text);
-        let scalar = json.filter(|json| json.kind() != Kind::Null).and_then(Scalar::of);
-        for test in &stop.tests {
-            // Mostly the path ends here, so no rule has to look into the value.
-            if scalar.is_some() && matches!(test.rule, Rule::OneOf(_)) {
-                self.hits.present |= test.bit;
-                self.hits.met |= if test.rule.accepts(scalar.as_ref()) { test.bit } else { 0 };
-            } else if test.presence.matches(json, 0) {
-                self.hits.present |= test.bit;
-                self.hits.met |= if test.rule.matches(json, 0) { test.bit } else { 0 };
+        self.stops[shape].pending = match value {
+            Value::Text(json) if self.wanted(shape) == Wanted::Json => self.judge_json(shape, json),
+            Value::Text(text) => self.judge_text(shape, text, false),
+            Value::Integer(number) => {
+                self.digits.clear();
+                serde_json::to_writer(&mut *self.digits, &number).expect("a number can be written to memory");
+                self.judge_text(shape, self.digits, true)
             }
-        }
+            _ => None,
+        };
         Ok(())
     }
 
-    fn begin(&mut self, shape: usize) -> Result<(), BadPayload> {
-        for place in 0..self.stops[shape].tested.len() {
-            let field = self.stops[shape].tested[place];
-            self.clear(field);
-        }
+    fn begin(&mut self, _: usize) -> Result<(), BadPayload> {
         Ok(())
     }
 
-    fn item(&mut self, _: usize) -> Result<(), BadPayload> {
+    fn item(&mut self, list: usize) -> Result<(), BadPayload> {
+        self.settle(list);
         Ok(())
     }
 
@@ -226,10 +257,10 @@ impl Sink for Probe {
     }
 
     fn has(&self, field: usize) -> bool {
-        self.stops[field].has_value
+        self.stops[field].pending.is_some()
     }
 
     fn clear(&mut self, field: usize) {
-        self.stops[field].has_value = false;
+        self.take_pending(field);
     }
 }

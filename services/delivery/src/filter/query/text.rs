@@ -4,10 +4,15 @@
 //! are undone, but only in bytes that have the longest part of the text which none of them escapes. The console lays JSON
 //! out, so blanks do not count in a text that looks like a piece of JSON.
 
+use std::cmp::Ordering;
+
 use memchr::memchr;
 use memchr::memmem::Finder;
 use weir_admin::records::decoder::{self, Decoder};
 use weir_admin::records::hex;
+
+use super::meaning::Meaning;
+use crate::filter::order::Bound;
 
 /// The printable characters of ASCII that some encoder escapes.
 const ESCAPED: &str = "\"\\/<>&'=+`";
@@ -31,6 +36,8 @@ pub(super) struct Text {
     bytes: Option<Finder<'static>>,
     /// Whether it may be a part of an integer or of a UUID.
     is_digits: bool,
+    /// The number, time or text that it spells, if it may be in a [`Meaning`].
+    spelt: Option<Bound>,
 }
 
 impl Text {
@@ -39,7 +46,10 @@ impl Text {
     }
 
     pub(super) fn in_any_case(text: &str) -> Self {
-        Self::new(&lower_case(text), if text.is_ascii() { Case::IgnoredInAscii } else { Case::Ignored })
+        let case = if text.is_ascii() { Case::IgnoredInAscii } else { Case::Ignored };
+        let may_be_meant = Meaning::may_contain(text.as_bytes()) && text.contains(|it: char| it.is_ascii_digit());
+        let spelt = Some(Bound::of(text)).filter(|it| may_be_meant || matches!(it, Bound::Time { .. }));
+        Self { spelt, ..Self::new(&lower_case(text), case) }
     }
 
     fn new(text: &str, case: Case) -> Self {
@@ -55,6 +65,7 @@ impl Text {
             compact: is_json.then(|| finder(&without_blanks(text.as_bytes()))),
             bytes: hex::literal(text).filter(|_| is_hex).map(|bytes| finder(&bytes)),
             is_digits: text.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-'),
+            spelt: None,
         }
     }
 
@@ -78,7 +89,7 @@ impl Text {
 
     /// Whether a part of `records` that is not decoded may have it. False only if one pass over all of them tells.
     pub(super) fn may_be_in(&self, records: &[u8], scratch: &mut Vec<u8>) -> bool {
-        let needs_parts = self.is_digits || self.bytes.is_some() || self.case == Case::Ignored;
+        let needs_parts = self.is_digits || self.needs_meanings() || self.bytes.is_some() || self.case == Case::Ignored;
         needs_parts || self.plain_part.as_ref().unwrap_or(&self.whole).find(self.folded(records, scratch)).is_some()
     }
 
@@ -87,6 +98,22 @@ impl Text {
         let is_in_hex = self.bytes.as_ref().is_some_and(|it| it.find(bytes).is_some());
         is_in_hex && (decoder == Decoder::Hex || decoder::is_binary(bytes))
             || self.is_digits && decoder::guess(bytes).is_some_and(|(_, it)| self.whole.find(it.as_bytes()).is_some())
+    }
+
+    /// Whether it may be in a decimal, a date or a time.
+    pub(super) fn needs_meanings(&self) -> bool {
+        self.spelt.is_some()
+    }
+
+    /// Whether it is a part of a decimal, a date or a time, or is that time in another zone.
+    pub(super) fn is_in_meaning(&self, meaning: &Meaning, scratch: &mut Vec<u8>) -> bool {
+        match (meaning, &self.spelt) {
+            (Meaning::Decimal(number), _) => self.is_in(number.as_bytes(), scratch),
+            // A number such as 12 is in most times.
+            (_, None | Some(Bound::Number { .. })) => false,
+            (Meaning::Timestamp(ns), Some(time)) if time.side_of_time(*ns) == Some(Ordering::Equal) => true,
+            _ => meaning.spellings().iter().any(|it| self.is_in(it.as_bytes(), scratch)),
+        }
     }
 
     fn folded<'a>(&self, bytes: &'a [u8], scratch: &'a mut Vec<u8>) -> &'a [u8] {
