@@ -50,7 +50,7 @@ def order(number, partitions=1, padding=0):
     return fields | {"partition": number % partitions, "timestamp": BEGAN_MS + number}
 
 
-def assert_finds(cluster, topic, expected, *options):
+def assert_finds(cluster, topic, expected, *options, told="the whole range"):
     """Checks both directions, in three pages each."""
     expected = list(expected)
     size = len(expected) // 3 + 1
@@ -61,7 +61,7 @@ def assert_finds(cluster, topic, expected, *options):
             assert page.keys == keys[start : start + size], direction
             if not (rest := page.rest):
                 break
-        assert start + size >= len(keys) and "the whole range" in page.told
+        assert start + size >= len(keys) and told in page.told
 
 
 @contextmanager
@@ -257,7 +257,7 @@ def test_only_committed_records_count_unless_others_are_asked_for(laptop):
     producer.begin_transaction()
     producer.produce(topic, **order(40))
     producer.flush(PATIENCE_S)
-    assert_finds(laptop, topic, [*range(10), *range(20, 30)])
+    assert_finds(laptop, topic, [*range(10), *range(20, 30)], told="an open transaction hides")
     assert_finds(laptop, topic, range(41), "--uncommitted")
     producer.abort_transaction(PATIENCE_S)
 

@@ -1,6 +1,8 @@
-"""A search finds all records of its range, or says that it has not: with timestamps out of order, and with damaged base offsets."""
+"""A search finds all records of its range, or says that it has not: with timestamps out of order, open transactions, and damaged base offsets."""
 
 import pytest
+from harness import PATIENCE_S, eventually
+from scenes import open_transaction
 from steps import walk
 
 NEW_YEAR_MS = 1_767_225_600_000
@@ -27,6 +29,44 @@ def test_a_continued_search_keeps_its_first_time_although_a_relative_one_moves_o
     search = ["consume", with_days(laptop, 2, 3, 1, 4), "--until=latest"]
     position = laptop.weir(*search, "--from", "2026-01-02", "--max", 1, check=False).stderr.split()[-1]
     assert laptop.weir(*search, "--from", "2026-01-04", "--continue", position).split() == list("34")
+
+
+def test_the_histogram_counts_a_late_record_at_its_own_time(laptop):
+    path, visitor = f"topics/{with_days(laptop, 2, 9, 3, 1, 5, 4)}/records", laptop.visitor()
+    bars = eventually(lambda: visitor.get(path).select(".histogram a"))
+    assert [(bar.title.text.split()[0], *walk(visitor, bar["href"])[0]) for bar in bars] == [("1", day) for day in "123459"]
+
+
+def test_the_page_says_that_a_time_without_a_zone_is_utc(laptop):
+    path, visitor = f"topics/{with_days(laptop, 2)}/records", laptop.visitor()
+    for zone in ("", "Z", "-05:00"):
+        time = f"2026-01-02T03:04{zone}"
+        for fields in ({"from": time}, {"until": time}, {"where": f"@time > {time}"}, {"where": time}):
+            assert ("is taken as UTC" in visitor.get(path, fields)) == (not zone), fields
+
+
+def test_a_search_tells_of_the_records_behind_an_open_transaction(laptop):
+    topic, visitor = laptop.topic(), laptop.visitor()
+    path = f"topics/{topic}/records"
+    laptop.produce(topic, ["early"] * 60)
+    producer = open_transaction(laptop, topic, topic)
+    laptop.produce(topic, ["needle"] * 2)
+
+    def told(option):
+        return laptop.weir("consume", topic, "--where", "needle", option, check=False).stderr
+
+    for option, hidden in [*((it, 3) for it in DIRECTIONS), ("--from=61", 2), ("--until=61", 1), ("--from=1h", 3)]:
+        words = told(option)
+        assert "whole range" not in words and f"Skipped {hidden} offset" in words and "--uncommitted" in words, option
+    assert "whole range" in told("--until=60") and "whole range" in told("--uncommitted")
+    for order in ("live", "oldest", "newest"):
+        page = visitor.get(path, where="needle", order=order)
+        assert "hides 3 offsets" in page and "whole range" not in page and "No record matches" not in page
+    assert walk(visitor, page.link("Include uncommitted records"))[0] == ["needle"] * 2
+    older = visitor.get(path).link("Continue")
+    producer.commit_transaction(PATIENCE_S)
+    eventually(lambda: "whole range" in told("--newest-first"))
+    assert "whole range" not in visitor.get(older)
 
 
 def claim(cluster, topic, batch, base_offset):

@@ -27,6 +27,7 @@ pub(super) struct Source<'a> {
     reader: Reader,
     /// The readable offsets when the turn began.
     offsets: Range<i64>,
+    high_watermark: i64,
 }
 
 /// Batches that are found, and perhaps not read yet.
@@ -65,8 +66,16 @@ impl<'a> Source<'a> {
         let isolation = if uncommitted { Isolation::ReadUncommitted } else { Isolation::ReadCommitted };
         let reader = Reader::Consumer { isolation, takes_followers: false };
         let start = log.offsets()?.start.get();
+        // Read first, so that records which arrive meanwhile do not seem to be hidden by a transaction.
+        let reader_of_all = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: false };
+        let high_watermark = partition.readable_end(reader_of_all)?.get();
         let offsets = start..partition.readable_end(reader)?.get().max(start);
-        Ok(Self { partition, tiering, log, leader_epoch, reader, offsets })
+        Ok(Self { partition, tiering, log, leader_epoch, reader, offsets, high_watermark })
+    }
+
+    /// The offsets after the readable ones that an open transaction hides.
+    pub(super) fn unstable(&self) -> Range<i64> {
+        self.offsets.end..self.high_watermark.max(self.offsets.end)
     }
 
     /// Fails if the leadership has ended since the turn began: the log may have been truncated under a read.

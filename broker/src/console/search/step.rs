@@ -65,7 +65,8 @@ impl Job {
             };
             let outcome = Source::open(partition, self.tiering.as_ref(), step.uncommitted).and_then(|source| {
                 let offsets = source.resolve(span.from, span.until)?;
-                let scanned = Scanned { remaining: offsets.clone(), offsets, ..Scanned::default() };
+                let scanned =
+                    Scanned { remaining: offsets.clone(), offsets, unstable: source.unstable(), ..Scanned::default() };
                 let scan = Scan {
                     step,
                     span,

@@ -131,6 +131,9 @@ pub struct Scanned {
     pub undecoded: u64,
     /// Whether the next records are on their way from the bucket.
     pub awaits_bucket: bool,
+    /// The offsets that an open transaction hides from this step: from the last stable offset to the high watermark.
+    #[serde(default, skip_serializing_if = "Range::is_empty")]
+    pub unstable: Range<i64>,
 }
 
 impl Question for Step {

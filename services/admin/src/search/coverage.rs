@@ -43,6 +43,8 @@ pub struct PartitionCoverage {
     pub deleted: u64,
     /// Offsets in batches that are damaged or too large.
     pub unreadable: u64,
+    /// Offsets of the range from the start of an open transaction on. They are neither searched nor remaining.
+    pub hidden: u64,
     /// The reason why the search does not advance here.
     pub failure: Option<String>,
 }
@@ -79,6 +81,11 @@ impl Coverage {
         (searched * 100).checked_div(searched + remaining).unwrap_or(100) as u8
     }
 
+    /// The number of offsets that open transactions hide.
+    pub fn hidden(&self) -> u64 {
+        self.sum(|it| it.hidden)
+    }
+
     /// Whether a continued search would have nothing to do.
     pub fn is_complete(&self) -> bool {
         self.partitions.iter().all(|it| it.remaining.is_empty() && it.failure.is_none())
@@ -94,6 +101,7 @@ impl Coverage {
         let mut gaps: Vec<_> = failed.into_iter().map(sentence).collect();
         gaps.extend(self.skipped(|it| it.deleted, "deleted before the search reached them"));
         gaps.extend(self.skipped(|it| it.unreadable, "in batches that are damaged, or too large to decompress"));
+        gaps.extend(self.skipped(|it| it.hidden, "an open transaction hides all records from its first one on"));
         if self.undecoded > 0 {
             let records = counted(self.undecoded as usize, "record");
             gaps.push(format!("Searched {records} only as bytes: no schema of the topic and no chosen decoder fits."));

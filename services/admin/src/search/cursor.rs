@@ -12,7 +12,7 @@ use weir_private::Refused;
 use weir_private::search::{Scanned, Span};
 use weir_protocol::error_code::ErrorCode;
 
-use super::{Bound, Direction, Found, PartitionCoverage};
+use super::{Bound, Direction, Found, PartitionCoverage, Query};
 
 /// The time for which the matches of other partitions wait for one that fails. Most changes of a leader take less.
 const MAX_HOLD_UP: Duration = Duration::from_millis(500);
@@ -36,6 +36,8 @@ pub(super) struct Cursor {
     deleted: u64,
     unreadable: u64,
     undecoded: u64,
+    /// The offsets that an open transaction hid when the end was resolved.
+    unstable: Range<i64>,
     trouble: Option<Trouble>,
 }
 
@@ -64,6 +66,7 @@ impl Cursor {
             deleted: 0,
             unreadable: 0,
             undecoded: 0,
+            unstable: 0..0,
             trouble: None,
         }
     }
@@ -148,6 +151,9 @@ impl Cursor {
         if self.unscanned.is_none() {
             self.origin = self.near_end(offsets);
         }
+        if self.unscanned.is_none() || self.until.is_none() {
+            self.unstable = scanned.unstable.clone();
+        }
         // A second scan must not count the same records again.
         let add = if self.repeated > 0 { u64::max } else { u64::saturating_add };
         self.unreadable = add(self.unreadable, scanned.unreadable);
@@ -224,7 +230,20 @@ impl Cursor {
             None => self.is_new().then(|| "the search has not reached it yet".to_owned()),
         };
         let Self { partition, deleted, unreadable, .. } = *self;
-        PartitionCoverage { partition, searched, remaining, deleted, unreadable, failure }
+        PartitionCoverage { partition, searched, remaining, deleted, unreadable, hidden: 0, failure }
+    }
+
+    /// The number of offsets in the range of `query` that an open transaction hides.
+    pub(super) fn hidden(&self, query: &Query) -> u64 {
+        let Range { start, end } = self.unstable;
+        let start = if let Bound::Offset(from) = query.from { from.max(start) } else { start };
+        let end = match query.until {
+            Some(Bound::Start) => start,
+            Some(Bound::Offset(until)) => until.min(end),
+            Some(Bound::BeforeEnd(offsets)) => end.saturating_sub(offsets),
+            Some(Bound::End | Bound::Time(_)) | None => end,
+        };
+        length(&(start..end))
     }
 }
 

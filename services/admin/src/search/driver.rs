@@ -19,7 +19,7 @@ use weir_protocol::ordered::Ordered;
 use super::cursor::Cursor;
 use super::merge::{MAX_WAITING_BYTES, Merge};
 use super::position::scope;
-use super::{Bound, Coverage, Filter, Found, Position, Query};
+use super::{Bound, Coverage, Filter, Found, PartitionCoverage, Position, Query};
 use crate::brokers::{Unanswered, ask};
 
 /// The memory of the records at which a page ends.
@@ -151,7 +151,8 @@ impl Search {
     pub fn coverage(&self) -> Coverage {
         let cursors = self.merge.cursors.values();
         let undecoded = cursors.clone().map(Cursor::undecoded).sum();
-        Coverage { partitions: cursors.map(Cursor::coverage).collect(), undecoded, ..self.totals.clone() }
+        let coverage = |it: &Cursor| PartitionCoverage { hidden: it.hidden(&self.query), ..it.coverage() };
+        Coverage { partitions: cursors.map(coverage).collect(), undecoded, ..self.totals.clone() }
     }
 
     async fn advance(&mut self, max_records: usize, max_bytes: usize) -> Result<Vec<Found>, SearchError> {

@@ -177,6 +177,9 @@ pub(super) async fn run(
     drop(progress);
     let coverage = search.coverage();
     remark(&coverage.to_string());
+    if coverage.hidden() > 0 {
+        remark("To see the hidden records, add --uncommitted, or wait for the transaction: weir transaction list");
+    }
     if !search.is_done() || !coverage.is_complete() {
         remark(&format!("To continue, repeat the command with --continue {}", search.position()));
     }
@@ -206,11 +209,17 @@ struct Progress {
     /// A bar must not share a terminal with the records.
     bar: Option<LateBar>,
     reported_at: Instant,
+    /// The partitions that waited for a transaction at that time, each with its offset.
+    hidden_from: Vec<(i32, i64)>,
 }
 
 impl Progress {
     fn new() -> Self {
-        Self { bar: terminal::output_is_file().then(|| LateBar::new("searching")), reported_at: Instant::now() }
+        Self {
+            bar: terminal::output_is_file().then(|| LateBar::new("searching")),
+            reported_at: Instant::now(),
+            hidden_from: Vec::new(),
+        }
     }
 
     fn show(&mut self, search: &Search) {
@@ -222,8 +231,17 @@ impl Progress {
         }
         self.reported_at = Instant::now();
         let coverage = search.coverage();
+        // A search that follows the end would wait for a transaction without a word.
+        let hidden_from: Vec<_> = coverage
+            .partitions
+            .iter()
+            .filter(|it| it.hidden > 0 && it.remaining.is_empty())
+            .map(|it| (it.partition, it.remaining.end))
+            .collect();
+        let is_held_up = hidden_from.iter().any(|it| self.hidden_from.contains(it));
+        self.hidden_from = hidden_from;
         let is_watched = self.bar.is_none() && io::stderr().is_terminal() && coverage.remaining() > 0;
-        if is_watched || coverage.partitions.iter().any(|it| it.failure.is_some()) {
+        if is_watched || coverage.partitions.iter().any(|it| it.failure.is_some()) || is_held_up {
             remark(&format!("searching, {} %: {coverage}", coverage.percent()));
         }
     }

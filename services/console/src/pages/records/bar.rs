@@ -23,7 +23,7 @@ const EXAMPLES: [(&str, &str); 8] = [
     ("items.sku like \"A-*\"", "any item of an array; items[0] is the first"),
     ("note contains refund", "a part of one field"),
     ("coupon exists", "or coupon = null"),
-    ("created >= 2026-01-02", "a time; @time is the record's timestamp"),
+    ("created >= 2026-01-02", "a time, in UTC without a zone; @time is the record's timestamp"),
     ("key = 1042 and header.source = web", "the key and the headers"),
 ];
 

@@ -2,18 +2,23 @@
 //!
 //! The time index gives the offset at each edge of a bar. So a bar counts offsets, also those of markers and of records that
 //! compaction has removed. With a filter, the bars are grey, and `record_rows.js` draws the listed matches over them.
+//!
+//! The index knows only the highest timestamp so far, so its bars are an estimate, and say so. If the listed records are out
+//! of order, the records are read and counted instead, unless they are too many.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use futures_util::future::{try_join_all, try_join3};
 use maud::{Markup, html};
 use tokio::time::timeout;
-use weir_admin::search::{Bound, Query};
+use weir_admin::search::{Bound, Direction, Found, Query};
 use weir_client::{Client, ClientError, Isolation, OffsetSpec, timestamp};
 use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
 use weir_services::pool::Purpose;
 
+use super::reading::Reading;
 use super::selection::carried_to;
 use crate::link::Link;
 use crate::problem::Problem;
@@ -24,6 +29,8 @@ const MIN_BARS: usize = 10;
 const MAX_BARS: usize = 72;
 /// The most bars times partitions. Each is a look-up in a time index.
 const MAX_LOOKUPS: usize = 1280;
+/// The most offsets whose records are read for a histogram.
+const MAX_COUNTED: usize = 10_000;
 /// The longest time for which the records wait for their histogram.
 const PATIENCE: Duration = Duration::from_secs(1);
 /// The factors between the widths of bars: 1, 2, 10, 20, 100, 200 ms; 1, 2, 10, 30 s; 1, 2, 10, 30 min; 1, 3, 6, 12, 24 h.
@@ -35,25 +42,91 @@ struct Bar {
     offsets: u64,
 }
 
-pub(super) async fn histogram(visit: &Visit, query: &Query, partitions: &[TopicPartition]) -> Markup {
-    let max_bars = MAX_BARS.min(MAX_LOOKUPS / partitions.len().max(1));
-    if max_bars < MIN_BARS {
-        return html! { p.muted { "Choose a partition to see its records over time." } };
-    }
-    let measured = async {
-        // A slow look-up in the bucket must not hold up the connections of the search.
-        let lease = visit.node.pool.lease(&*visit.caller, Purpose::Read).await?;
-        let bars = measure(lease.client(), query, partitions, max_bars).await?;
-        lease.give_back();
-        Ok::<_, Problem>(bars)
-    };
-    match timeout(PATIENCE, measured).await {
-        Ok(bars) => {
-            let bars = visit.optional("histogram", bars).unwrap_or_default();
-            draw(&bars, &carried_to(visit, "records"), !query.filter.is_empty())
+/// The bars by the time index, or the reason why there are none.
+pub(super) struct Histogram(Result<Vec<Bar>, &'static str>);
+
+impl Histogram {
+    pub(super) async fn estimate(visit: &Visit, query: &Query, partitions: &[TopicPartition]) -> Self {
+        let max_bars = MAX_BARS.min(MAX_LOOKUPS / partitions.len().max(1));
+        if max_bars < MIN_BARS {
+            return Self(Err("Choose a partition to see its records over time."));
         }
-        Err(_) => html! { p.muted { "The histogram is missing: a leader or the bucket did not answer in time." } },
+        let measured = async {
+            // A slow look-up in the bucket must not hold up the connections of the search.
+            let lease = visit.node.pool.lease(&*visit.caller, Purpose::Read).await?;
+            let bars = measure(lease.client(), query, partitions, max_bars).await?;
+            lease.give_back();
+            Ok::<_, Problem>(bars)
+        };
+        Self(match timeout(PATIENCE, measured).await {
+            Ok(bars) => Ok(visit.optional("histogram", bars).unwrap_or_default()),
+            Err(_) => Err("The histogram is missing: a leader or the bucket did not answer in time."),
+        })
     }
+
+    /// `listed` are the records of the page.
+    pub(super) async fn render(self, visit: &Visit, query: &Query, listed: &[Found]) -> Markup {
+        let estimate = match self.0 {
+            Ok(bars) => bars,
+            Err(reason) => return html! { p.muted { (reason) } },
+        };
+        let lateness_ms = lateness_ms(listed, query.direction);
+        let counted = if lateness_ms > 0 { timeout(PATIENCE, count(visit, query)).await.ok().flatten() } else { None };
+        let width_ms = estimate.iter().map(|bar| bar.until_ms - bar.from_ms).max();
+        if counted.is_none() && width_ms.is_some_and(|width_ms| lateness_ms > width_ms) {
+            return html! { p.muted { "There is no histogram: the timestamps are out of order, and too many to count." } };
+        }
+        let records = carried_to(visit, "records");
+        draw(counted.as_ref().unwrap_or(&estimate), &records, !query.filter.is_empty(), counted.is_none())
+    }
+}
+
+/// The longest time by which a record is older than the one before it in its partition.
+fn lateness_ms(listed: &[Found], direction: Direction) -> i64 {
+    let mut previous = HashMap::new();
+    let steps = listed.iter().filter(|it| it.record.timestamp >= 0).filter_map(|found| {
+        let step_ms = found.record.timestamp - previous.insert(found.partition, found.record.timestamp)?;
+        Some(if direction == Direction::NewestFirst { step_ms } else { -step_ms })
+    });
+    steps.max().unwrap_or(0)
+}
+
+/// The bars by the timestamp of each record. `None` unless all records can be read.
+async fn count(visit: &Visit, query: &Query) -> Option<Vec<Bar>> {
+    let is_time = |bound: &Bound| matches!(bound, Bound::Time(_));
+    let all = Query {
+        partitions: query.partitions.clone(),
+        from: if is_time(&query.from) { query.from } else { Bound::Start },
+        until: query.until.filter(is_time).or(Some(Bound::End)),
+        uncommitted: query.uncommitted,
+        cut_bytes: Some(0),
+        ..Query::new(&query.topic)
+    };
+    let mut reading = Reading::start(visit.client(), &visit.memory, all, None).await.ok()?;
+    if reading.search.coverage().remaining() > MAX_COUNTED as u64 {
+        return None;
+    }
+    let mut times = Vec::new();
+    while !reading.search.is_done() {
+        let found = reading.search.next(MAX_COUNTED).await.ok()?;
+        times.extend(found.iter().map(|it| it.record.timestamp).filter(|time_ms| *time_ms >= 0));
+    }
+    times.sort_unstable();
+    let (from_ms, until_ms) = time_range(query);
+    let before = |edge_ms: i64| times.partition_point(|time_ms| *time_ms < edge_ms) as u64;
+    let bar = |pair: &[i64]| Bar {
+        from_ms: pair[0].max(from_ms),
+        until_ms: pair[1].min(until_ms),
+        offsets: before(pair[1]) - before(pair[0]),
+    };
+    let bars = edges(*times.first()?, *times.last()?, MAX_BARS).windows(2).map(bar).collect();
+    reading.search.coverage().is_complete().then_some(bars)
+}
+
+fn time_range(query: &Query) -> (i64, i64) {
+    let from_ms = if let Bound::Time(time_ms) = query.from { time_ms } else { 0 };
+    let until_ms = if let Some(Bound::Time(time_ms)) = query.until { time_ms } else { i64::MAX };
+    (from_ms, until_ms)
 }
 
 async fn measure(
@@ -66,8 +139,7 @@ async fn measure(
         let wanted: Vec<_> = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
         async move { client.list_offsets(&wanted, Isolation::ReadUncommitted).await }
     };
-    let from_ms = if let Bound::Time(time_ms) = query.from { time_ms } else { 0 };
-    let until_ms = if let Some(Bound::Time(time_ms)) = query.until { time_ms } else { i64::MAX };
+    let (from_ms, until_ms) = time_range(query);
     let (oldest, newest, ends) =
         try_join3(list(OffsetSpec::Timestamp(from_ms)), list(OffsetSpec::MaxTimestamp), list(OffsetSpec::Latest))
             .await?;
@@ -101,7 +173,7 @@ fn edges(first_ms: i64, last_ms: i64, max_bars: usize) -> Vec<i64> {
     (first_ms / width_ms..=(last_ms / width_ms).saturating_add(1)).map(|index| index.saturating_mul(width_ms)).collect()
 }
 
-fn draw(bars: &[Bar], records: &Link, is_filtered: bool) -> Markup {
+fn draw(bars: &[Bar], records: &Link, is_filtered: bool, is_estimate: bool) -> Markup {
     let [first, second, .., last] = bars else { return html! {} };
     let highest = bars.iter().map(|bar| bar.offsets).fold(1, u64::max);
     html! {
@@ -128,6 +200,7 @@ fn draw(bars: &[Bar], records: &Link, is_filtered: bool) -> Markup {
                     } @else {
                         "A bar is " (width) "; the highest has " (figures::counted(highest, "offset")) "."
                     }
+                    @if is_estimate { " A late record counts at the newest time before it." }
                     " Click a bar to zoom in."
                 }
                 span { (figures::time(last.until_ms)) }

@@ -5,11 +5,11 @@ use std::time::Duration;
 use futures_util::future::{OptionFuture, join};
 use maud::{Markup, html};
 use weir_admin::search::{Bound, Found, Position, Query, Search};
-use weir_delivery::filter::query::Outline;
+use weir_delivery::filter::query::{Outline, lacks_zone};
 use weir_protocol::ids::TopicPartition;
 
 use super::bar::bar;
-use super::histogram::histogram;
+use super::histogram::Histogram;
 use super::progress::{Progress, has_failure};
 use super::reading::Reading;
 use super::rows::Table;
@@ -54,10 +54,10 @@ async fn results(visit: &Visit, order: Order) -> Result<Markup, Problem> {
     let partitions: Vec<_> =
         start.partitions.iter().map(|it| TopicPartition::new(&*query.topic, it.partition)).collect();
     let has_histogram = position.is_none() && order != Order::Live && start.remaining() > 0 && !has_failure(&start);
-    let histogram = OptionFuture::from(has_histogram.then(|| histogram(visit, &query, &partitions)));
+    let histogram = OptionFuture::from(has_histogram.then(|| Histogram::estimate(visit, &query, &partitions)));
     let (step, histogram) = join(Step::take(visit, &mut reading.search, &query), histogram).await;
     let Step { found, passed_over, progress, next } = step?;
-    progress.step.gaps().into_iter().for_each(|gap| visit.note_gap(gap));
+    progress.gaps().into_iter().for_each(|gap| visit.note_gap(gap));
     let is_full = found.len() == STEP_ROWS;
     let goes_on =
         if order == Order::Live { !reading.search.is_done() } else { !is_full && !has_failure(&progress.step) };
@@ -65,10 +65,16 @@ async fn results(visit: &Visit, order: Order) -> Result<Markup, Problem> {
         let offsets = figures::counted(passed_over, "offset");
         format!("Skipped {offsets} to keep up. A filter or a partition narrows the view.")
     });
+    // The histogram may need the memory of a search.
+    drop(reading);
+    let histogram = match histogram {
+        Some(histogram) => histogram.render(visit, &query, &found).await,
+        None => html! {},
+    };
     let table = table.render(visit, found, omission).await;
     Ok(html! {
-        div #doubt { @if let Some(doubt) = progress.step.doubt() { (parts::notice(Tone::Warning, &doubt, "")) } }
-        (histogram.unwrap_or_default())
+        div #doubt { (doubts(visit, order, &outline, &progress)) }
+        (histogram)
         (table)
         div #nothing { @if progress.found == 0 { (nothing(&query, &outline, &progress)) } }
         div #progress .tools {
@@ -113,16 +119,36 @@ impl Step {
                 coverage.partitions.iter_mut().for_each(|it| it.remaining.start = it.remaining.end);
             }
         }
-        let progress = Progress::after(visit, coverage, passed_over)?;
+        let progress = Progress::after(visit, query, coverage, passed_over)?;
         let next = progress.carried_by(carried_to(visit, "records").with("position", position));
         Ok(Self { found, passed_over, next: (is_live || !progress.step.is_complete()).then_some(next), progress })
+    }
+}
+
+/// The reasons why the result may differ from the user's expectation.
+fn doubts(visit: &Visit, order: Order, outline: &Outline, progress: &Progress) -> Markup {
+    let assumes_utc = outline.assumes_utc || ["from", "until"].iter().any(|it| visit.field(it).is_some_and(lacks_zone));
+    let hidden = format!(
+        "An open transaction hides {}: its own records and all later ones. The list and the exports lack them until it ends.",
+        figures::counted(progress.hidden, "offset")
+    );
+    let remedy =
+        html! { a href=(carried_to(visit, "records").with("uncommitted", "on")) { "Include uncommitted records" } };
+    // A live view that advances only waits for the next commit.
+    let is_held_up = progress.hidden > 0 && (order != Order::Live || progress.step.searched() == 0);
+    html! {
+        @if let Some(doubt) = progress.step.doubt() { (parts::notice(Tone::Warning, &doubt, "")) }
+        @if is_held_up { (parts::notice(Tone::Warning, &hidden, remedy)) }
+        @if assumes_utc {
+            p.muted { "A time without a zone is taken as UTC. For local time, write it like 2026-01-02T03:04+01:00." }
+        }
     }
 }
 
 fn exports(visit: &Visit) -> Markup {
     let formats = [
         ("jsonl", "JSON lines", "The exact bytes, oldest first; weir produce --records imports them"),
-        ("decoded", "Decoded", "JSON lines with keys and values decoded as they are shown"),
+        ("decoded", "Decoded", "JSON lines with keys and values decoded by their schemas or the chosen decoders"),
         ("csv", "CSV", "Decoded, for a spreadsheet"),
     ];
     html! {
@@ -142,6 +168,8 @@ fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Markup {
         parts::empty("Waiting for records", "New records appear here, the newest at the top.", write)
     } else if !progress.step.is_complete() {
         parts::empty("Nothing so far", "The search has not covered the whole range yet.", "")
+    } else if progress.hidden > 0 {
+        parts::empty("Nothing before the open transaction", "The records from its start on were not read.", "")
     } else if let Bound::Offset(offset @ MIN_TIME_MS..) = query.from {
         parts::empty("Nothing from this offset on", &format!("For a time in milliseconds, write @{offset}."), "")
     } else if progress.has_gaps() && !query.filter.is_empty() {

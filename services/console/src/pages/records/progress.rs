@@ -1,7 +1,7 @@
 //! The account of a search over all its steps. The address of the next step carries the sums.
 
 use maud::{Markup, html};
-use weir_admin::search::{Coverage, Query};
+use weir_admin::search::{Coverage, Direction, Query};
 
 use crate::link::Link;
 use crate::problem::Problem;
@@ -17,17 +17,22 @@ pub(super) struct Progress {
     /// Offsets that were deleted, unreadable, or too many for the live view.
     skipped: u64,
     undecoded: u64,
+    /// Offsets that open transactions hide.
+    pub(super) hidden: u64,
 }
 
 impl Progress {
     /// Adds `step` to the sums in the address, and the offsets that the live view has `passed_over`.
-    pub(super) fn after(visit: &Visit, mut step: Coverage, passed_over: u64) -> Result<Self, Problem> {
+    pub(super) fn after(visit: &Visit, query: &Query, mut step: Coverage, passed_over: u64) -> Result<Self, Problem> {
         if visit.field("judged").is_some() {
             step.note_unseen(Some(visit.values("unseen").map(str::to_owned).collect()));
         }
         let sum =
             |name, more: u64| visit.parsed(name, str::parse).map(|before| more.saturating_add(before.unwrap_or(0)));
+        // Going backwards, only the first step is at the end of the log.
+        let has_left_end = query.direction == Direction::NewestFirst && visit.field("position").is_some();
         Ok(Self {
+            hidden: if has_left_end { sum("hidden", 0)? } else { step.hidden() },
             found: sum("found", step.matches)?,
             searched: sum("searched", step.searched())?,
             skipped: sum("skipped", lost_offsets(&step).saturating_add(passed_over))?,
@@ -37,13 +42,26 @@ impl Progress {
     }
 
     pub(super) fn carried_by(&self, link: Link) -> Link {
-        let Self { found, searched, skipped, undecoded, .. } = *self;
-        let sums = [("found", found), ("searched", searched), ("skipped", skipped), ("undecoded", undecoded)];
+        let Self { found, searched, skipped, undecoded, hidden, .. } = *self;
+        let sums = [
+            ("found", found),
+            ("searched", searched),
+            ("skipped", skipped),
+            ("undecoded", undecoded),
+            ("hidden", hidden),
+        ];
         let link = match &self.step.unseen_fields {
             Some(names) => names.iter().fold(link.with("judged", 1), |link, name| link.and("unseen", name)),
             None => link,
         };
         sums.into_iter().filter(|(_, sum)| *sum > 0).fold(link, |link, (name, sum)| link.with(name, sum))
+    }
+
+    /// The gaps of the last step. Hidden offsets have a notice of their own.
+    pub(super) fn gaps(&self) -> Vec<String> {
+        let mut step = self.step.clone();
+        step.partitions.iter_mut().for_each(|it| it.hidden = 0);
+        step.gaps()
     }
 
     /// Whether the search has passed records without judging them in full.
@@ -52,7 +70,7 @@ impl Progress {
     }
 
     pub(super) fn render(&self, query: &Query) -> Markup {
-        let Self { step, found, searched, skipped, undecoded } = self;
+        let Self { step, found, searched, skipped, undecoded, hidden } = self;
         let all = searched.saturating_add(step.remaining());
         let place = match &step.partitions[..] {
             [only] => format!("partition {}", only.partition),
@@ -67,12 +85,14 @@ impl Progress {
                 " in " (counted(searched, "new offset")) " of " (place) "."
                 @if *searched < all { " Behind by " (counted(step.remaining(), "offset")) "." }
             } @else if step.is_complete() {
-                " in " (counted(searched, "offset")) " of " (place) ": the whole range."
+                " in " (counted(searched, "offset")) " of " (place)
+                @if *hidden > 0 || *skipped > 0 { "." } @else { ": the whole range." }
             } @else {
                 " so far. " (counted(step.remaining(), "offset")) " left in " (place) "."
             }
             @if has_failure(step) { " " (parts::badge(Tone::Warning, "not all partitions answer")) }
             @if *skipped > 0 { " " (parts::badge(Tone::Warning, &format!("{} skipped", counted(skipped, "offset")))) }
+            @if *hidden > 0 { " An open transaction hides " (counted(hidden, "offset")) "." }
             @if *undecoded > 0 { " " (counted(undecoded, "record")) " could be searched only as bytes." }
             @if !step.throttled.is_zero() { " A quota slows the search down." }
         }
