@@ -65,7 +65,7 @@ def test_a_delivery_shows_its_records_its_dead_letters_and_its_lag_over_time(new
     assert visitor.get("deliveries/table").select(".chart")
     cluster.produce(topic, ['{"total": 1}', '{"total": 2}', '{"total": '])
     eventually(lambda: not any(is_flat(lines(visitor.get("deliveries/table"))[it]) for it in ("delivered", "dead letters")))
-    eventually(lambda: [newest(visitor.get(f"deliveries/{it}"))["waiting"] for it in ("table", "blocked")] == ["0", "3"])
+    eventually(lambda: [newest(visitor.get(f"deliveries/{it}"))["lag"] for it in ("table", "blocked")] == ["0", "3"])
     assert is_flat(lines(visitor.get("deliveries/blocked"))["delivered"])
 
 

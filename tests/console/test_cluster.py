@@ -50,14 +50,14 @@ def test_traffic_and_lag_are_drawn_over_time_without_another_server(lone):
     visitor, topic, group = lone.visitor(), lone.topic(), unique("group")
     lone.produce(topic, old_records(40))
     commit(lone, group, topic, [3])
-    eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in records")[-1] == "37")
+    eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in offsets")[-1] == "37")
     eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in time")[-1].startswith("2h"))
     eventually(lambda: {row["Group"]: row["Lag"] for row in visitor.get().rows("groups")}[group] == "37")
 
     commit(lone, group, topic, [40])
-    eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in records")[-1] == "0")
+    eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in offsets")[-1] == "0")
     past = {"period": "long"}
-    eventually(lambda: set(line(visitor.get(f"groups/{group}", past), "Lag in records")) - {"0", "–"})
+    eventually(lambda: set(line(visitor.get(f"groups/{group}", past), "Lag in offsets")) - {"0", "–"})
     for path in ("", f"topics/{topic}", "brokers/1"):
         eventually(lambda path=path: has_traffic(visitor.get(path, past)))
     assert not has_traffic(visitor.get(f"topics/{lone.topic()}", past))
@@ -94,7 +94,7 @@ def test_a_user_with_one_topic_sees_it_alone_and_is_denied_nothing(secured):
     user = secured.user(f"--topic {mine} --operation read")
     visitor, admin = secured.visitor(user), secured.visitor()
     commit(secured, group, other, [0])
-    while_written(secured, [other], lambda: line(admin.get(f"groups/{group}"), "Lag in records")[-1] not in ("0", "–"))
+    while_written(secured, [other], lambda: line(admin.get(f"groups/{group}"), "Lag in offsets")[-1] not in ("0", "–"))
     assert not has_traffic(visitor.get())
 
     page = while_written(secured, [mine, other], lambda: (page := visitor.get()).rows("topics") and has_traffic(page) and page)

@@ -48,7 +48,7 @@ def test_a_group_shows_its_lag_in_records_and_time_and_says_that_it_has_no_membe
     laptop.produce(topic, [{"value": "v", "timestamp": int(time.time() - 3.5 * 3600) * 1000}] * 5)
     group = group_at(laptop, topic, 2)
     page = eventually(lambda: (page := visitor.get(f"groups/{group}")).facts["Time lag"].startswith("3h") and page)
-    assert "no members, and 3 records left" in page.texts("#verdict")[0]
+    assert "no members, and a lag of 3 offsets" in page.texts("#verdict")[0]
     assert [(row["Committed"], row["End"], row["Lag"]) for row in page.rows("partitions")] == [("2", "5", "3")]
     assert [(row["Group"], row["Lag"]) for row in visitor.get("groups", q=topic).rows("groups")] == [(group, "3")]
     assert visitor.get(f"queues/{group}").status == 404

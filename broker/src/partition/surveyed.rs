@@ -5,7 +5,8 @@ use std::time::Duration;
 use weir_private::next_record::NextRecord;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::BatchHeader;
-use weir_storage::log::Log;
+use weir_protocol::records::{RecordSkim, TimestampType};
+use weir_storage::log::{Log, ReadUpperBound};
 
 use super::decide::Role;
 use super::read::{header_at, time_of};
@@ -13,6 +14,12 @@ use super::{Isolation, Partition, readable_end_of};
 
 /// Most transaction markers and aborted batches in a row that are skipped. Each costs a read.
 const MAX_MARKERS: usize = 64;
+/// The size up to which a batch is always read for the time of a record inside it.
+const SMALL_BATCH_BYTES: usize = 64 << 10;
+/// A larger batch is read only if its header shows that its times are so far apart.
+const NOTABLE_SPAN_MS: u64 = 1_000;
+/// Most bytes of a batch that are read or decompressed for that.
+const MAX_BATCH_BYTES: usize = 16 << 20;
 /// Longest wait for the state of the leadership.
 const PATIENCE: Duration = Duration::from_millis(1);
 
@@ -33,7 +40,7 @@ impl Partition {
         is_certain?.then(|| readable_end_of(&log, isolation))
     }
 
-    /// The next record that a consumer gets from `offset` on, exact to a batch. May wait for the disk.
+    /// The next record that a consumer gets from `offset` on. May wait for the disk.
     pub(crate) fn next_record(&self, offset: Offset, isolation: Isolation) -> NextRecord {
         let Some(log) = self.opened_log() else { return NextRecord::Unknown };
         let (start, end) = (log.log_start_offset(), readable_end_of(&log, isolation));
@@ -43,8 +50,8 @@ impl Partition {
             // Compaction keeps a producer's last batch even without records.
             let is_empty = header.is_control() || header.records_count == 0;
             let is_skipped = is_empty || (isolation == Isolation::ReadCommitted && is_aborted(&log, &header));
-            if !is_skipped {
-                return time_of(&header).map_or(NextRecord::Unknown, NextRecord::At);
+            if !is_skipped && let Some(record) = record_in(&log, &header, next) {
+                return record;
             }
             next = Offset(header.next_offset());
             // Records before the start may lie in the bucket.
@@ -54,6 +61,34 @@ impl Partition {
         }
         NextRecord::Unknown
     }
+}
+
+/// The batch's first record from `offset` on; `None` if compaction has left none. If the batch cannot be read, its header counts.
+fn record_in(log: &Log, header: &BatchHeader, offset: Offset) -> Option<NextRecord> {
+    let timed = |time_ms: Option<i64>| Some(time_ms.filter(|ms| *ms >= 0).map_or(NextRecord::Unknown, NextRecord::At));
+    let by_header = timed(time_of(header));
+    if !is_worth_reading(header, offset) {
+        return by_header;
+    }
+    let slice = log.read(offset, 0, ReadUpperBound::LOG_END, true).ok().and_then(|read| read.slice);
+    let Some(batch) = slice.and_then(|slice| slice.to_bytes().ok()) else { return by_header };
+    let Ok(records) = RecordSkim::new(&batch, MAX_BATCH_BYTES) else { return by_header };
+    let wanted_delta = offset.get().saturating_sub(records.header().base_offset);
+    for record in records {
+        let Ok(record) = record else { return by_header };
+        if i64::from(record.offset_delta) >= wanted_delta {
+            return timed(Some(record.timestamp));
+        }
+    }
+    None
+}
+
+fn is_worth_reading(header: &BatchHeader, offset: Offset) -> bool {
+    let is_whole = header.next_offset().saturating_sub(header.base_offset) == i64::from(header.records_count);
+    let is_first = offset.get() <= header.base_offset && is_whole && header.delete_horizon().is_none();
+    let is_spread = header.max_timestamp.abs_diff(header.base_timestamp) >= NOTABLE_SPAN_MS;
+    let max_bytes = if is_spread { MAX_BATCH_BYTES } else { SMALL_BATCH_BYTES };
+    !is_first && header.timestamp_type() == TimestampType::CreateTime && header.size_bytes() <= max_bytes
 }
 
 fn is_aborted(log: &Log, header: &BatchHeader) -> bool {

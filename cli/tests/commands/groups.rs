@@ -143,7 +143,7 @@ fn groups_are_listed_with_members_and_lag() {
     broker.group(&["list"]).printed(
         "NAME                  STATE   TYPE     PROTOCOL  MEMBERS  LAG  VERDICT\n\
          app                   Stable  classic  consumer        1    -  unknown\n\
-         billing               Empty   classic  -               0    3  behind\n\
+         billing               Empty   classic  -               0   ≥3  behind\n\
          die größte gruppe 🦀  Empty   classic  -               0    2  behind\n",
     );
     let names = |arguments: &[&str]| -> Vec<Value> {

@@ -18,6 +18,9 @@ use weir_protocol::ordered::Ordered;
 
 use crate::partition::{Isolation, PartitionKey};
 
+/// The time after which a record's time is requested again: retention or compaction may have removed the record.
+const MAX_TIME_AGE_MS: u64 = 60_000;
+
 /// The progress of a group in a topic.
 #[derive(Debug)]
 pub(super) struct Committed {
@@ -91,8 +94,12 @@ pub(crate) struct Answer {
 #[derive(Debug, Default)]
 pub(super) struct Known {
     ends: AHashMap<(PartitionKey, Isolation), Offset>,
-    /// The times of the records at committed offsets. A record never changes, so each is asked for once.
+    /// The times of the records at committed offsets.
     times_ms: AHashMap<(PartitionKey, Offset), i64>,
+    /// The moment at which all of them were last requested, by the tracker's clock.
+    times_asked_ms: u64,
+    /// Whether this survey requests them again.
+    doubts_times: bool,
     /// Committed offsets from which there are only markers, each with the end up to which that holds.
     markers_until: AHashMap<(PartitionKey, Offset), Offset>,
 }
@@ -100,7 +107,7 @@ pub(super) struct Known {
 impl Known {
     /// The part that concerns these offsets.
     pub(super) fn about(&self, committed: &[Committed]) -> Self {
-        let mut known = Self::default();
+        let mut known = Self { times_asked_ms: self.times_asked_ms, ..Self::default() };
         let positions =
             committed.iter().flat_map(|group| group.positions().map(|position| (position, group.isolation)));
         for ((partition, offset), isolation) in positions {
@@ -117,12 +124,20 @@ impl Known {
         known
     }
 
+    /// Has the known times requested again if they are old, or if `is_forced`. They count until a leader answers.
+    pub(super) fn doubt_times(&mut self, at_ms: u64, is_forced: bool) {
+        self.doubts_times = is_forced || at_ms.saturating_sub(self.times_asked_ms) >= MAX_TIME_AGE_MS;
+        if self.doubts_times {
+            self.times_asked_ms = at_ms;
+        }
+    }
+
     /// Every question that these offsets need.
     pub(super) fn questions(&self, committed: &[Committed]) -> BTreeSet<Question> {
         let of_group = |committed: &Committed| {
             let question = |(partition, offset): (PartitionKey, Offset)| {
                 let leader = committed.topic.partition(partition.1)?.leader;
-                let is_known = self.times_ms.contains_key(&(partition, offset));
+                let is_known = !self.doubts_times && self.times_ms.contains_key(&(partition, offset));
                 let offset = if is_known { Offset::NONE } else { offset };
                 Some(Question { leader, isolation: committed.isolation, partition, committed: offset })
             };
@@ -278,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn each_question_is_asked_once_and_never_again_for_the_time_of_a_known_record() {
+    fn each_question_is_asked_once_and_not_again_for_the_time_of_a_known_record() {
         let groups = [committed(&[3, 5]), committed(&[3, 6])];
         let mut known = Known::default();
         assert_eq!(known.questions(&groups), [question(0, 3), question(1, 5), question(1, 6)].into());

@@ -10,8 +10,9 @@
 //! `report` has the console's view, which is surveyed anew for each page.
 //!
 //! `tracker` compares each survey with the previous one, and so learns how long an offset has not moved; `progress` does that for
-//! one partition. Heartbeats and commits do no work for it.
+//! one partition, and `attendance` decides which time counts. Heartbeats and commits do no work for it.
 
+mod attendance;
 mod disks;
 mod lag;
 mod leaders;

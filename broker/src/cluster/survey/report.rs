@@ -62,8 +62,12 @@ pub(super) fn groups(
         topics.sort_by(|one, other| one.topic.cmp(&other.topic));
         topics.dedup_by(|later, first| later.topic == first.topic);
         let progress = findings.remove(&summary.id);
-        let is_tracked = progress.is_some();
-        add_progress(&mut topics, progress.unwrap_or_default(), scope.is_detailed);
+        let is_tracked = progress.is_some() && scope.topics.is_none();
+        // In a group without members, any progress at a committed offset tells the verdict that the last member has just left.
+        let is_wanted = |it: &PartitionProgress| {
+            scope.is_detailed || is_notable(it) || (summary.members == 0 && it.offset.is_some())
+        };
+        add_progress(&mut topics, progress.unwrap_or_default(), is_wanted);
         (scope.topics.is_none() || !topics.is_empty()).then(|| Group {
             name: summary.id.as_str().to_owned(),
             kind: summary.group_type.name().to_owned(),
@@ -80,9 +84,13 @@ pub(super) fn groups(
 
 /// Gives each partition to its topic. One whose pace is not known gets the quickest of the others: a consumer commits all its
 /// partitions together.
-fn add_progress(topics: &mut [TopicLag], partitions: Vec<(Arc<str>, PartitionProgress)>, is_detailed: bool) {
+fn add_progress(
+    topics: &mut [TopicLag],
+    partitions: Vec<(Arc<str>, PartitionProgress)>,
+    is_wanted: impl Fn(&PartitionProgress) -> bool,
+) {
     let quickest_ms = partitions.iter().filter_map(|(_, it)| it.pace_ms).min();
-    for (topic, mut progress) in partitions.into_iter().filter(|(_, it)| is_detailed || is_notable(it)) {
+    for (topic, mut progress) in partitions.into_iter().filter(|(_, it)| is_wanted(it)) {
         if !progress.is_recommitted {
             progress.pace_ms = progress.pace_ms.or(quickest_ms);
         }
@@ -92,11 +100,11 @@ fn add_progress(topics: &mut [TopicLag], partitions: Vec<(Arc<str>, PartitionPro
     }
 }
 
-/// Whether the partition can decide the verdict on its group.
+/// Whether the partition can decide the verdict on its group, or is missing from its lag.
 fn is_notable(progress: &PartitionProgress) -> bool {
     let is_young = progress.age_ms.is_some_and(|age_ms| age_ms < LONG_MS);
     match (progress.offset, progress.pending) {
-        (None, Pending::Nothing) => progress.age_ms.is_some(),
+        (None, Pending::Nothing) => progress.end > Some(0),
         (Some(_), Pending::Nothing) => !is_young,
         (Some(_), Pending::Records) => !is_young || progress.waited_ms.max(progress.behind_ms) >= NOTABLE_WAIT_MS,
         _ => true,

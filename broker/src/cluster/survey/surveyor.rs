@@ -19,6 +19,7 @@ use weir_protocol::ordered::Ordered;
 use weir_storage::manager::LogManager;
 
 use super::Survey;
+use super::attendance::is_attended;
 use super::disks::Disks;
 use super::lag::{Committed, GroupLag, Known};
 use super::leaders::Leaders;
@@ -89,7 +90,8 @@ impl Surveyor {
     /// The lag of all groups. Tracks the progress of those with members.
     pub(super) async fn tracked_lags(&self, disks: &Disks, detailed: &AHashSet<GroupId>) -> Vec<GroupLag> {
         let (mut summaries, _) = self.summaries(None);
-        summaries.retain(|it| it.members > 0);
+        let wall_ms = now_ms();
+        summaries.retain(|it| is_attended(it, wall_ms));
         let measured = self.measure(disks, &Scope::default()).await;
         self.track(disks, &summaries, &measured).await;
         measured.lags(detailed)
@@ -100,7 +102,8 @@ impl Surveyor {
         let (mut summaries, is_partial) = self.summaries(group.as_deref());
         let is_narrowed = group.is_some() || with_members_or.is_some();
         if let Some(named) = with_members_or.map(HashSet::<String>::from_iter) {
-            summaries.retain(|it| it.members > 0 || named.contains(it.id.as_str()));
+            let wall_ms = now_ms();
+            summaries.retain(|it| is_attended(it, wall_ms) || named.contains(it.id.as_str()));
         }
         let scope = Scope {
             groups: is_narrowed.then(|| summaries.iter().map(|it| it.id.as_str().to_owned()).collect()),
@@ -110,8 +113,11 @@ impl Surveyor {
         let mut list = GroupList { is_partial, ..GroupList::default() };
         if !summaries.is_empty() {
             let measured = self.measure(disks, &scope).await;
-            let findings =
-                if scope.topics.is_none() { self.track(disks, &summaries, &measured).await } else { Findings::new() };
+            let findings = if scope.topics.is_none() {
+                self.track(disks, &summaries, &measured).await
+            } else {
+                self.uncommitted(disks, &scope, &summaries, &measured).await
+            };
             list.groups = report::groups(&scope, summaries, &measured.committed, &measured.known, findings, now_ms());
         }
         list
@@ -121,7 +127,7 @@ impl Surveyor {
     fn summaries(&self, only: Option<&str>) -> (Vec<GroupSummary>, bool) {
         let (summaries, is_partial) = self.groups.summaries(only, Instant::now() + OFFSETS_PATIENCE);
         if only.is_none() && !is_partial {
-            self.tracker.keep_only(&summaries);
+            self.tracker.keep_only(&summaries, now_ms());
         }
         (summaries, is_partial)
     }
@@ -134,6 +140,7 @@ impl Surveyor {
         let shared = self.progress_of_share_groups(&image, deadline).into_iter();
         committed.extend(shared.filter(|it| scope.has(&it.group, &it.topic.name)));
         let mut known = self.known.load().about(&committed);
+        known.doubt_times(at_ms, scope.is_detailed);
         for (question, answer) in self.leaders.ask(&image, known.questions(&committed), disks).await {
             known.learn(question, answer);
         }
@@ -149,6 +156,21 @@ impl Surveyor {
         let subjects = self.tracker.subjects(image, summaries, committed, known, now_ms());
         let answers = self.leaders.ask(image, tracker::questions(&subjects), disks).await.into_iter().into_map();
         self.tracker.observe(subjects, &answers, *at_ms, now_ms())
+    }
+
+    /// The partitions that the lag in some topics leaves out.
+    async fn uncommitted(
+        &self,
+        disks: &Disks,
+        scope: &Scope,
+        summaries: &[GroupSummary],
+        measured: &Measured,
+    ) -> Findings {
+        let Measured { image, committed, known, .. } = measured;
+        let mut subjects = self.tracker.subjects(image, summaries, committed, known, now_ms());
+        tracker::keep_uncommitted(&mut subjects, |group, topic| scope.has(group, topic));
+        let answers = self.leaders.ask(image, tracker::questions(&subjects), disks).await.into_iter().into_map();
+        tracker::untracked(subjects, &answers, now_ms())
     }
 
     fn committed(&self, image: &MetadataImage, scope: &Scope, deadline: Instant) -> Vec<Committed> {

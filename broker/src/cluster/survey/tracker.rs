@@ -17,6 +17,7 @@ use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::ordered::Ordered;
 use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
 
+use super::attendance::{is_just_left, is_reading};
 use super::lag::{Answer, Committed, Known, Question};
 use super::progress::{Observation, Track};
 use crate::partition::{Isolation, PartitionKey};
@@ -39,7 +40,7 @@ pub(super) struct Tracker {
 /// The partitions of one group that a survey looks at.
 pub(super) struct Subject {
     group: GroupId,
-    /// Whether it has members that have their partitions.
+    /// Whether its offsets should move.
     is_reading: bool,
     places: Vec<Place>,
 }
@@ -69,12 +70,12 @@ impl Tracker {
     }
 
     /// Forgets the groups that are not among `all`, and pauses those in which no member reads.
-    pub(super) fn keep_only(&self, all: &[GroupSummary]) {
+    pub(super) fn keep_only(&self, all: &[GroupSummary], wall_ms: i64) {
         let mut groups = self.groups.lock();
         let mut kept = AHashMap::with_capacity(groups.len());
         for summary in all {
             let Some((group, mut tracks)) = groups.remove_entry(&summary.id) else { continue };
-            if !is_reading(summary) {
+            if !is_reading(summary, wall_ms) {
                 tracks.values_mut().for_each(Track::pause);
             }
             kept.insert(group, tracks);
@@ -110,7 +111,7 @@ impl Tracker {
             for place in &mut places {
                 place.probe = place.probe_after(tracks.and_then(|tracks| tracks.get(&place.key())));
             }
-            subjects.push(Subject { group: summary.id.clone(), is_reading: is_reading(summary), places });
+            subjects.push(Subject { group: summary.id.clone(), is_reading: is_reading(summary, wall_ms), places });
         }
         subjects
     }
@@ -140,12 +141,24 @@ pub(super) fn questions(subjects: &[Subject]) -> BTreeSet<Question> {
     places.flat_map(|place| [place.question_of_oldest(), place.question_of_probe()]).flatten().into_set()
 }
 
-fn is_reading(summary: &GroupSummary) -> bool {
-    summary.members > 0 && summary.state.as_str() == "Stable"
+/// Narrows subjects to the partitions without a committed offset, in the topics that are wanted.
+pub(super) fn keep_uncommitted(subjects: &mut [Subject], is_wanted: impl Fn(&str, &str) -> bool) {
+    for Subject { group, places, .. } in subjects {
+        places.retain(|it| it.facts.offset.is_none() && is_wanted(group.as_str(), &it.topic.name));
+    }
 }
 
-/// The partitions that the members subscribe to. Without members, those that lack an offset in the group's topics. `None` if
-/// the partitions without an offset need more than `room`.
+/// The facts about subjects without their durations. It changes no track, so the subjects may lack partitions.
+pub(super) fn untracked(subjects: Vec<Subject>, answers: &Answers, wall_ms: i64) -> Findings {
+    let facts = |mut place: Place| {
+        place.learn(answers, wall_ms);
+        (place.topic.name.clone(), place.facts)
+    };
+    subjects.into_iter().map(|it| (it.group, it.places.into_iter().map(facts).collect())).collect()
+}
+
+/// The partitions that the members subscribe to. Without members, those that lack an offset in the group's topics, and the
+/// others too if the last member has just left. `None` if the partitions without an offset need more than `room`.
 fn places(
     image: &MetadataImage,
     summary: &GroupSummary,
@@ -169,7 +182,7 @@ fn places(
             Some(())
         };
     for committed in offsets {
-        if is_subscribed(&committed.topic.name) {
+        if is_subscribed(&committed.topic.name) || is_just_left(summary, wall_ms) {
             for (lag, commit_ms) in known.by_partition(committed, wall_ms).zip(&committed.commit_times_ms) {
                 let pending = match lag.records {
                     // The leader of a partition that was never used has no log to ask.

@@ -9,6 +9,7 @@ use serde::Serialize;
 use weir_private::groups::{Group, LONG_MS, PartitionProgress, Pending};
 use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
 
+use super::omitted;
 use crate::finding::counted;
 use crate::text::quantity::rough_duration;
 
@@ -91,6 +92,12 @@ impl Verdict {
         if group.is_queue() || group.name.starts_with(DELIVERY_GROUP_PREFIX) {
             return None;
         }
+        let worst = of_worst_partition(group, patience);
+        // A consumer that keeps restarting is stuck between its runs too. Only for such a group does a wait go on meanwhile.
+        let has_waited = worst.as_ref().is_some_and(|it| it.level >= Level::MaybeStuck && it.duration_ms > Some(0));
+        if has_waited && group.records().is_some() {
+            return worst;
+        }
         if let Some(verdict) = of_state(&group.state) {
             return Some(verdict);
         }
@@ -105,18 +112,21 @@ impl Verdict {
         if group.members == 0 && records > 0 {
             return Some(without_members(group, records));
         }
-        let patience_ms = patience.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
-        let partitions = group.topics.iter().flat_map(|lag| lag.progress.iter().map(move |it| (&lag.topic, it)));
-        let found = partitions.filter_map(|(topic, it)| of_partition(topic, it, group.members > 0, patience_ms));
-        // Of equal verdicts, the first one counts.
-        let worst = found.rev().max_by_key(|it| (it.level, it.duration_ms));
-        let verdict = worst.unwrap_or_else(|| without_finding(group, records));
-        Some(beside_backlog(verdict, group, patience_ms.unwrap_or(LONG_MS).min(LONG_MS)))
+        Some(worst.unwrap_or_else(|| without_finding(group, records)))
     }
 
     fn new(level: Level, reason: impl Into<String>) -> Self {
         Self { level, reason: reason.into(), place: None, duration_ms: None }
     }
+}
+
+fn of_worst_partition(group: &Group, patience: Option<Duration>) -> Option<Verdict> {
+    let patience_ms = patience.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
+    let partitions = group.topics.iter().flat_map(|lag| lag.progress.iter().map(move |it| (&lag.topic, it)));
+    let found = partitions.filter_map(|(topic, it)| of_partition(topic, it, group.members > 0, patience_ms));
+    // Of equal verdicts, the first one counts.
+    let worst = found.rev().max_by_key(|it| (it.level, it.duration_ms))?;
+    Some(beside_backlog(worst, group, patience_ms.unwrap_or(LONG_MS).min(LONG_MS)))
 }
 
 fn of_state(state: &str) -> Option<Verdict> {
@@ -148,7 +158,7 @@ fn beside_backlog(verdict: Verdict, group: &Group, long_ms: u64) -> Verdict {
         "works on a backlog in {topic}-{}, and makes no progress in {}-{}",
         busy.partition, place.topic, place.partition
     );
-    if group.members == 1 {
+    if group.members <= 1 {
         let reason = format!("The group is slow: its member {facts}.");
         return Verdict { level: Level::Slow, reason, duration_ms: group.age_ms(), ..verdict };
     }
@@ -157,12 +167,22 @@ fn beside_backlog(verdict: Verdict, group: &Group, long_ms: u64) -> Verdict {
 }
 
 fn without_members(group: &Group, records: u64) -> Verdict {
-    let left = format!("The group has no members, and {} left to read.", counted(records as usize, "record"));
+    let left = format!("The group has no members, and {}.", lag_in_words(group, records));
+    // The coordinator reports the progress at committed offsets for a minute after the last member has left.
+    let is_just_left = group.topics.iter().flat_map(|lag| &lag.progress).any(|it| it.offset.is_some());
     // Consumers that assign their own partitions commit without being members.
-    let level = if group.silent_ms >= Some(LONG_MS) { Level::Stopped } else { Level::Behind };
+    let is_silent = group.silent_ms >= Some(LONG_MS);
+    let level = if is_silent && !is_just_left { Level::Stopped } else { Level::Behind };
     let last_commit = group.silent_ms.map(|ms| format!(" Its last commit was {} ago.", span(ms))).unwrap_or_default();
-    let verdict = Verdict::new(level, left + &last_commit);
+    let last_member = if is_silent && is_just_left { " A member left less than a minute ago." } else { "" };
+    let verdict = Verdict::new(level, left + &last_commit + last_member);
     Verdict { duration_ms: group.age_ms(), ..verdict }
+}
+
+/// Lag counts offsets. Those of deleted records and of transaction markers are nothing to read.
+fn lag_in_words(group: &Group, offsets: u64) -> String {
+    let bound = if omitted::in_group(group) { "at least " } else { "" };
+    format!("a lag of {bound}{}", counted(offsets as usize, "offset"))
 }
 
 /// The verdict if no partition gives cause for one.
@@ -171,23 +191,27 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
         let lag = match group.age_ms() {
             _ if records == 0 => "has no lag".to_owned(),
             Some(age_ms) => format!("is {} behind", span(age_ms)),
-            None => format!("has {} left to read", counted(records as usize, "record")),
+            None => format!("has {}", lag_in_words(group, records)),
         };
         let reason = format!("The group {lag} where it has committed. Its coordinator does not track its progress.");
         return Verdict { duration_ms: group.age_ms(), ..Verdict::new(Level::Unknown, reason) };
     }
     if let Some(left) = group.topics.iter().find(|it| it.is_unsubscribed && it.records > Some(0)) {
-        let reason =
-            format!("No member subscribes to {}, where records wait. The group may have left that topic.", left.topic);
+        let reason = format!(
+            "No member subscribes to {}, where the group has lag. If it has left that topic, \
+             `weir group delete-offsets` removes its offsets there.",
+            left.topic
+        );
         return Verdict::new(Level::Behind, reason);
     }
+    let scope = if omitted::in_group(group) { " where it has committed" } else { "" };
     let reason = match group.age_ms() {
-        _ if records == 0 => "The group is up to date.".to_owned(),
-        Some(age_ms) if age_ms < LONG_MS => format!("The group is {} behind.", span(age_ms)),
+        _ if records == 0 => format!("The group is up to date{scope}."),
+        Some(age_ms) if age_ms < LONG_MS => format!("The group is {} behind{scope}.", span(age_ms)),
         Some(_) => {
             "The group keeps up. Its oldest lag is aborted records, which read_committed consumers skip.".to_owned()
         }
-        None => format!("The group keeps up, with {} left to read.", counted(records as usize, "offset")),
+        None => format!("The group keeps up, with {}.", lag_in_words(group, records)),
     };
     Verdict::new(Level::Healthy, reason)
 }
@@ -267,7 +291,7 @@ fn late(name: &str, it: &PartitionProgress) -> Option<Found> {
     }
     let reason = match it.age_ms {
         Some(age_ms) => format!("The group is behind in {name}: its next record is {} old.", span(age_ms)),
-        None => format!("The group has records left to read in {name}, whose age is not known."),
+        None => format!("The group has lag in {name}, whose age is not known."),
     };
     Some((Level::Behind, reason, it.age_ms))
 }

@@ -49,9 +49,10 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// `None` for a group without members, a queue or a delivery.
+    /// `None` for a queue, a delivery, or a group without members that is not stuck between two restarts.
     pub fn new(group: &Group, watched: Option<Duration>) -> Option<Self> {
-        let verdict = Verdict::within(group, watched).filter(|_| group.members > 0)?;
+        let verdict =
+            Verdict::within(group, watched).filter(|it| group.members > 0 || it.level >= Level::MaybeStuck)?;
         Some(Self { group: group.name.clone(), verdict, watched })
     }
 }

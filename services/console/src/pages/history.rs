@@ -46,7 +46,7 @@ pub(crate) async fn group_charts(visit: &Visit, group: &str) -> Markup {
     let past = Past::ask(visit, &question(visit, Subject::Group(group.to_owned()))).await;
     let past = Past { offered: vec![Lines::Sum, Lines::Partitions], ..past };
     let charts = if past.lines() == Lines::Partitions {
-        past.by_partition("Lag in records", Unit::Count)
+        past.by_partition("Lag in offsets", Unit::Count)
     } else if past.answers.values().any(|it| it.is_withheld) {
         parts::empty(
             "No sum is shown",
@@ -72,7 +72,7 @@ pub(crate) async fn delivery_charts(visit: &Visit, delivery: &str) -> Markup {
     let lag: Figure = |it| it.lag.records;
     let charts = html! {
         (past.chart("Records", Unit::PerSecond, &records))
-        (past.chart("Lag in records", Unit::Count, &[("waiting", lag)]))
+        (past.chart("Lag in offsets", Unit::Count, &[("lag", lag)]))
     };
     past.section(visit, "Over time", charts)
 }
@@ -214,7 +214,7 @@ impl Past {
         let records: Figure = |it| it.lag.records;
         let seconds: Figure = |it| it.lag.seconds;
         html! {
-            (self.chart("Lag in records", Unit::Count, &[("waiting", records)]))
+            (self.chart("Lag in offsets", Unit::Count, &[("lag", records)]))
             (self.chart("Lag in time", Unit::Seconds, &[("oldest", seconds)]))
         }
     }

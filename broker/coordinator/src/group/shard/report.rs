@@ -26,6 +26,8 @@ pub struct GroupSummary {
     pub members: usize,
     /// The topics that its members subscribe to, in no order.
     pub topics: Vec<StrBytes>,
+    /// The wall-clock times at which its last rebalances ended, newest first. A running one has its start.
+    pub rebalanced_ms: Vec<i64>,
 }
 
 /// The recent past of a group.
@@ -58,7 +60,16 @@ impl GroupCoordinatorShard {
             // A topology also names the topics that it only writes.
             topics.retain(|topic| group.is_subscribed_to(topic));
         }
-        Some(GroupSummary { id: id.clone(), group_type: stored.group_type(), state: view.state(), members, topics })
+        let end_ms = |it: &Rebalance| it.began.wall_ms.saturating_add_unsigned(it.took_ms.unwrap_or(0));
+        let rebalanced_ms = self.soft.timeline.of(group_id).map(end_ms).collect();
+        Some(GroupSummary {
+            id: id.clone(),
+            group_type: stored.group_type(),
+            state: view.state(),
+            members,
+            topics,
+            rebalanced_ms,
+        })
     }
 
     /// The recent past of a group, if there is one.

@@ -7,8 +7,8 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde::Serialize;
 use weir_admin::groups::positions::Positions;
-use weir_admin::groups::tracked;
 use weir_admin::groups::verdict::Verdict;
+use weir_admin::groups::{omitted, tracked};
 use weir_client::{Admin, GroupDescription, GroupListing, GroupResults};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -47,8 +47,11 @@ struct Listed {
     /// The protocol of its members, such as `consumer` or `connect`.
     protocol: Option<String>,
     members: Option<usize>,
-    /// Records that the group has not finished; null also if no offset is committed.
+    /// Offsets that the group has not finished; null also if no offset is committed.
     lag: Option<i64>,
+    /// Whether `lag` leaves out a partition that was written to; absent if it does not.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    lag_is_lower_bound: bool,
     /// Absent for queues and deliveries, and with Apache Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<Verdict>,
@@ -64,7 +67,10 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let mut committed = Positions::ask(admin, types).await;
     let mut failures: Vec<_> = unanswered("members", &described).into_iter().collect();
     failures.extend(unanswered("offsets", &committed));
-    let partitions = committed.values().flatten().flat_map(|it| it.offsets.keys()).into_set();
+    let mut partitions = committed.values().flatten().flat_map(|it| it.offsets.keys()).into_set();
+    // An assignment may also name topics that the user may not describe.
+    let topics = partitions.iter().map(|it| it.topic.clone()).into_set();
+    partitions.extend(described.values().flatten().flat_map(assigned).filter(|it| topics.contains(&it.topic)));
     let ends = ends(admin, &partitions).await.unwrap_or_else(|error| {
         failures.push(error);
         HashMap::new()
@@ -74,7 +80,9 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         let description = described.remove(&name).and_then(Result::ok);
         let committed = committed.remove(&name).and_then(Result::ok);
         let verdict = tracked.get(&name).and_then(Verdict::of);
-        Listed { verdict, ..Listed::new(name, listing, description, &committed.unwrap_or_default(), &ends) }
+        let omits = tracked.get(&name).is_some_and(omitted::in_group);
+        let listed = Listed::new(name, listing, description, &committed.unwrap_or_default(), &ends);
+        Listed { verdict, lag_is_lower_bound: listed.lag.is_some() && (omits || listed.lag_is_lower_bound), ..listed }
     });
     let is_wanted = |it: &Listed| {
         let is_state = |wanted: &String| it.state.as_ref().is_some_and(|state| state.eq_ignore_ascii_case(wanted));
@@ -97,6 +105,10 @@ fn unanswered<T>(what: &str, results: &GroupResults<T>) -> Option<CommandError> 
     Some(CommandError::client(format!("get the {what} of {} groups", failed.len()), first.clone()))
 }
 
+fn assigned(group: &GroupDescription) -> impl Iterator<Item = &TopicPartition> {
+    group.members.iter().flat_map(|member| &member.partitions)
+}
+
 impl Listed {
     fn new(
         name: String,
@@ -107,10 +119,12 @@ impl Listed {
     ) -> Self {
         let lags = positions.offsets.keys().filter_map(|partition| positions.lag(partition, ends));
         let lag = lags.reduce(i64::saturating_add);
+        let is_omitted = |it: &TopicPartition| !positions.offsets.contains_key(it) && ends.get(it) > Some(&0);
+        let lag_is_lower_bound = description.iter().flat_map(assigned).any(is_omitted);
         let members = description.as_ref().map(|it| it.members.len());
         let state = description.map(|it| it.state).or(listing.state);
         let protocol = Some(listing.protocol_type).filter(|protocol| !protocol.is_empty());
-        Self { name, state, group_type: listing.group_type, protocol, members, lag, verdict: None }
+        Self { name, state, group_type: listing.group_type, protocol, members, lag, lag_is_lower_bound, verdict: None }
     }
 }
 
@@ -128,7 +142,8 @@ fn table(listed: &[Listed]) -> String {
         let [state, group_type, protocol] =
             [&it.state, &it.group_type, &it.protocol].map(|it| output::or_dash(it.as_ref()));
         let verdict = output::or_dash(it.verdict.as_ref().map(|verdict| verdict.level.name()));
-        [it.name.clone(), state, group_type, protocol, output::or_dash(it.members), output::or_dash(it.lag), verdict]
+        let lag = format!("{}{}", if it.lag_is_lower_bound { "≥" } else { "" }, output::or_dash(it.lag));
+        [it.name.clone(), state, group_type, protocol, output::or_dash(it.members), lag, verdict]
     };
     output::table(columns, listed.iter().map(row))
 }
@@ -162,6 +177,7 @@ mod tests {
             protocol: None,
             members: None,
             lag: Some(7),
+            lag_is_lower_bound: false,
             verdict: None,
         };
         let expected = "NAME      STATE  TYPE   PROTOCOL  MEMBERS  LAG  VERDICT\nmy group  Empty  share  -               -    7  -";

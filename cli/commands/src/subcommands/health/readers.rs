@@ -75,7 +75,7 @@ async fn observe(admin: &Admin, within: Duration, is_watch: bool) -> Result<Obse
     let tracked = tokio::time::timeout(within / 2, tracked::ask(admin.client(), &[]));
     let (tracked, listed) = tokio::join!(tracked, admin.list_groups());
     let mut tracked = tracked.unwrap_or_default();
-    tracked.retain(|_, group| group.is_tracked && group.members > 0);
+    tracked.retain(|_, group| group.is_tracked && Reader::new(group, None).is_some());
     let listed = listed.map_err(|error| CommandError::client("list the groups", error))?;
     let with_members = listed.iter().filter(|(_, group)| group.state.as_deref() != Some("Empty"));
     let committing = with_members.filter(|(_, group)| group.group_type.as_deref() != Some(SHARE));

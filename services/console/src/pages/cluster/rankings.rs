@@ -61,8 +61,8 @@ impl RankedGroups {
         let listing = Listing::new(visit, "groups", &rows)
             .column(Column::text("Group", |it: &&GroupRow| cells::name(visit, &it.group)))
             .column(Column::text("Verdict", |it: &&GroupRow| it.verdict_cell()))
-            .column(Column::number("Lag", |it: &&GroupRow| cells::count(it.group.records())))
-            .column(Column::number("Time lag", |it: &&GroupRow| cells::span(it.group.age_ms())).minor())
+            .column(Column::number("Lag", |it: &&GroupRow| cells::lag(&it.group)))
+            .column(Column::number("Time lag", |it: &&GroupRow| cells::time_lag(&it.group)).minor())
             .empty(if self.is_complete { none } else { list::unknown_groups() });
         parts::section_with("Groups with lag", html! { a href=(visit.link("groups")) { "All groups" } }, listing)
     }

@@ -3,6 +3,7 @@
 use maud::{Markup, Render, html};
 use uuid::Uuid;
 use uuid::fmt::Hyphenated;
+use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
 use weir_client::GroupMember;
 use weir_private::groups::Group;
@@ -51,6 +52,28 @@ pub(crate) fn count(count: Option<u64>) -> Markup {
 
 pub(crate) fn span(ms: Option<u64>) -> String {
     ms.map_or_else(|| figures::NONE.to_owned(), |ms| figures::span(i64::try_from(ms).unwrap_or(i64::MAX)))
+}
+
+/// A lag in offsets, which may leave out partitions.
+pub(crate) fn bounded_count(offsets: Option<u64>, is_lower_bound: bool) -> Markup {
+    html! { @if is_lower_bound && offsets.is_some() { (at_least()) } (count(offsets)) }
+}
+
+/// The same in time.
+pub(crate) fn bounded_span(ms: Option<u64>, is_lower_bound: bool) -> Markup {
+    html! { @if is_lower_bound && ms.is_some() { (at_least()) } (span(ms)) }
+}
+
+fn at_least() -> Markup {
+    html! { span title="At least: partitions without a committed offset or a leader are not counted." { "≥ " } }
+}
+
+pub(crate) fn lag(group: &Group) -> Markup {
+    bounded_count(group.records(), omitted::in_group(group))
+}
+
+pub(crate) fn time_lag(group: &Group) -> Markup {
+    bounded_span(group.age_ms(), omitted::in_group(group))
 }
 
 /// The first few of `names`, and the number of the others.

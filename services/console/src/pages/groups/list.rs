@@ -56,8 +56,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let rows = Row::ranked(groups);
     let state = Column::text("State", |it: &Row| it.group.state.clone());
     let members = Column::number("Members", |it: &Row| figures::count(it.group.members));
-    let lag = Column::number("Lag", |it: &Row| cells::count(it.group.records()));
-    let time_lag = Column::number("Time lag", |it: &Row| cells::span(it.group.age_ms()));
+    let lag = Column::number("Lag", |it: &Row| cells::lag(&it.group));
+    let time_lag = Column::number("Time lag", |it: &Row| cells::time_lag(&it.group));
     let listing = Listing::new(visit, "groups", &rows)
         .column(Column::text("Group", |it: &Row| cells::name(visit, &it.group)).sorted_by(|it| it.group.name.clone()))
         .column(Column::text("Verdict", Row::verdict_cell).sorted_by(|it| Reverse(it.level())))

@@ -56,20 +56,19 @@ pub(crate) async fn find(visit: &Visit) -> Result<Found, Problem> {
     let asked = brokers::ask_all(visit.client(), &Groups { group: Some(name.to_owned()), ..Groups::default() }).await?;
     let mut doubt = asked.missing.iter().next().map(|(broker, cause)| format!("broker {broker}, and {cause}"));
     let (mut found, mut blockers) = (None, Vec::new());
-    for (broker, mut list) in asked.answers {
+    for (broker, mut list) in visit.note_missing("figures", asked)? {
         doubt = list.is_partial.then(|| format!("broker {broker}, which is still reading its groups")).or(doubt);
         found = list.groups.pop().map(|group| (group, broker)).or(found);
         blockers.append(&mut list.blockers);
-    }
-    for (broker, cause) in asked.missing {
-        visit.note_gap(format!("This page may lack the figures of broker {broker}: {cause}."));
     }
     match (found, doubt) {
         (Some((group, coordinator)), _) => Ok(Found { group, coordinator, blockers }),
         (None, Some(doubt)) => {
             Err(Problem::coded(None, format_args!("The group {name} was not found. It may be at {doubt}.")))
         }
-        (None, None) => Err(Problem::not_found(format_args!("There is no group {name}."))),
+        (None, None) => Err(Problem::not_found(format_args!(
+            "There is no group {name}. A consumer may not join its group until one of its topics exists."
+        ))),
     }
 }
 

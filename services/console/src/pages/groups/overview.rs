@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use maud::{Markup, Render, html};
 use tokio::time::timeout;
+use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
 use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
@@ -135,11 +136,15 @@ async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64
 
 fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor: &str) -> Markup {
     let last_commit = or_none(timeline.last_commit_ms.map(figures::ago));
+    let unit = match omitted::uncommitted(group) {
+        0 => "offsets not committed".to_owned(),
+        count => format!("offsets; omits {} without a commit", figures::counted(count, "partition")),
+    };
     let assignor = html! { @if !assignor.is_empty() { "assignor " (text::name(assignor)) } };
     html! {
         dl.stats {
-            (parts::stat("Lag", cells::count(group.records()), "records not committed"))
-            (parts::stat("Time lag", cells::span(group.age_ms()), "age of the oldest"))
+            (parts::stat("Lag", cells::lag(group), unit))
+            (parts::stat("Time lag", cells::time_lag(group), "age of the next record"))
             (parts::stat("Members", figures::count(group.members), assignor))
             (parts::stat("Last commit", last_commit, format!("coordinated by broker {coordinator}")))
         }

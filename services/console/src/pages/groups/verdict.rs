@@ -106,7 +106,10 @@ impl Details<'_> {
     fn restless(&self) -> Option<String> {
         let (most, within_ms) = RESTLESS;
         let count = self.timeline.rebalances.iter().filter(|it| self.age_ms(it.began_ms) < within_ms).count();
-        let sentence = format!("The group loses time to rebalances: {count} in the last {}.", figures::span(within_ms));
+        // The coordinator keeps only the last ones.
+        let bound = if count == self.timeline.rebalances.len() { "at least " } else { "" };
+        let sentence =
+            format!("The group loses time to rebalances: {bound}{count} in the last {}.", figures::span(within_ms));
         (count >= most).then_some(sentence)
     }
 

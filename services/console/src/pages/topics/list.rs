@@ -9,9 +9,10 @@ use weir_private::topics::{State, Topic, Topics, merge};
 
 use super::readers::Readers;
 use super::{badges, marks};
+use crate::pages::groups::cells;
 use crate::pages::history;
 use crate::problem::Problem;
-use crate::ui::figures::{self, NONE, or_none};
+use crate::ui::figures::{self, NONE};
 use crate::ui::{Column, Command, Listing, Page, parts};
 use crate::visit::Visit;
 
@@ -70,6 +71,7 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
         }
     };
     let lag = move |it: &Row| readers.of(&it.topic.name).first().and_then(|slowest| slowest.lag);
+    let is_lower_bound = move |it: &Row| readers.of(&it.topic.name).iter().any(|reader| reader.is_lower_bound);
     let rate = |bytes| figures::byte_rate(bytes as f64);
     let has_bucket = rows.iter().any(|it| it.topic.is_tiered);
     Listing::new(visit, "topics", rows)
@@ -83,7 +85,7 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
         .column(figure("On disk", |it| it.topic.disk_bytes, figures::bytes))
         .column_if(has_bucket, figure("In bucket", |it| it.topic.bucket_bytes, figures::bytes).minor())
         .column(Column::text("Readers", groups).minor())
-        .column(Column::number("Lag", move |it| or_none(lag(it).map(figures::count))).sorted_by(lag))
+        .column(Column::number("Lag", move |it| cells::bounded_count(lag(it), is_lower_bound(it))).sorted_by(lag))
 }
 
 /// A column whose zeros recede.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use maud::{Markup, html};
+use weir_admin::groups::omitted;
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 
 use crate::pages::deliveries;
@@ -18,6 +19,8 @@ pub(super) struct Reader {
     members: usize,
     pub(super) lag: Option<u64>,
     age_ms: Option<u64>,
+    /// Whether the lag leaves out a partition.
+    pub(super) is_lower_bound: bool,
 }
 
 /// The readers of each topic, the one with the greatest lag first.
@@ -35,7 +38,15 @@ impl Readers {
             let (is_queue, members) = (group.is_queue(), group.members);
             for read in group.topics {
                 let (name, lag, age_ms) = (group.name.clone(), read.records, read.age_ms);
-                by_topic.entry(read.topic).or_default().push(Reader { name, is_queue, members, lag, age_ms });
+                let is_lower_bound = omitted::in_topic(&read);
+                by_topic.entry(read.topic).or_default().push(Reader {
+                    name,
+                    is_queue,
+                    members,
+                    lag,
+                    age_ms,
+                    is_lower_bound,
+                });
             }
         }
         by_topic.values_mut().for_each(|readers| readers.sort_by_cached_key(|it| (Reverse(it.lag), it.name.clone())));
@@ -66,11 +77,13 @@ pub(super) async fn section(visit: &Visit) -> Markup {
     let topic = visit.name("topic");
     let readers = Readers::ask(visit, Some(vec![topic.to_owned()])).await;
     let name = |it: &Reader| html! { (it.link(visit)) @if let Some(badge) = it.badge() { " " (badge) } };
-    let age = |it: &Reader| cells::span(it.age_ms);
+    let age = |it: &Reader| cells::bounded_span(it.age_ms, it.is_lower_bound);
     let listing = Listing::new(visit, "groups", readers.of(topic))
         .column(Column::text("Group", name).sorted_by(|it| it.name.clone()))
         .column(Column::number("Members", |it: &Reader| it.members))
-        .column(Column::number("Lag", |it: &Reader| cells::count(it.lag)).sorted_by(|it| it.lag))
+        .column(
+            Column::number("Lag", |it: &Reader| cells::bounded_count(it.lag, it.is_lower_bound)).sorted_by(|it| it.lag),
+        )
         .column(Column::number("Time lag", age).sorted_by(|it| it.age_ms))
         .empty(parts::empty(
             "No group reads this topic",

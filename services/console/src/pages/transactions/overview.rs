@@ -78,7 +78,7 @@ fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
         .column(Column::text("Group", |it: &Reader| cells::name(visit, &it.group)))
         .column(Column::text("Effect", effect))
         .column(Column::number("Members", |it: &Reader| figures::count(it.group.members)).minor())
-        .column(Column::number("Lag", |it: &Reader| cells::count(it.group.records())))
+        .column(Column::number("Lag", |it: &Reader| cells::lag(&it.group)))
         .column(Column::number("Time lag", |it: &Reader| cells::span(it.group.age_ms())).minor())
         .render()
 }
