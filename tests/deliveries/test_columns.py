@@ -222,7 +222,7 @@ def test_an_omitted_field_has_no_column_and_a_hashed_one_is_a_string(feed):
     assert feed.types() == {"phone": "VARCHAR"}
 
 
-def test_a_query_is_warned_of_a_column_that_lacks_values_and_a_misspelt_declaration_is_named(laptop):
+def test_a_query_fails_at_a_column_that_lacks_values_and_a_misspelt_declaration_is_named(laptop):
     def total(expression):
         result = laptop.weir("sql", "-o", "jsonl", f"SELECT sum({expression}) AS n FROM {feed.name}", check=False)
         return float(json.loads(result.stdout)["n"]), result.stderr
@@ -240,6 +240,7 @@ def test_a_query_is_warned_of_a_column_that_lacks_values_and_a_misspelt_declarat
             eventually(lambda: "qty_old" in feed.table().schema().column_names)
             feed.write(qty=0.5)
             feed.wait()
-        warning = total("qty")[1]
-        assert total(warning[warning.index("coalesce") : warning.index(" reads them all")]) == (expected, "")
+        failed = laptop.weir("sql", f"SELECT sum(qty) FROM {feed.name}", check=False)
+        assert (failed.returncode, failed.stdout) == (1, "")
+        assert total(failed.stderr[failed.stderr.index("coalesce") : failed.stderr.index(" instead")]) == (expected, "")
     assert total("id")[1] == ""

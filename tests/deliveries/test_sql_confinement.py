@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from feeds import Feed
-from harness import CACHE, eventually
+from harness import CACHE, PATIENCE_S, eventually, unique
 from test_mirrors import Database, delivered
 
 DUCKDB = CACHE / "deliveries/duckdb_cli/duckdb"
@@ -201,3 +201,26 @@ def test_a_user_reads_only_what_the_acls_allow(new_cluster):
     assert "disabled by configuration" in refusal(cluster, f"from {own.name}, '{data}'", user)
     refusal(cluster, "from __weir_deliveries", user)
     assert any("ran a SQL query" in str(event) and user.name in str(event) for event in cluster.audit())
+
+
+def test_true_answers_in_a_csv_file(cluster):
+    topic = cluster.topic(partitions=1)
+    cluster.produce(topic, ['{"kg": 2.5, "n": "x"}'] * 500 + ['{"kg": 2, "n": 1}'] * 1000)
+    assert rows(cluster, query := f'select sum(kg) from "{topic}"') == [("3250.0",)]
+    assert "lacks values" in refusal(cluster, f'select count(n) from "{topic}"')
+    assert ask(cluster, query).headers.get_filename() == "query.csv"
+    producer = cluster.producer({"transactional.id": unique("writer")})
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    producer.produce(topic, '{"broken')
+    producer.flush(PATIENCE_S)
+    assert ask(cluster, query).headers.get_filename() == "query-of-some-records.csv"
+    producer.commit_transaction(PATIENCE_S)
+    eventually(lambda: rows(cluster, f'select count(*) from "{topic}"') == [("1501",)])
+    assert ask(cluster, query).headers.get_filename() == "query-of-some-records.csv"
+
+
+def test_true_answers_describe_no_view_that_has_failed(cluster):
+    for topic in ("Twin", "twin"):
+        cluster.weir("topic", "create", topic)
+    assert "several topics" in refusal(cluster, "describe TWIN")

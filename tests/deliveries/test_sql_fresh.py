@@ -5,6 +5,7 @@ import json
 import re
 import time
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 
 import fastavro
 import pytest
@@ -304,3 +305,103 @@ def test_a_table_that_no_longer_follows_its_topic_says_so(new_cluster):
     assert "its topic was deleted and created again" in sql(cluster, "from orders")[1]
     cluster.weir("delivery", "delete", "orders", "--yes")
     assert "its delivery was deleted" in sql(cluster, "from orders")[1]
+
+
+def failure(cluster, *words, **more):
+    done = cluster.weir("sql", *words, check=False, **more)
+    assert (done.returncode, done.stdout) == (1, ""), done
+    return done.stderr
+
+
+def topic_with(cluster, values):
+    """Returns the quoted name of a new topic."""
+    topic = cluster.topic(partitions=1)
+    cluster.produce(topic, [json.dumps(value) for value in values])
+    return f'"{topic}"'
+
+
+def test_true_answers_name_the_offsets_behind_an_open_transaction(laptop):
+    feed = Feed(laptop, partitions=1)
+    feed.write(1)
+    feed.create()
+    feed.wait()
+    feed.command("pause")
+    producer = laptop.producer({"transactional.id": unique("writer")})
+    producer.init_transactions(PATIENCE_S)
+    # The second time, the table has uncommitted rows too.
+    for visible, first in ((1, 1), (4, 6)):
+        producer.begin_transaction()
+        producer.produce(feed.topic, "{}")
+        producer.flush(PATIENCE_S)
+        feed.write(3)
+        for name, *options in ([feed.name], [f'"{feed.topic}"'], [f'"{feed.topic}"', "--since", "1h"]):
+            rows, remarks = sql(laptop, f"select count(*) from {name}", *options)
+            assert rows == [(visible,)] and f"hides 4 offsets until it ends, in partition 0 from offset {first};" in remarks
+        producer.abort_transaction(PATIENCE_S)
+        eventually(lambda: sql(laptop, f"select count(*) from {feed.name}") == ([(feed.count,)], ""))
+
+
+@pytest.mark.parametrize(("old", "new"), [(2.5, 2), (2, 2.5), (2**70 + 1, 2), (0.5, 2**53 + 1), (2**60 + 1, 0.5)])
+def test_true_answers_have_types_for_all_numbers_of_a_topic(laptop, old, new):
+    topic = topic_with(laptop, [{"kg": n, "total": n, "box": {"a.b": [n]}} for n in [old] * 5 + [new] * 1000])
+    (sums,), remarks = sql(laptop, f"select sum(kg)::varchar, sum(total)::varchar, sum(box.a_b[1])::varchar from {topic}")
+    assert set(map(Decimal, sums)) == {5 * Decimal(old) + 1000 * Decimal(new)} and remarks.endswith("(1005 records)\n")
+
+
+def test_true_answers_fail_at_a_value_of_another_type(laptop):
+    topic = topic_with(laptop, [{"n": 1, "kg": it, "a\nb": it, "box": {"w": it, "h": 1}, "l": [it]} for it in ["5"] + [2] * 1000])
+    remedy = re.search("use (.*) instead", failure(laptop, f"select sum(kg) from {topic}"))[1]
+    assert sql(laptop, f"select sum({remedy}), count(n), count(box.h) from {topic}")[0] == [(2005, 1001, 1001)]
+    assert sql(laptop, f"select sum(kg)::int from {topic} where _offset > 0")[0] == [(2000,)]
+    assert len(sql(laptop, f"from {topic}")[0]) == 1001
+    for part in ("count(kg)", "sum(box.w)", "sum(box['w'])", "sum(l[1])", "max(columns('k.'))", f"sum({remedy}), sum(a_b)"):
+        assert "lacks values" in failure(laptop, f"select {part} from {topic}")
+    assert "lacks values" in failure(laptop, f"select count(*) from {topic} where kg > 4")
+    feed = Feed(laptop, partitions=1)
+    feed.create()
+    for kg in (2000, "5"):
+        feed.write(kg=kg)
+        feed.wait()
+    for name, *options in ([topic, "--topic", topic.strip('"')], [feed.name]):
+        view = re.search("from the view (.*)", failure(laptop, *options, input=f"select sum(kg) from {name};"))[1]
+        assert laptop.weir("sql", "-ocsv", *options, input=f"select sum({remedy}) n from {view};") == "n\n2005.0\n"
+
+
+def test_true_answers_keep_fields_with_similar_names_apart(laptop):
+    one, other = {"userId": 1, "a_b": 1, "o": {"x": 1}}, {"userID": 2, "a-b": 2, "o": {"X": 2}}
+    for values in ([one] * 5 + [other] * 1000, [other] * 1000 + [one] * 5):
+        topic = topic_with(laptop, values)
+        assert "userId is the column userId_5" in failure(laptop, f'select sum("userId") from {topic}')
+        counts = ", ".join(f"count({name})" for name in ("userId_5", "userID_5_6", "a_b", '"a-b"', "o.x_0", "o.X_1"))
+        assert sql(laptop, f"select {counts} from {topic}")[0] == [(5, 1000) * 3]
+
+
+def test_true_answers_of_a_table_take_no_other_field_and_miss_no_value(laptop):
+    feed = Feed(laptop, partitions=1)
+    feed.write(userId=1, userID=2, kg=1)
+    feed.create()
+    feed.wait()
+    assert 'is the column "userID_2"' in failure(laptop, f"select userID from {feed.name}")
+    assert sql(laptop, f"select userId, userID_2 from {feed.name}") == ([(1, 2)], "")
+    laptop.produce(feed.topic, [{"key": "k", "value": '{"kg": 1.5}'}])
+    assert "lacks values" in failure(laptop, query := f"select max(kg) from {feed.name}_latest")
+    laptop.produce(feed.topic, [{"key": "k", "value": '{"kg": 7}'}])
+    assert sql(laptop, query) == ([(7,)], "")
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "-- it's a=b\nselect a from {}",
+        "--report\rselect a from {}",
+        "/* a /* b */ it's */ select a from {}",
+        "select a from main.{}",
+        "select a from memory.main . {}",
+        "select a from memory.topics.{}",
+        r"select a * (E'it''s \'\\' > '')::int from {}",
+        "select a * ($x$it's $$ $x$ > '')::int as a$b$ from {}",
+        "select a from\ufeff{}",
+    ],
+)
+def test_true_answers_for_each_spelling_of_a_query(laptop, query):
+    assert sql(laptop, query.format(topic_with(laptop, [{"a": 7}])))[0] == [(7,)]

@@ -43,7 +43,7 @@ use clap::{CommandFactory, Parser};
 use weir_services::NewConsole;
 
 use input::intended;
-use subcommands::{Arguments, carry_out, completions, welcome};
+use subcommands::{Arguments, carry_out, completions, sql, welcome};
 use terminal::secrets;
 
 /// Reads the command line and runs the command. A broker gets its console from `new_console`.
@@ -56,7 +56,8 @@ pub fn run(new_console: NewConsole) -> ExitCode {
     }
     completions::answer_shell::<Arguments>();
     terminal::init(std::env::args_os());
-    let arguments = Arguments::try_parse().unwrap_or_else(|mut error| {
+    let line = sql::with_marked_query(std::env::args_os().collect());
+    let arguments = Arguments::try_parse_from(line).unwrap_or_else(|mut error| {
         // The tip repeats the whole command line, so there is none if that may hold a secret.
         if !secrets::are_typed() {
             let words = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());

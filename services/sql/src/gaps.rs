@@ -1,46 +1,168 @@
-//! The warnings about columns that lack values of their field, so that a sum or a count would be too small.
+//! The columns that would give a wrong answer: they lack values of their field, or hold another field than the query spells.
+//!
+//! A guard fails the query at the first such row, with a remedy. DuckDB evaluates it only if the query uses the column.
 
-use weir_table::types::names::REST;
+use std::collections::BTreeMap;
+
+use weir_table::types::names::{REST, outer_field};
 use weir_table::types::{Field, Primitive, Type};
 
-use crate::syntax::{identifier, joined, text};
-use crate::words::is_named_in;
+use crate::syntax::{encoded_text, error, identifier, joined, text};
+use crate::words::Words;
 
 /// The most warnings about one view.
 const MAX_WARNINGS: usize = 5;
+/// The suffix of a view without guards, for the remedies in unknown queries. No table or topic has a space in its name.
+pub(crate) const UNCHECKED: &str = " unchecked";
 
-/// Warns of the columns that `query` names, or of all without a query. A query that reads the other values gets no warning.
-pub(crate) fn warnings(view: &str, columns: &[Field], query: Option<&str>) -> Vec<String> {
-    let mut warnings = Vec::new();
-    collect(columns, view, true, query, &mut warnings);
-    warnings.truncate(MAX_WARNINGS);
-    warnings
+/// The gaps of one view.
+pub(crate) struct Gaps<'a> {
+    view: &'a str,
+    words: Option<&'a Words>,
+    has_rest: bool,
+    found: Vec<Gap<'a>>,
+    /// The names that an unknown query could mistake. A guard would fail their right use too.
+    pub(crate) warnings: Vec<String>,
 }
 
-fn collect(fields: &[Field], outer: &str, is_outermost: bool, query: Option<&str>, warnings: &mut Vec<String>) {
-    let names = |name: &str| query.is_some_and(|query| is_named_in(query, &name.to_ascii_lowercase()));
-    for field in fields {
-        let path = format!("{outer}.{}", field.name);
-        let earlier: Vec<_> = fields.iter().filter(|other| other.is_predecessor_of(field)).collect();
-        let places = earlier.iter().map(|it| it.name.as_str()).chain(field.has_misfits().then_some(REST));
-        if (query.is_none() || names(&field.name)) && !places.clone().all(names) {
-            let mut warning = format!("{path} is null for values that are in {}", joined(places.map(str::to_owned)));
-            if is_outermost && let Some(all) = all_values(field, &earlier, fields) {
-                warning += &format!("; {all} reads them all");
-            }
-            warnings.push(warning);
+struct Gap<'a> {
+    /// The outermost column.
+    column: &'a str,
+    /// The SQL that is true for each affected row. For a nested field it may be true for others too.
+    condition: String,
+    problem: String,
+}
+
+impl<'a> Gaps<'a> {
+    /// Finds those that concern a query, or all if its `words` are unknown. A query that reads the other values has no gap.
+    pub(crate) fn of(view: &'a str, columns: &'a [Field], words: Option<&'a Words>) -> Self {
+        let mut gaps = Self {
+            view,
+            words,
+            has_rest: columns.iter().any(|it| it.name == REST),
+            found: Vec::new(),
+            warnings: Vec::new(),
+        };
+        gaps.collect(columns, &[]);
+        gaps.warnings.truncate(MAX_WARNINGS);
+        gaps
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.found.is_empty()
+    }
+
+    /// Whether the view needs a twin with the suffix [`UNCHECKED`].
+    pub(crate) fn needs_twin(&self) -> bool {
+        self.words.is_none() && !self.is_empty()
+    }
+
+    /// Adds the guards to the query of the view `name`.
+    pub(crate) fn guarded(&self, name: &str, query: String) -> String {
+        if self.is_empty() {
+            return query;
         }
-        collect(field.kind.children(), &path, false, query, warnings);
+        let place = if self.needs_twin() { format!(", from the view \"{name}{UNCHECKED}\"") } else { String::new() };
+        let mut cases = BTreeMap::<String, String>::new();
+        for Gap { column, condition, problem } in &self.found {
+            let failure = error(&format!("{problem}{place}"));
+            *cases.entry(identifier(column)).or_default() += &format!("WHEN {condition} THEN {failure} ");
+        }
+        let guards = cases.iter().map(|(column, cases)| format!("CASE {cases}ELSE {column} END AS {column}"));
+        format!("SELECT * REPLACE ({}) FROM ({query})", joined(guards))
+    }
+
+    fn collect(&mut self, fields: &'a [Field], outer: &[&'a Field]) {
+        for field in fields {
+            let path = [outer, &[field]].concat();
+            let found = [self.other_field(outer, field, fields), self.missing_values(&path, fields)];
+            self.found.extend(found.into_iter().flatten());
+            self.collect(field.kind.children(), &path);
+        }
+    }
+
+    /// The query spells the name of `field`, which DuckDB takes for the column of a sibling.
+    fn other_field(&mut self, outer: &[&'a Field], field: &Field, siblings: &'a [Field]) -> Option<Gap<'a>> {
+        let source = Some(field.source()).filter(|it| *it != REST && !it.eq_ignore_ascii_case(&field.name))?;
+        let taken = siblings.iter().find(|it| it.name.eq_ignore_ascii_case(source))?;
+        let problem = format!(
+            "in {}, the name {source} means the field {}; the field {source} is the column {}",
+            self.view,
+            taken.source(),
+            identifier(&field.name)
+        );
+        let Some(words) = self.words else {
+            self.warnings.push(problem);
+            return None;
+        };
+        let column = outer.first().copied().unwrap_or(taken).name.as_str();
+        (words.spells(source) && !words.names(&field.name)).then(|| Gap {
+            column,
+            condition: "true".to_owned(),
+            problem,
+        })
+    }
+
+    fn missing_values(&self, path: &[&'a Field], siblings: &[Field]) -> Option<Gap<'a>> {
+        let field = *path.last()?;
+        let is_outermost = path.len() == 1;
+        let earlier: Vec<_> = siblings.iter().filter(|other| other.is_predecessor_of(field)).collect();
+        let has_misfits = self.has_rest && field.has_misfits();
+        if earlier.is_empty() && !has_misfits || self.words.is_some_and(|words| !words.may_use(&field.name)) {
+            return None;
+        }
+        let mut conditions = Vec::new();
+        for other in earlier.iter().filter(|it| self.words.is_none_or(|words| !words.names(&it.name))) {
+            conditions
+                .push(format!("{} IS NOT NULL", identifier(if is_outermost { &other.name } else { &path[0].name })));
+        }
+        let name = outer_field(field.source());
+        if has_misfits && self.words.is_none_or(|words| !words.reads_rest_of(name) && !words.reads_rest_of(&step(name)))
+        {
+            let mut condition = format!("json_exists({REST}, {})", pointer(path));
+            // `_rest` also has the originals of some values that are in their columns.
+            if is_outermost && !field.kind.is_repeated() {
+                condition += &format!(" AND {} IS NULL", identifier(&field.name));
+            }
+            conditions.push(condition);
+        }
+
+        let names = String::from_iter(path.iter().map(|it| format!(".{}", it.name)));
+        let places = joined(earlier.iter().map(|it| it.name.clone()).chain(has_misfits.then(|| REST.to_owned())));
+        let remedy = match self.all_values(field, &earlier).filter(|_| is_outermost) {
+            Some(all) => format!("use {all} instead"),
+            None => format!("read {places} too"),
+        };
+        (!conditions.is_empty()).then(|| Gap {
+            column: &path[0].name,
+            condition: conditions.join(" OR "),
+            problem: format!("{}{names} lacks values of another type, which are in {places}; {remedy}", self.view),
+        })
+    }
+
+    /// The expression for all values of an outermost field whose column is primitive. For a numeric column, those that are numbers.
+    fn all_values(&self, field: &Field, earlier: &[&Field]) -> Option<String> {
+        use Primitive::{Decimal, Double, Float, Int, Long};
+        let Type::Primitive(primitive) = field.kind else { return None };
+        let kind = if matches!(primitive, Int | Long | Float | Double | Decimal { .. }) { "DOUBLE" } else { "VARCHAR" };
+        let columns = [field].into_iter().chain(earlier.iter().copied()).map(|it| identifier(&it.name));
+        let rest = self.has_rest.then(|| format!("{REST}->>{}", pointer(&[field])));
+        Some(format!("coalesce({})", joined(columns.chain(rest).map(|value| format!("TRY_CAST({value} AS {kind})")))))
     }
 }
 
-/// The expression for all values of an outermost field whose column is primitive.
-fn all_values(field: &Field, earlier: &[&Field], fields: &[Field]) -> Option<String> {
-    use Primitive::{Decimal, Double, Float, Int, Long};
-    let Type::Primitive(primitive) = field.kind else { return None };
-    let kind = if matches!(primitive, Int | Long | Float | Double | Decimal { .. }) { "DOUBLE" } else { "VARCHAR" };
-    let columns = [field].into_iter().chain(earlier.iter().copied()).map(|it| identifier(&it.name));
-    let pointer = format!("/{}", field.source().replace('~', "~0").replace('/', "~1"));
-    let rest = fields.iter().any(|it| it.name == REST).then(|| format!("{REST}->>{}", text(&pointer)));
-    Some(format!("coalesce({})", joined(columns.chain(rest).map(|value| format!("TRY_CAST({value} AS {kind})")))))
+/// The SQL of the JSON pointer to a field in `_rest`, or to the first list or map around it. It has one line.
+fn pointer(path: &[&Field]) -> String {
+    let mut pointer = String::new();
+    for (depth, field) in path.iter().enumerate() {
+        pointer += &step(if depth == 0 { outer_field(field.source()) } else { field.source() });
+        if field.kind.is_repeated() {
+            break;
+        }
+    }
+    if pointer.contains(char::is_control) { encoded_text(&pointer) } else { text(&pointer) }
+}
+
+fn step(name: &str) -> String {
+    format!("/{}", name.replace('~', "~0").replace('/', "~1"))
 }

@@ -12,10 +12,11 @@ use weir_delivery::tables::served::DataFiles;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::files::{Files, Reader, is_in_s3};
+use crate::gaps::{Gaps, UNCHECKED};
+use crate::syntax;
 use crate::topic::{self, Selection};
 use crate::views::Views;
 use crate::words::{LATEST, Words, is_named_in};
-use crate::{gaps, syntax};
 
 /// The schema in which every topic has its name.
 pub(crate) const TOPICS: &str = "topics";
@@ -84,12 +85,8 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
                 .push("there is no table that you may read; `weir delivery create TOPIC --table` makes one".to_owned());
         }
     }
-    views.add_tables(&tables, s3_endpoint);
-    for TableListing { name, version, .. } in &tables {
-        if let Ok(version) = version {
-            views.remarks.extend(gaps::warnings(name, &version.schema.fields, wanted.query));
-        }
-    }
+    let known_words = wanted.query.map(|_| &words);
+    views.add_tables(&tables, known_words, s3_endpoint);
 
     let needs_content = !words.needs_only_positions();
     let mut left = topics.len() as u64;
@@ -117,8 +114,13 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
             Ok(view) => {
                 views.lacks_records |= view.lacks_records;
                 views.remarks.extend(view.remarks);
-                views.remarks.extend(gaps::warnings(&topic, &view.columns, wanted.query));
-                view.query
+                let gaps = Gaps::of(&topic, &view.columns, known_words);
+                // A table may have the topic's name.
+                let name = format!("topic {topic}");
+                if gaps.needs_twin() {
+                    views.add_view(&[format!("{name}{UNCHECKED}")], &view.query);
+                }
+                gaps.guarded(&name, view.query)
             }
             Err(cause) => views.fail(format!("cannot read topic {topic}: {cause}")),
         };
@@ -281,7 +283,8 @@ async fn topics_of(
             }
             _ => format!("a query reads {MAX_TOPICS} topics at most"),
         };
-        views.add_view(parts, &syntax::failure(&problem));
+        let failure = views.fail(problem);
+        views.add_view(parts, &failure);
     }
     Ok(topics)
 }

@@ -9,7 +9,8 @@
 //! | `files` | the paths under which DuckDB opens files, on disk and in memory |
 //! | `scan` | the query that reads one table |
 //! | `key`, `latest` | the form in which keys are compared; the query of the newest row of each key |
-//! | `gaps` | the warnings about columns that lack values |
+//! | `gaps` | the guards of columns that would give a wrong answer |
+//! | `namesakes` | the columns of a topic's fields with similar names |
 //! | `topic` | the newest records of a topic, within a budget |
 //! | `views` | the script that defines the views |
 //! | `gather` | from a query to its views |
@@ -28,6 +29,7 @@ mod gaps;
 mod gather;
 mod key;
 mod latest;
+mod namesakes;
 pub mod relations;
 mod scan;
 pub mod syntax;

@@ -1,5 +1,7 @@
 //! Texts, paths and Iceberg's types in DuckDB's SQL. Producers choose the names of columns, so every name is quoted.
 
+use std::fmt::Write;
+
 use weir_delivery::settings::NAMESPACE;
 use weir_table::types::{Field, Primitive, Type};
 
@@ -16,6 +18,13 @@ const KEYWORDS: &str = "\
 /// Quotes a text.
 pub fn text(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
+}
+
+/// A text as an expression that has no character with a meaning for the shell or for SQL.
+pub(crate) fn encoded_text(content: &str) -> String {
+    let mut digits = String::with_capacity(2 * content.len());
+    content.bytes().for_each(|byte| write!(digits, "{byte:02x}").expect("a string takes any text"));
+    format!("decode(from_hex('{digits}'))")
 }
 
 /// Quotes a name.
@@ -43,7 +52,12 @@ pub(crate) fn pattern(path: &str) -> String {
 
 /// Returns a query that fails with this message once it runs. It has one line.
 pub fn failure(message: &str) -> String {
-    format!("SELECT NULL AS unreadable WHERE error({})", text(&message.replace(char::is_control, " ")))
+    format!("SELECT NULL AS unreadable WHERE {}", error(message))
+}
+
+/// Returns an expression that fails in the same way.
+pub(crate) fn error(message: &str) -> String {
+    format!("error({})", text(&message.replace(char::is_control, " ")))
 }
 
 pub(crate) fn joined(parts: impl Iterator<Item = String>) -> String {

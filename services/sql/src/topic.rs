@@ -2,6 +2,7 @@
 //!
 //! The size of an offset is unknown until it is read. So reading goes back from the end in rounds, each sized by the
 //! records before it. Each round takes the same fraction of every partition, and a round that exceeds the budget is dropped.
+//! If a round changes the type or the name of a column, reading begins again with the new columns.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +11,21 @@ use weir_admin::search::Times;
 use weir_client::{Client, ClientError, Isolation, OffsetSpec, timestamp};
 use weir_delivery::api::{self, ApiError, Content, Excerpt, ExcerptRequest, ExcerptSummary, OffsetRanges};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::TopicPartition;
 use weir_protocol::share::dead_letter;
-use weir_table::types::names::HEADERS;
+use weir_table::types::names::{HEADERS, REST};
 use weir_table::types::{Field, Schema};
 
 use crate::files::Files;
-use crate::scan;
 use crate::syntax::{identifier, joined, text};
 use crate::words::POSITION_COLUMNS;
+use crate::{namesakes, scan};
 
 /// The offsets of the first round, and the most by which a round exceeds all before it.
 const FIRST_OFFSETS: u64 = 1000;
 const MAX_GROWTH: u64 = 32;
 const MAX_DROPPED_ROUNDS: usize = 4;
+/// The most times that reading begins again. After that the columns stay, and `gaps` guards them.
+const MAX_RESTARTS: usize = 8;
 /// The most partitions whose offsets a remark names.
 const MAX_NAMED_PARTITIONS: usize = 8;
 /// The columns that a topic of dead letters has besides the others, with their headers and types.
@@ -50,7 +52,7 @@ pub(crate) struct TopicView {
     pub(crate) columns: Vec<Field>,
     /// The first names the range.
     pub(crate) remarks: Vec<String>,
-    /// Whether a limit has kept records of the selection out.
+    /// Whether records of the selection are missing, or lack their fields.
     pub(crate) lacks_records: bool,
 }
 
@@ -63,6 +65,8 @@ struct Read {
     summary: ExcerptSummary,
     /// The size of the records, or that of their files if it is larger.
     cost_bytes: u64,
+    /// Whether `schema` has changed so that it no longer fits the files.
+    is_outdated: bool,
 }
 
 /// The error completes "cannot read topic NAME:".
@@ -72,17 +76,20 @@ pub(crate) async fn view(
     selection: Selection,
     files: &mut Files,
 ) -> Result<TopicView, String> {
+    let withheld = api::withheld_offsets(client, topic).await.map_err(|error| reason(&error))?;
     let (all, request) = open(client, topic, selection).await.map_err(|error| reason(&error))?;
-    let (read, unread) =
-        read_back(client, request, all.clone(), selection.max_bytes).await.map_err(|error| match error {
-            ApiError::Refused(refused) if refused.code == ErrorCode::InvalidRequest => {
-                "a broker runs an earlier release, which has no SQL over topics".to_owned()
-            }
-            error => error.to_string(),
-        })?;
+    let (read, unread) = read_back(client, request, &all, selection.max_bytes).await.map_err(|error| match error {
+        ApiError::Refused(refused) if refused.code == ErrorCode::InvalidRequest => {
+            "a broker runs an earlier release, which has no SQL over topics".to_owned()
+        }
+        error => error.to_string(),
+    })?;
     let complete_ms = complete_after(client, topic, &unread, &read.summary).await;
     let mut remarks = vec![range_remark(&all, &unread, &read.summary, complete_ms, selection)];
+    remarks[0].extend(withheld.iter().map(|withheld| format!(", but not to its end: {withheld}")));
     remarks.extend(findings(&read.summary));
+    let lacks_records = !unread.is_empty() || withheld.is_some() || findings(&read.summary).next().is_some();
+    remarks.extend(namesakes::remarks(&read.schema.fields));
 
     let mut urls = Vec::new();
     for content in read.files {
@@ -97,7 +104,7 @@ pub(crate) async fn view(
         query = with_letter_columns(&query, &columns);
     }
     let remarks = remarks.iter().map(|remark| format!("topic {topic}: {remark}")).collect();
-    Ok(TopicView { query, columns, remarks, lacks_records: !unread.is_empty() || read.summary.too_large > 0 })
+    Ok(TopicView { query, columns, remarks, lacks_records })
 }
 
 /// Returns the offsets of the selection, and a request without ranges.
@@ -108,10 +115,9 @@ async fn open(
 ) -> Result<(OffsetRanges, ExcerptRequest), ClientError> {
     let metadata = client.metadata_of(topic).await?;
     let found = metadata.topics.get(topic);
-    let partitions: Vec<i32> = found.iter().flat_map(|it| it.partitions.keys()).map(|index| index.get()).collect();
     let first = selection.since_ms.map_or(OffsetSpec::Earliest, OffsetSpec::Timestamp);
-    let starts = offsets(client, topic, &partitions, first).await?;
-    let ends = offsets(client, topic, &partitions, OffsetSpec::Latest).await?;
+    let starts = offsets(client, topic, first).await?;
+    let ends = offsets(client, topic, OffsetSpec::Latest).await?;
     let ranges = ends.into_iter().filter_map(|(partition, end)| Some((partition, *starts.get(&partition)?..end)));
     let request = ExcerptRequest {
         topic: topic.to_owned(),
@@ -124,37 +130,42 @@ async fn open(
     Ok((ranges.filter(|(_, range)| !range.is_empty()).collect(), request))
 }
 
-async fn offsets(
-    client: &Client,
-    topic: &str,
-    partitions: &[i32],
-    spec: OffsetSpec,
-) -> Result<BTreeMap<i32, i64>, ClientError> {
-    let wanted: Vec<_> = partitions.iter().map(|&index| (TopicPartition::new(topic, index), spec)).collect();
-    let listed = client.list_offsets(&wanted, Isolation::ReadCommitted).await?;
-    Ok(listed.into_iter().filter_map(|(at, listed)| Some((at.partition.get(), listed.offset?))).collect())
+async fn offsets(client: &Client, topic: &str, spec: OffsetSpec) -> Result<BTreeMap<i32, i64>, ClientError> {
+    api::topic_offsets(client, topic, spec, Isolation::ReadCommitted).await
 }
 
 /// Returns the records, and the ranges before them.
 async fn read_back(
     client: &Client,
     request: ExcerptRequest,
-    mut unread: OffsetRanges,
+    selected: &OffsetRanges,
     max_bytes: u64,
 ) -> Result<(Read, OffsetRanges), ApiError> {
-    let total = count(&unread);
+    let total = count(selected);
+    let mut unread = selected.clone();
     // This step checks the right, and gives an empty topic its columns.
     let mut all = Read { schema: api::excerpt(client, request.clone()).await?.schema, ..Read::default() };
     let mut offsets = FIRST_OFFSETS;
     let mut dropped = 0;
+    let mut restarts = 0;
     while !unread.is_empty() && offsets > 0 && dropped < MAX_DROPPED_ROUNDS {
         let ranges = newest(&unread, offsets);
         let round = ExcerptRequest { ranges: ranges.clone(), schema: all.schema.clone(), ..request.clone() };
-        let Some(mut read) = read_round(client, round, max_bytes - all.cost_bytes).await? else {
+        let Some(mut read) = read_round(client, round, max_bytes - all.cost_bytes, restarts < MAX_RESTARTS).await?
+        else {
             dropped += 1;
             offsets = count(&ranges) / 8;
             continue;
         };
+        if read.is_outdated {
+            read.schema.fields.retain(|field| field.name != REST);
+            all = Read { schema: read.schema, ..Read::default() };
+            unread.clone_from(selected);
+            offsets = FIRST_OFFSETS;
+            dropped = 0;
+            restarts += 1;
+            continue;
+        }
         read.files.append(&mut all.files);
         read.summary.add(&all.summary);
         all = Read { cost_bytes: all.cost_bytes + read.cost_bytes, ..read };
@@ -168,16 +179,26 @@ async fn read_back(
 }
 
 /// `None` if the records cost more than `max_bytes`.
-async fn read_round(client: &Client, mut request: ExcerptRequest, max_bytes: u64) -> Result<Option<Read>, ApiError> {
+async fn read_round(
+    client: &Client,
+    mut request: ExcerptRequest,
+    max_bytes: u64,
+    may_change: bool,
+) -> Result<Option<Read>, ApiError> {
     let mut read = Read::default();
     while !request.ranges.is_empty() {
-        let Excerpt { schema, files, unread, summary } = api::excerpt(client, request.clone()).await?;
+        let Excerpt { mut schema, wider, files, unread, summary } = api::excerpt(client, request.clone()).await?;
         read.cost_bytes += summary.size_bytes.max(files.iter().map(|file| file.0.len() as u64).sum());
         if read.cost_bytes > max_bytes {
             return Ok(None);
         }
         read.files.extend(files);
         read.summary.add(&summary);
+        if may_change {
+            read.is_outdated |= wider.is_some();
+            schema = wider.unwrap_or(schema);
+            read.is_outdated |= namesakes::rename(&mut schema.fields);
+        }
         request.schema = schema;
         request.ranges = unread;
     }
@@ -215,8 +236,7 @@ fn newest(ranges: &OffsetRanges, offsets: u64) -> OffsetRanges {
 async fn complete_after(client: &Client, topic: &str, unread: &OffsetRanges, summary: &ExcerptSummary) -> Option<i64> {
     let starts = unread.keys().filter_map(|partition| summary.oldest_ms.get(partition));
     let time_ms = starts.copied().max().filter(|time_ms| *time_ms >= 0)?;
-    let partitions = Vec::from_iter(unread.keys().copied());
-    let newer = offsets(client, topic, &partitions, OffsetSpec::Timestamp(time_ms.saturating_add(1))).await.ok()?;
+    let newer = offsets(client, topic, OffsetSpec::Timestamp(time_ms.saturating_add(1))).await.ok()?;
     unread
         .iter()
         .all(|(partition, range)| newer.get(partition).is_none_or(|first| *first >= range.end))

@@ -4,10 +4,11 @@ use weir_delivery::api::TableListing;
 use weir_delivery::settings::NAMESPACE;
 
 use crate::files::Files;
+use crate::gaps::{Gaps, UNCHECKED};
 use crate::latest::newest_rows;
 use crate::scan::Scan;
 use crate::syntax::{self, identifier, sql_name};
-use crate::words::LATEST;
+use crate::words::{LATEST, Words};
 
 /// The views of one run of DuckDB. Their files in memory last as long as this value.
 pub struct Views {
@@ -19,16 +20,25 @@ pub struct Views {
     pub has_tables: bool,
     /// Whether a limit or a failure has kept records out of a view. A remark tells which.
     pub(crate) lacks_records: bool,
+    /// Whether a view stands only for its error.
+    pub(crate) has_failure: bool,
     pub(crate) files: Files,
 }
 
 impl Views {
     pub(crate) fn new(files: Files) -> Self {
-        Self { script: String::new(), remarks: Vec::new(), has_tables: false, lacks_records: false, files }
+        Self {
+            script: String::new(),
+            remarks: Vec::new(),
+            has_tables: false,
+            lacks_records: false,
+            has_failure: false,
+            files,
+        }
     }
 
-    /// Defines NAME and NAME_latest for each table.
-    pub(crate) fn add_tables(&mut self, tables: &[TableListing], s3_endpoint: Option<&str>) {
+    /// Defines NAME and NAME_latest for each table. `words` are those of the query, if it is known.
+    pub(crate) fn add_tables(&mut self, tables: &[TableListing], words: Option<&Words>, s3_endpoint: Option<&str>) {
         self.has_tables |= !tables.is_empty();
         for (index, TableListing { namespace, name, version, .. }) in tables.iter().enumerate() {
             let count = |name: &str| tables.iter().filter(|it| it.namespace == *namespace && it.name == name).count();
@@ -37,7 +47,9 @@ impl Views {
                 Ok(version) => Scan::of(version, s3_endpoint, &mut self.files).map(|scan| (scan, version)),
                 Err(cause) => Err(cause.clone()),
             };
-            let view = sql_name(namespace, name);
+            let columns = version.as_ref().map_or(&[][..], |version| &version.schema.fields[..]);
+            let mut gaps = Gaps::of(name, if scan.is_ok() { columns } else { &[] }, words);
+            self.remarks.append(&mut gaps.warnings);
             let (all, newest) = match scan {
                 Ok((Scan { query, secret }, version)) => {
                     self.script.extend(secret.map(|it| format!("CREATE OR REPLACE SECRET weir_{index} ({it});\n")));
@@ -45,8 +57,9 @@ impl Views {
                         self.remarks.push(format!("table {name} may lack its newest records: {cause}"));
                         self.lacks_records = true;
                     }
-                    let columns = &version.schema.fields;
-                    (query, if version.is_mirror { format!("FROM {view}") } else { newest_rows(&view, columns) })
+                    // The guards come last, so that a row that was replaced does not fail the newest rows.
+                    let rows = if gaps.is_empty() { sql_name(namespace, name) } else { format!("({query})") };
+                    (query, if version.is_mirror { format!("FROM {rows}") } else { newest_rows(&rows, columns) })
                 }
                 Err(cause) => {
                     let failure = self.fail(format!("cannot read table {name}: {cause}"));
@@ -56,12 +69,21 @@ impl Views {
             if namespace != NAMESPACE {
                 self.add_schema(namespace);
             }
-            self.script += &format!("CREATE OR REPLACE VIEW {view} AS {all};\n");
+            self.add_table_view(namespace, name, all, &gaps);
             let latest = format!("{name}{LATEST}");
             if count(&latest) == 0 {
-                self.script += &format!("CREATE OR REPLACE VIEW {} AS {newest};\n", sql_name(namespace, &latest));
+                self.add_table_view(namespace, &latest, newest, &gaps);
             }
         }
+    }
+
+    fn add_table_view(&mut self, namespace: &str, name: &str, query: String, gaps: &Gaps<'_>) {
+        let view =
+            |name: &str, query: &str| format!("CREATE OR REPLACE VIEW {} AS {query};\n", sql_name(namespace, name));
+        if gaps.needs_twin() {
+            self.script += &view(&format!("{name}{UNCHECKED}"), &query);
+        }
+        self.script += &view(name, &gaps.guarded(name, query));
     }
 
     /// Defines a view under a name of one or two parts, unless the user's start script has taken it.
@@ -77,6 +99,7 @@ impl Views {
     pub(crate) fn fail(&mut self, problem: String) -> String {
         let failure = syntax::failure(&problem);
         self.remarks.push(problem);
+        self.has_failure = true;
         failure
     }
 

@@ -2,7 +2,7 @@
 //!
 //! No right depends on it: a missed name has no view, so the query fails, and a needless one costs only time.
 
-use weir_table::types::names::{OFFSET, PARTITION, TIMESTAMP};
+use weir_table::types::names::{OFFSET, PARTITION, REST, TIMESTAMP};
 
 /// The suffix of the view with the newest row of each key.
 pub(crate) const LATEST: &str = "_latest";
@@ -10,20 +10,35 @@ pub(crate) const LATEST: &str = "_latest";
 pub(crate) const POSITION_COLUMNS: [&str; 3] = [PARTITION, OFFSET, TIMESTAMP];
 
 /// The words that a table's name can follow.
-const BEFORE_TABLE: [&str; 9] = ["from", "join", "describe", "summarize", "pivot", "unpivot", "table", "show", "copy"];
+const BEFORE_TABLE: [&str; 11] = [
+    "from",
+    "join",
+    "describe",
+    "summarize",
+    "pivot",
+    "pivot_wider",
+    "unpivot",
+    "pivot_longer",
+    "table",
+    "show",
+    "copy",
+];
 /// The words after which a comma no longer separates tables.
 const AFTER_TABLES: [&str; 10] =
     ["select", "where", "group", "order", "having", "qualify", "window", "limit", "values", "set"];
 /// Reserved words, which cannot name a field.
 const RESERVED: [&str; 14] =
     ["select", "from", "where", "group", "order", "having", "limit", "as", "and", "or", "not", "all", "asc", "desc"];
+/// The characters that DuckDB takes for spaces, although Unicode does not.
+const INVISIBLE: [char; 5] = ['\u{feff}', '\u{200b}', '\u{200c}', '\u{200d}', '\u{2060}'];
 
 #[derive(Debug, PartialEq)]
 enum Token {
     /// Words with dots between them, and whether any is quoted.
     Name(Vec<String>, bool),
-    /// A text or a number.
-    Literal,
+    /// The content of a string.
+    Text(String),
+    Number,
     Symbol(char),
 }
 
@@ -41,25 +56,22 @@ impl Words {
         let mut tokens = Vec::new();
         while let Some(first) = query.chars().next() {
             if let Some(comment) = query.strip_prefix("--") {
-                query = comment.split_once('\n').map_or("", |(_, rest)| rest);
+                query = comment.split_once(['\n', '\r']).map_or("", |(_, rest)| rest);
             } else if let Some(comment) = query.strip_prefix("/*") {
-                query = comment.split_once("*/").map_or("", |(_, rest)| rest);
-            } else if let Some(text) = query.strip_prefix("$$") {
-                query = text.split_once("$$").map_or("", |(_, rest)| rest);
-                tokens.push(Token::Literal);
-            } else if first == '\'' {
-                query = quoted(query, first).1;
-                tokens.push(Token::Literal);
+                query = after_comment(comment);
+            } else if let Some((text, rest)) = string(query) {
+                query = rest;
+                tokens.push(Token::Text(text));
             } else if first.is_ascii_digit() {
                 query = query.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
-                tokens.push(Token::Literal);
+                tokens.push(Token::Number);
             } else if begins_name(first) {
                 let (name, rest) = name(query);
                 query = rest;
                 tokens.push(name);
             } else {
                 query = &query[first.len_utf8()..];
-                tokens.extend((!first.is_whitespace()).then_some(Token::Symbol(first)));
+                tokens.extend((!first.is_whitespace() && !INVISIBLE.contains(&first)).then_some(Token::Symbol(first)));
             }
         }
         Self(tokens)
@@ -104,11 +116,11 @@ impl Words {
                     lists_tables[depth] |= token.is_any(&["from"]);
                     expects_table = true;
                 }
-                Token::Name(parts, _) if self.is_created(place) => created.push(parts),
+                Token::Name(parts, _) if self.is_created(place) => created.push(without_defaults(parts)),
                 Token::Name(parts, _) if is_expected && !self.is_call(place) => {
                     let is_query =
                         parts.len() == 1 && named.iter().any(|it| it.2 && it.0.eq_ignore_ascii_case(&parts[0]));
-                    found.extend((!is_query).then_some(&parts[..]));
+                    found.extend((!is_query).then_some(without_defaults(parts)));
                 }
                 _ => {}
             }
@@ -121,7 +133,7 @@ impl Words {
     pub(crate) fn needs_only_positions(&self) -> bool {
         let tokens = self.0.strip_suffix(&[Token::Symbol(';')]).unwrap_or(&self.0);
         let is_harmless = |(place, token): (usize, &Token)| match token {
-            Token::Literal => true,
+            Token::Text(_) | Token::Number => true,
             Token::Symbol('*') => place > 1 && tokens[place - 2].is_any(&["count"]) && self.is_call(place - 2),
             Token::Symbol(symbol) => "(),=<>!+-/%".contains(*symbol),
             Token::Name(parts, _) if self.is_call(place) => {
@@ -148,6 +160,50 @@ impl Words {
     /// Whether it is `DESCRIBE NAME`, which shows columns and no row.
     pub(crate) fn is_description(&self) -> bool {
         matches!(&self.0[..], [first, Token::Name(..)] | [first, Token::Name(..), Token::Symbol(';')] if first.is_any(&["describe", "desc"]))
+    }
+
+    /// Whether a part of a name is `name`, in any case.
+    pub(crate) fn names(&self, name: &str) -> bool {
+        self.0
+            .iter()
+            .any(|it| matches!(it, Token::Name(parts, _) if parts.iter().any(|part| part.eq_ignore_ascii_case(name))))
+    }
+
+    /// Whether a part of a name, or a subscript as in `a['b']`, is exactly `name`.
+    pub(crate) fn spells(&self, name: &str) -> bool {
+        self.0.windows(2).any(|pair| match pair {
+            [_, Token::Name(parts, _)] => parts.iter().any(|part| part == name),
+            [Token::Symbol('['), Token::Text(text)] => text == name,
+            _ => false,
+        })
+    }
+
+    /// Whether it may compute with a column. A plain `*` only shows the column, and the other values beside it.
+    pub(crate) fn may_use(&self, column: &str) -> bool {
+        self.names(column)
+            || self.0.iter().any(|token| match token {
+                Token::Text(text) => text.eq_ignore_ascii_case(column),
+                token => *token == Token::Symbol('#') || token.is_any(&["summarize", "columns", "natural"]),
+            })
+    }
+
+    /// Whether it reads `_rest` as a whole, or at a path that has `field` in it.
+    pub(crate) fn reads_rest_of(&self, field: &str) -> bool {
+        let is_rest = |parts: &[String]| parts.last().is_some_and(|last| last.eq_ignore_ascii_case(REST));
+        let has_field = |path: &str| {
+            path.match_indices(field).any(|(start, _)| {
+                !path[..start].ends_with(is_of_word) && !path[start + field.len()..].starts_with(is_of_word)
+            })
+        };
+        (0..self.0.len()).filter(|place| matches!(&self.0[*place], Token::Name(parts, _) if is_rest(parts))).any(
+            |place| {
+                let following = self.0[place + 1..].iter().take_while(|token| !matches!(token, Token::Name(..)));
+                let mut paths = following
+                    .filter_map(|it| if let Token::Text(path) = it { Some(path.as_str()) } else { None })
+                    .peekable();
+                paths.peek().is_none() || paths.any(has_field)
+            },
+        )
     }
 
     fn follows(&self, place: usize, words: &[&str]) -> bool {
@@ -193,6 +249,47 @@ fn begins_name(letter: char) -> bool {
     letter == '"' || is_of_word(letter)
 }
 
+/// A name without DuckDB's default database and schema.
+fn without_defaults(mut parts: &[String]) -> &[String] {
+    for default in ["memory", "main"] {
+        if parts.len() > 1 && parts[0].eq_ignore_ascii_case(default) {
+            parts = &parts[1..];
+        }
+    }
+    parts
+}
+
+/// The text after a comment that has begun. Comments nest.
+fn after_comment(mut query: &str) -> &str {
+    let mut depth = 1_usize;
+    while depth > 0 {
+        let Some(place) = query.as_bytes().windows(2).position(|pair| matches!(pair, b"/*" | b"*/")) else { return "" };
+        depth = if query[place..].starts_with('/') { depth + 1 } else { depth - 1 };
+        query = &query[place + 2..];
+    }
+    query
+}
+
+/// Splits a string off the start of `query`: `'a'`, `E'a\'b'`, `$$a$$` or `$tag$a$tag$`. Backslashes stay.
+fn string(query: &str) -> Option<(String, &str)> {
+    if query.starts_with('\'') {
+        return Some(quoted(query, '\''));
+    }
+    if let Some(inside) = query.strip_prefix(['e', 'E']).and_then(|rest| rest.strip_prefix('\'')) {
+        let mut end = 0;
+        loop {
+            end += match &inside.as_bytes()[end..] {
+                [b'\\', _, ..] | [b'\'', b'\'', ..] => 2,
+                [b'\'', ..] | [] => return Some((inside[..end].to_owned(), inside.get(end + 1..).unwrap_or_default())),
+                _ => 1,
+            };
+        }
+    }
+    let inside = query.strip_prefix('$')?.trim_start_matches(is_of_word).strip_prefix('$')?;
+    let (text, rest) = inside.split_once(&query[..query.len() - inside.len()]).unwrap_or((inside, ""));
+    Some((text.to_owned(), rest))
+}
+
 /// Splits a name off the start of `query`.
 fn name(mut query: &str) -> (Token, &str) {
     let mut parts = Vec::new();
@@ -202,11 +299,17 @@ fn name(mut query: &str) -> (Token, &str) {
             is_quoted = true;
             quoted(query, '"')
         } else {
-            let (word, rest) = query.split_at(query.find(|letter| !is_of_word(letter)).unwrap_or(query.len()));
+            let (word, rest) =
+                query.split_at(query.find(|letter| !is_of_word(letter) && letter != '$').unwrap_or(query.len()));
             (word.to_owned(), rest)
         };
         parts.push(part);
-        match rest.strip_prefix('.').filter(|next| next.starts_with(begins_name)) {
+        match rest
+            .trim_start_matches(' ')
+            .strip_prefix('.')
+            .map(str::trim_start)
+            .filter(|next| next.starts_with(begins_name))
+        {
             Some(next) => query = next,
             None => return (Token::Name(parts, is_quoted), rest),
         }

@@ -30,7 +30,7 @@ mod restart_pods;
 mod schema;
 mod security;
 pub(crate) mod serve;
-mod sql;
+pub(crate) mod sql;
 mod topic;
 mod transaction;
 mod user;

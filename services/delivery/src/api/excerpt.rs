@@ -36,6 +36,9 @@ pub struct ExcerptRequest {
 pub struct Excerpt {
     /// The columns of the request, with those that these records add or widen.
     pub schema: Schema,
+    /// The same with wider types, if numbers have not fitted. Files of the two schemas cannot be read together.
+    #[serde(default)]
+    pub wider: Option<Schema>,
     /// The rows.
     pub files: Vec<Content>,
     /// The ranges for the next step.

@@ -11,6 +11,7 @@
 //! | `misfit` | a field whose values have not all fitted its column |
 //! | `erase` | an erasure and its outcome |
 //! | `tables`, `excerpt` | the tables as SQL needs them; the records of a topic as Parquet |
+//! | `offsets` | the offsets that a query reads, and those that open transactions hide |
 //! | `calls` | the client's side, for `weir delivery` and the console |
 
 mod calls;
@@ -21,6 +22,7 @@ mod excerpt;
 pub mod letter;
 mod matching;
 mod misfit;
+mod offsets;
 mod pattern;
 mod redrive;
 mod tables;
@@ -36,6 +38,7 @@ pub use erase::{EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, 
 pub use excerpt::{Excerpt, ExcerptRequest, ExcerptSummary, OffsetRanges};
 pub use matching::{MatchCount, Matching, Warning};
 pub use misfit::Misfit;
+pub use offsets::{topic_offsets, withheld_offsets};
 pub use pattern::PatternTopic;
 pub use redrive::{
     FoundLetters, RedriveAction, RedriveAnswer, RedriveCounts, RedriveOptions, RedriveState, RedriveStatus,

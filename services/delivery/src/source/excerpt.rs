@@ -139,14 +139,17 @@ impl Builder {
         let unfit = |cause: String| Halt::wait(format!("the records fit no columns ({cause})"), "read another range");
         let mut schema = self.schema;
         let mut files = Vec::new();
-        for rows in [self.decoded].into_iter().chain(self.raw) {
+        for rows in [&self.decoded].into_iter().chain(&self.raw) {
             schema = schema.union(&rows.schema(), 0).map_err(|cause| unfit(cause.to_string()))?;
+        }
+        let wider = self.decoded.wider(&schema);
+        for rows in [self.decoded].into_iter().chain(self.raw) {
             for batch in rows.finish() {
                 let written = parquet::write(&schema, &batch, Codec::Zstd).map_err(|cause| unfit(cause.to_string()))?;
                 files.push(Content(written.bytes));
             }
         }
-        Ok(Excerpt { schema, files, summary: self.summary, ..Excerpt::default() })
+        Ok(Excerpt { schema, wider, files, summary: self.summary, ..Excerpt::default() })
     }
 }
 

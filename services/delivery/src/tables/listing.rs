@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use tokio::time::timeout;
+use weir_client::Client;
 use weir_client::host::{Caller, Resource};
 use weir_protocol::acl::Operation;
 use weir_table::iceberg::inventory::Inventory;
@@ -18,7 +19,7 @@ use super::catalog::Loaded;
 use super::preview::{Preview, preview};
 use super::register::{Identity, MayRead, Registered, table_of};
 use super::store::{MAX_REQUESTS, Store};
-use crate::api::{Content, FileWithDeletes, TableListing, TableVersion, Uncommitted};
+use crate::api::{Content, FileWithDeletes, TableListing, TableVersion, Uncommitted, withheld_offsets};
 use crate::halt::Halt;
 use crate::job::{Definition, Node};
 use crate::place;
@@ -112,7 +113,12 @@ async fn extend(
     loaded: &Loaded,
     version: &mut TableVersion,
 ) -> Result<(), Halt> {
+    let withheld = match withheld_offsets(&Client::new(caller.client()), &entry.definition.topic).await {
+        Err(error) if error.is_unknown_topic() => return Ok(()),
+        withheld => withheld?,
+    };
     let Some(Preview { schema, change, store, unread }) = preview(node, caller, entry, loaded).await? else {
+        version.uncommitted.shortfall = withheld;
         return Ok(());
     };
     if version.is_mirror {
@@ -123,7 +129,8 @@ async fn extend(
     }
     version.schema = schema;
     let drafts = change.added.iter().filter_map(|file| Some((file.url.clone(), Content(store.draft(&file.url)?))));
-    let shortfall = (unread > 0).then(|| format!("its delivery is far behind, and {unread} offsets were not read"));
+    let behind = (unread > 0).then(|| format!("its delivery is far behind, and {unread} offsets were not read"));
+    let shortfall = behind.into_iter().chain(withheld).reduce(|one, other| format!("{one}; {other}"));
     version.uncommitted = Uncommitted { files: drafts.collect(), shortfall };
     Ok(())
 }

@@ -2,7 +2,6 @@
 //!
 //! So a program that does not confirm its confinement never sees a query. Each answer is a line with a JSON list of texts.
 
-use std::fmt::Write;
 use std::io;
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Take};
@@ -13,7 +12,7 @@ use weir_client::host::SqlSetup;
 use super::process::{Pipes, Process};
 use super::{Answer, PROGRAM_KEY, QueryError};
 use crate::relations::Column;
-use crate::syntax::{joined, text};
+use crate::syntax::{encoded_text, joined, text};
 use crate::views::Views;
 
 /// The oldest release with which the confinement is tested.
@@ -119,7 +118,7 @@ impl Shell {
 
     /// Lets DuckDB's own parser judge the query, without running it.
     async fn check(&mut self, query: &str) -> Result<(), Stop> {
-        let tree = format!("json_serialize_sql({})", literal(query));
+        let tree = format!("json_serialize_sql({})", encoded_text(query));
         let question = format!(
             "SELECT to_json([tree->>'error_type', tree->>'error_message', tree->>'position', \
              json_array_length(tree, 'statements')::VARCHAR] || (SELECT coalesce(list(DISTINCT value->>'$'), []) \
@@ -130,7 +129,7 @@ impl Shell {
     }
 
     async fn result(&mut self, query: &str, max_rows: usize) -> Result<Answer, Stop> {
-        let source = format!("query({})", literal(query));
+        let source = format!("query({})", encoded_text(query));
         self.send(&format!(
             "SELECT to_json([column_name, column_type]) FROM (DESCRIBE FROM {source}); SELECT '{END}';\n"
         ))
@@ -175,13 +174,6 @@ impl Shell {
             answer => serde_json::from_slice(answer).map(Some).map_err(|_| Stop::Left),
         }
     }
-}
-
-/// A text as an expression that has no character with a meaning for the shell or for SQL.
-fn literal(content: &str) -> String {
-    let mut digits = String::with_capacity(2 * content.len());
-    content.bytes().for_each(|byte| write!(digits, "{byte:02x}").expect("a string takes any text"));
-    format!("decode(from_hex('{digits}'))")
 }
 
 fn is_confined(values: &[Option<String>]) -> bool {

@@ -123,6 +123,10 @@ impl Engine {
             views = unread_views(client, caller).await?;
         }
         let remarks = std::mem::take(&mut views.remarks);
+        // DESCRIBE runs no view, so it would show the placeholder of a failed one.
+        if views.has_failure && Words::of(query).is_description() {
+            return Err(QueryError::Rejected(remarks.join("\n")));
+        }
         let lacks_records = views.lacks_records;
         match dialogue::hold(&self.setup, views, query, turn).await {
             Ok(answer) => Ok(Answer { lacks_records, remarks, elapsed: began.elapsed(), ..answer }),

@@ -8,6 +8,7 @@
 //! | `rest`, `misfits` | the values that fit no column; their counts |
 //! | `scanner`, `literals`, `times`, `json` | JSON, and the inference of its columns |
 //! | `trial` | the choice of a new column's type by most of its first values |
+//! | `wider` | the types with which a query reads its records again |
 //! | `plan`, `plans`, `typed` | the columns of a schema; the values of Avro and Protobuf |
 //! | `wrappers`, `payload` | the schemas and the values of Kafka Connect's JSON |
 //! | `convert` | logical types, and values for a column of another type |
@@ -50,13 +51,14 @@ mod tree;
 mod trial;
 mod typed;
 mod value;
+mod wider;
 mod wrappers;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-pub(crate) use self::convert::{Encoding, decimal};
+pub use self::convert::{Encoding, days_of, decimal, nanos_of};
 pub use self::misfits::Fit;
 use self::misfits::Misfits;
 use self::ours::Ours;

@@ -107,7 +107,8 @@ impl Type {
         }
     }
 
-    fn children_mut(&mut self) -> &mut [Field] {
+    /// The same fields, for a change.
+    pub fn children_mut(&mut self) -> &mut [Field] {
         match self {
             Self::Primitive(_) => &mut [],
             Self::Struct(fields) => fields,

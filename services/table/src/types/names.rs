@@ -139,6 +139,13 @@ impl Field {
         }
     }
 
+    /// Takes that note back.
+    pub(crate) fn forget_misfits(&mut self) {
+        if self.has_misfits() {
+            self.doc = self.doc.take().map(|doc| doc.replacen(MISFITS_NOTE, "", 1));
+        }
+    }
+
     /// Whether it has the values of the field of `other` from before a change of the type.
     pub fn is_predecessor_of(&self, other: &Self) -> bool {
         self.doc.as_deref().and_then(|doc| doc.strip_prefix(RETIRED_OPENING)) == Some(other.name.as_str())
@@ -157,10 +164,14 @@ impl Field {
 
     /// Turns the name of a record's field into the source and the name of its column.
     pub(crate) fn named_for_sql(self) -> Self {
-        let name =
-            if self.name.is_empty() { "_".into() } else { self.name.replace(|c: char| !c.is_alphanumeric(), "_") };
+        let name = column_name(&self.name);
         Self { name, doc: Some(format!("{SOURCE_OPENING}{}`", self.name)), ..self }
     }
+}
+
+/// The name of the column with this source, unless another column has it.
+pub fn column_name(source: &str) -> String {
+    if source.is_empty() { "_".into() } else { source.replace(|c: char| !c.is_alphanumeric(), "_") }
 }
 
 /// The source for an outermost field of a value. No two fields get the same, and none gets one of [`OURS`].
@@ -168,13 +179,13 @@ pub(crate) fn outer_source(field: &str) -> Cow<'_, str> {
     if is_ours(field.trim_end_matches('_')) { format!("{field}_").into() } else { field.into() }
 }
 
-/// The inverse of [`outer_source`].
-pub(crate) fn outer_field(source: &str) -> &str {
+/// The outermost field of a value that has this source.
+pub fn outer_field(source: &str) -> &str {
     source.strip_suffix('_').filter(|_| is_ours(source.trim_end_matches('_'))).unwrap_or(source)
 }
 
 /// Whether an outermost column with this source is Weir's own.
-pub(crate) fn is_ours(source: &str) -> bool {
+pub fn is_ours(source: &str) -> bool {
     OURS.contains(&source) || source == REST_SOURCE
 }
 

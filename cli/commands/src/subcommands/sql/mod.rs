@@ -61,6 +61,29 @@ pub(crate) struct Arguments {
     connection: ConnectionOptions,
 }
 
+/// Puts a space before a query that begins with a comment, so that it is not taken for an option.
+///
+/// With `allow_hyphen_values`, clap would take `-ocsv` and each misspelt option for the query.
+pub(crate) fn with_marked_query(mut line: Vec<OsString>) -> Vec<OsString> {
+    let is_option = |name: &str| name.len() > 2 && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '-');
+    let is_query = |word: &&str| {
+        word.starts_with("--") && word.contains(['\n', '\r']) && !word.split_once('=').is_some_and(|it| is_option(it.0))
+    };
+    let place = match line.get(1).and_then(|word| word.to_str()) {
+        Some("--color") => 3,
+        Some(word) if word.starts_with("--color=") => 2,
+        _ => 1,
+    };
+    if line.get(place).is_some_and(|command| command == "sql") {
+        for word in &mut line {
+            if let Some(query) = word.to_str().filter(is_query) {
+                *word = format!(" {query}").into();
+            }
+        }
+    }
+    line
+}
+
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let Arguments { query, output, since, max_bytes, topics, last_commit, duckdb: program, s3_endpoint, connection } =
         arguments;
