@@ -60,6 +60,16 @@ def test_a_grid_keeps_every_digit_and_tells_null_from_text(admin):
     assert len(page.select("td i")) == 1 and not page.select("img")
 
 
+@pytest.mark.parametrize("chart", ["number", "bar"])
+def test_a_chart_keeps_the_digits_of_money(admin, chart):
+    page = admin.get("sql", q="select 'sum', 12345.60 a, -12345678901234567.891 b, 1424705.38::double c", chart=chart)
+    assert all(figure in page for figure in ("12,345.60", "-12,345,678,901,234,567.891", "1,424,705.38"))
+
+
+def test_a_name_with_a_dash_gets_a_hint(admin):
+    assert "needs double quotes" in admin.get("sql", q="from page-views")
+
+
 def test_every_example_runs(admin):
     examples = [admin.get(link["href"]) for link in admin.get("sql").select("#result a")]
     assert len(examples) == 3 and all(cells(page) and not page.select(".empty") for page in examples), examples

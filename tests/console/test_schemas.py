@@ -24,7 +24,7 @@ def subject_with(cluster, *schemas):
 def test_looking_and_previews_create_no_topic(new_cluster):
     cluster = new_cluster()
     topic, visitor = cluster.topic(), cluster.visitor()
-    assert "No schemas yet" in visitor.get("schemas") and "No schema" in visitor.get(f"topics/{topic}")
+    assert "No schemas to show" in visitor.get("schemas") and "No schema" in visitor.get(f"topics/{topic}")
     assert [visitor.get(path).status for path in ("schemas/x", "schemas/x/difference", "compatibility")] == [404, 404, 200]
     fields = {"subject": f"{topic}-value", "schema": order()}
     assert "is valid" in visitor.preview("new-schema", fields)

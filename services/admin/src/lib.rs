@@ -18,11 +18,13 @@
 //! | `topics` | compaction in words; the records that a trim or a change of settings deletes |
 //! | `transactions` | the offsets that open transactions keep from readers |
 //! | `groups`, `queues` | the lag of groups, the verdict on them, and their reset; dead letters and their way back |
+//! | `dependents` | the queues that need a topic for their dead letters |
 //! | `health` | the survey and the checks of `weir health` |
 
 pub mod access;
 pub mod brokers;
 pub mod clients;
+pub mod dependents;
 pub mod failure;
 pub mod finding;
 pub mod groups;

@@ -21,6 +21,8 @@ enum QueueError {
     NoDeadLetters(String),
     #[error("{name} is not a queue: it remembers which dead letters of queue {queue} are settled")]
     Bookmark { name: String, queue: String },
+    #[error("{name} is not a queue: it remembers which dead letters of {owner} are settled")]
+    NoRecords { name: String, owner: String },
 }
 
 impl Failure for QueueError {
@@ -38,6 +40,7 @@ impl Failure for QueueError {
                     quoted(queue)
                 )
             }
+            Self::NoRecords { .. } => "`weir dead-letter list` shows dead letters".to_owned(),
             Self::OtherType { name, .. } => {
                 format!("`weir group describe {}` shows that group; choose another name for a queue", quoted(name))
             }
@@ -76,6 +79,14 @@ pub(crate) fn without_topic(name: &str) -> String {
 pub(crate) async fn refuse_bookmark(admin: &Admin, name: &str) -> Result<(), CommandError> {
     match bookmark::queue_of(admin, name).await {
         Some(queue) => Err(QueueError::Bookmark { name: name.to_owned(), queue: queue.to_owned() }.into()),
+        None => Ok(()),
+    }
+}
+
+/// Refuses to read any bookmark as a queue, also that of a topic.
+pub(crate) async fn refuse_reading_bookmark(admin: &Admin, name: &str) -> Result<(), CommandError> {
+    match readers::bookmark_owner(admin, name).await {
+        Some(owner) => Err(QueueError::NoRecords { name: name.to_owned(), owner: owner.to_string() }.into()),
         None => Ok(()),
     }
 }

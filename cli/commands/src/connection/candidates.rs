@@ -4,6 +4,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
+use weir_admin::queues::readers;
 use weir_broker::config::topic_keys::{TOPIC_KEYS, UNLISTED_TOPIC_KEYS};
 use weir_client::{Admin, one_thread_runtime};
 
@@ -40,14 +41,9 @@ pub(crate) fn groups() -> ArgValueCandidates {
     })
 }
 
-/// Completes the names of share groups.
+/// Completes the names of queues.
 pub(crate) fn queues() -> ArgValueCandidates {
-    ArgValueCandidates::new(|| {
-        from_cluster(async |admin| {
-            let groups = admin.list_groups().await.ok()?.into_iter();
-            Some(groups.filter(|(_, it)| it.group_type.as_deref() == Some("share")).map(|(name, _)| name).collect())
-        })
-    })
+    ArgValueCandidates::new(|| from_cluster(async |admin| Some(readers::names(admin).await.ok()?.queues)))
 }
 
 /// Completes the names of deliveries.

@@ -105,7 +105,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let format = arguments.cluster.output;
     let connect = async || arguments.cluster.connect().await.map(Admin::new);
     match &arguments.action {
-        Action::List { owner } => list(&connect().await?, &owner.entity(), format).await,
+        Action::List { owner } => list(&connect().await?, owner, format).await,
         Action::Set { owner, quotas } => {
             let entity = owner.owning(quotas.iter().map(|(key, _)| *key))?;
             let changes = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).into_map();
@@ -113,7 +113,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         }
         Action::Delete { owner, quotas } => {
             let entity = owner.owning(quotas.iter().copied())?;
-            delete(&connect().await?, &entity, quotas, format).await
+            delete(&connect().await?, &entity, &owner.literal_entity(), quotas, format).await
         }
     }
 }
@@ -122,10 +122,14 @@ async fn describe(admin: &Admin) -> Result<BTreeMap<QuotaEntity, BTreeMap<String
     admin.describe_quotas().await.map_err(|error| CommandError::client("list the quotas", error))
 }
 
-async fn list(admin: &Admin, wanted: &QuotaEntity, format: Format) -> Result<(), CommandError> {
+async fn list(admin: &Admin, owner: &Owner, format: Format) -> Result<(), CommandError> {
     let all = describe(admin).await?.into_iter().map(|(entity, quotas)| Listed { entity, quotas });
-    let is_wanted =
-        |it: &Listed| wanted.parts().all(|(entity_type, name)| it.entity.name_of(entity_type) == Some(name));
+    let spellings = [owner.entity(), owner.literal_entity()];
+    let is_wanted = |it: &Listed| {
+        spellings
+            .iter()
+            .any(|wanted| wanted.parts().all(|(entity_type, name)| it.entity.name_of(entity_type) == Some(name)))
+    };
     let listed: Vec<_> = all.filter(is_wanted).collect();
     match format {
         Format::Json => output::print_json(&listed),
@@ -133,8 +137,16 @@ async fn list(admin: &Admin, wanted: &QuotaEntity, format: Format) -> Result<(),
     }
 }
 
-async fn delete(admin: &Admin, entity: &QuotaEntity, named: &[QuotaKey], format: Format) -> Result<(), CommandError> {
-    let existing = describe(admin).await?.remove(entity).unwrap_or_default();
+async fn delete(
+    admin: &Admin,
+    entity: &QuotaEntity,
+    literal: &QuotaEntity,
+    named: &[QuotaKey],
+    format: Format,
+) -> Result<(), CommandError> {
+    let mut all = describe(admin).await?;
+    let entity = if all.contains_key(literal) { literal } else { entity };
+    let existing = all.remove(entity).unwrap_or_default();
     let missing = named.iter().map(|key| key.name()).find(|name| !existing.contains_key(*name));
     if let Some(quota) = missing.or(existing.is_empty().then_some("quota")) {
         return Err(NotSet { owner: in_words(entity), quota }.into());
@@ -160,6 +172,10 @@ async fn change(
 impl Owner {
     fn entity(&self) -> QuotaEntity {
         quotas::entity(self.for_user.as_deref(), self.for_client_id.as_deref(), self.for_ip.as_deref())
+    }
+
+    fn literal_entity(&self) -> QuotaEntity {
+        quotas::literal_entity(self.for_user.as_deref(), self.for_client_id.as_deref(), self.for_ip.as_deref())
     }
 
     /// The entity, if one is given that can have these quotas.

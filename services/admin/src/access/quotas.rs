@@ -3,6 +3,7 @@
 use weir_controller::balance::Resource;
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, QuotaKey, USER};
 
+use super::users::user_name;
 use crate::text::quantity;
 
 /// The name that stands for the default of an entity type.
@@ -25,8 +26,14 @@ pub enum OwnerFault {
     NeedsClient(&'static str),
 }
 
-/// The entity with these names.
+/// The entity with these names. A user may be written as in ACLs.
 pub fn entity(user: Option<&str>, client_id: Option<&str>, ip: Option<&str>) -> QuotaEntity {
+    let name = user.and_then(|text| user_name(text).ok());
+    literal_entity(name.as_deref().or(user), client_id, ip)
+}
+
+/// The same, but `User:` is a part of the name. Earlier releases and Kafka's tools store such quotas.
+pub fn literal_entity(user: Option<&str>, client_id: Option<&str>, ip: Option<&str>) -> QuotaEntity {
     let parts = [(USER, user), (CLIENT_ID, client_id), (IP, ip)].into_iter();
     let given = parts.filter_map(|(entity_type, name)| Some((entity_type, name?)));
     given.map(|(entity_type, name)| (entity_type, (name != DEFAULT).then_some(name))).collect()

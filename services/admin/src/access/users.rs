@@ -10,6 +10,11 @@ pub fn user_name(text: &str) -> Result<String, String> {
     if name.is_empty() { Err("it names no user".to_owned()) } else { Ok(name.to_owned()) }
 }
 
+/// The text that [`user_name`] reads as `name`.
+pub fn user_text(name: &str) -> String {
+    if name.starts_with("User:") { format!("User:{name}") } else { name.to_owned() }
+}
+
 /// Issues an access key. Its secret is told only now.
 pub async fn create_access_key(client: &Client, user: &str) -> Result<(AccessKeyListing, Secret), PrivateApiError> {
     match client.ask_accounts(&AccountsRequest::CreateAccessKey { user: user.to_owned() }).await? {

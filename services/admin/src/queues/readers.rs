@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_client::{Admin, ClientError};
-use weir_private::groups::BOOKMARK_SUFFIX;
+use weir_private::groups::{BOOKMARK_SUFFIX, TOPIC_BOOKMARK_SUFFIX};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ordered::Ordered;
 
+use super::bookmark;
+use super::dead_letters::Owner;
 use super::share_offsets::share_offsets;
 use crate::failure::Failed;
 
@@ -39,6 +41,13 @@ pub async fn names(admin: &Admin) -> Result<GroupNames, Failed> {
         }
     }
     Ok(names)
+}
+
+/// The owner of the dead letters whose bookmark or claims `group` holds. A consumer in such a group would settle them unsent.
+pub async fn bookmark_owner<'a>(admin: &Admin, group: &'a str) -> Option<Owner<'a>> {
+    let group = group.strip_suffix(BOOKMARK_SUFFIX).filter(|it| it.ends_with(BOOKMARK_SUFFIX)).unwrap_or(group);
+    let queue = bookmark::queue_of(admin, group).await;
+    queue.map(Owner::Queue).or(group.strip_suffix(TOPIC_BOOKMARK_SUFFIX).map(Owner::Topic))
 }
 
 /// The topics of these queues.

@@ -1,5 +1,5 @@
 //! Finds the partitions that have a key. Clients hash keys in different ways, and the number of partitions may have grown,
-//! so a tombstone that follows Java's hash may miss the records that it is to delete.
+//! so a tombstone that follows Java's hash may miss the records that it is to delete, and a record may lose its order.
 
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use weir_client::Client;
 use weir_protocol::ids::PartitionIndex;
 
 use super::{Direction, Filter, Query, Search, SearchError};
+use crate::finding::some;
 use crate::records::hex;
 
 /// The partitions with records of one key.
@@ -20,11 +21,24 @@ pub struct KeyHomes {
 }
 
 impl KeyHomes {
-    /// Searches the `count` partitions of `topic` for at most `patience`. A single partition needs no search.
+    /// Searches the `count` partitions of `topic` for at most `patience`.
     pub async fn find(client: &Client, topic: &str, count: usize, key: &[u8], patience: Duration) -> Self {
-        if count == 1 {
-            return Self { partitions: vec![PartitionIndex(0)], doubt: None };
-        }
+        Self::search(client, topic, count, key, patience, count).await
+    }
+
+    /// The same, but only for the partition of the key's newest record.
+    pub async fn newest(client: &Client, topic: &str, count: usize, key: &[u8], patience: Duration) -> Self {
+        Self::search(client, topic, count, key, patience, 1).await
+    }
+
+    async fn search(
+        client: &Client,
+        topic: &str,
+        count: usize,
+        key: &[u8],
+        patience: Duration,
+        max_homes: usize,
+    ) -> Self {
         let filter = match str::from_utf8(key) {
             Ok(text) => Filter { key: Some(text.to_owned()), ..Filter::default() },
             Err(_) => Filter { query: Some(format!("key = \"{}\"", hex::pairs(key))), ..Filter::default() },
@@ -38,7 +52,7 @@ impl KeyHomes {
             ..Query::new(topic)
         };
         let mut partitions = Vec::new();
-        let doubt = match timeout(patience, collect(client, query, key, &mut partitions)).await {
+        let doubt = match timeout(patience, collect(client, query, key, max_homes, &mut partitions)).await {
             Ok(Ok(doubt)) => doubt,
             Ok(Err(error)) => Some(error.to_string()),
             Err(_) => Some(format!("the search did not end within {patience:?}")),
@@ -66,6 +80,22 @@ impl KeyHomes {
             None => None,
         }
     }
+
+    /// The same for a single tombstone in `target`.
+    pub fn warning_for(&self, target: PartitionIndex) -> Option<String> {
+        let others =
+            Vec::from_iter(self.partitions.iter().filter(|it| **it != target).map(|it| format!("partition {it}")));
+        let miss = (!self.partitions.contains(&target)).then(|| match &self.doubt {
+            Some(cause) => {
+                format!("It is not known whether partition {target} has this key: {}.", cause.trim_end_matches('.'))
+            }
+            None => {
+                format!("Partition {target} has no record with exactly this key, so the tombstone deletes nothing.")
+            }
+        });
+        let rest = (!others.is_empty()).then(|| format!("The key's records in {} stay.", some(&others)));
+        miss.into_iter().chain(rest).reduce(|first, second| format!("{first} {second}"))
+    }
 }
 
 /// Adds each partition with the key to `homes`, and returns the reason why one may be missing.
@@ -73,9 +103,10 @@ async fn collect(
     client: &Client,
     mut query: Query,
     key: &[u8],
+    max_homes: usize,
     homes: &mut Vec<PartitionIndex>,
 ) -> Result<Option<String>, SearchError> {
-    'search: while !query.partitions.is_empty() {
+    'search: while homes.len() < max_homes {
         let mut search = Search::start(client, query.clone(), None).await?;
         while !search.is_done() {
             // The leaders also match keys that only decode to the same text.

@@ -8,7 +8,8 @@ use crate::text::quantity::unit_ms;
 const BY_AGE: &str = "Records older than the retention time will be deleted.";
 const BY_SIZE: &str = "The oldest records beyond the retention size will be deleted.";
 const BY_FULL_DISK: &str = "Records will be deleted sooner if a disk runs full.";
-const BY_KEY: &str = "Compaction will delete all but the last record of each key.";
+const BY_KEY: &str =
+    "Compaction will delete all but the last record of each key. Writes without a key will be rejected.";
 const SOONER: &str = "Compaction will delete replaced records or tombstones sooner.";
 const IN_BUCKET: &str = "The records that are only in the bucket will be deleted.";
 const BY_ELECTION: &str = "An election of a replica that is out of sync will lose acknowledged records.";

@@ -7,7 +7,8 @@ use futures_util::future::join_all;
 use maud::{Markup, html};
 use tokio::time::timeout;
 use weir_admin::clients::clients_of_cluster;
-use weir_client::host::Resource;
+use weir_admin::queues::readers::{self, GroupNames};
+use weir_client::host::{DELIVERY_GROUP_PREFIX, Resource};
 use weir_delivery::api;
 use weir_private::clients::ListClients;
 use weir_protocol::acl::Operation;
@@ -132,12 +133,11 @@ async fn names(visit: &Visit, kind: Kind, wanted: &str) -> Result<Vec<Named>, Pr
             admin.list_topics().await?.keys().map(|it| named(("Topic", icon::TOPICS), "topics", it)).collect()
         }
         Kind::Group => {
-            let groups = admin.list_groups().await?;
-            let groups = groups.iter().map(|(name, group)| match group.group_type.as_deref() {
-                Some("share") => named(("Queue", icon::QUEUES), "queues", name),
-                _ => named(("Group", icon::GROUPS), "groups", name),
-            });
-            groups.collect()
+            let GroupNames { queues, others } = readers::names(&admin).await?;
+            let queues = queues.iter().map(|name| named(("Queue", icon::QUEUES), "queues", name));
+            // A delivery is found by its own name.
+            let groups = others.iter().filter(|name| !name.starts_with(DELIVERY_GROUP_PREFIX));
+            groups.map(|name| named(("Group", icon::GROUPS), "groups", name)).chain(queues).collect()
         }
         Kind::Delivery => {
             let deliveries = api::list(visit.client()).await?;

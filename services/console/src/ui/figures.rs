@@ -37,13 +37,13 @@ pub(crate) fn rough(number: f64) -> String {
     scaled(number, ["", "k", "M", "G", "T", "P"])
 }
 
-/// `1,234.57`: all digits before the point, and six in all if that leaves room.
+/// `1,234.57`: all digits before the point, two after it, and more to make six.
 pub(crate) fn decimal(number: f64) -> String {
     let magnitude = if number == 0.0 { 0 } else { number.abs().log10().floor() as i32 };
     if !(-6..15).contains(&magnitude) {
         return format!("{number:.3e}");
     }
-    let digits = format!("{:.*}", (5 - magnitude).max(0) as usize, number + 0.0);
+    let digits = format!("{:.*}", (5 - magnitude).max(2) as usize, number + 0.0);
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits.as_str(), ""));
     let fraction = fraction.trim_end_matches('0');
     format!("{}{}{fraction}", count(whole), if fraction.is_empty() { "" } else { "." })

@@ -68,6 +68,23 @@ pub struct Description {
     pub parent: Option<String>,
 }
 
+impl Description {
+    /// A sentence about its use of `topic`, for a user who is about to delete that.
+    pub fn use_of(&self, topic: &str) -> Option<String> {
+        let is_in_pattern = self.topics.iter().flatten().any(|it| it.topic == topic && !it.is_excluded);
+        let verb = if self.topic == topic || is_in_pattern {
+            "reads"
+        } else if self.options.get("to-topic") == Some(topic) {
+            "writes to"
+        } else if self.dead_letter_topic == topic {
+            "keeps its dead letters in"
+        } else {
+            return None;
+        };
+        Some(format!("The delivery {} {verb} {topic}.", self.name))
+    }
+}
+
 /// The state of a delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -16,7 +16,8 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use weir_client::CoordinatorKind;
+use weir_admin::queues::readers::bookmark_owner;
+use weir_client::{Admin, CoordinatorKind};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicId;
 use weir_protocol::messages::{GroupId, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, StrBytes, TopicName};
@@ -53,6 +54,13 @@ impl Subscriptions {
         let key = (group.clone(), topic.id(), topic.partitions().len());
         if self.0.lock().get(&key).is_some_and(|at| at.elapsed() < SUBSCRIPTION_TIME) {
             return Ok(());
+        }
+        let name: &str = group;
+        if let Some(owner) = bookmark_owner(&Admin::new(lease.client().clone()), name).await {
+            return Err(Refusal::coded(
+                400,
+                format!("{name} is not a queue: it remembers which dead letters of {owner} are settled"),
+            ));
         }
         let topics = vec![TopicName(StrBytes::from_string(topic.name.to_owned()))];
         let joined = heartbeat(lease, group, JOIN_EPOCH, Some(topics)).await?;

@@ -9,6 +9,8 @@ use crate::output::remark;
 
 /// The longest search for the key.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// The same in a topic with one partition, where the search only gives a warning.
+const BRIEF_PATIENCE: Duration = Duration::from_secs(1);
 
 /// The records to write for `record`. Any other than a tombstone without a partition stays as it is.
 pub(super) async fn placed(client: &Client, topic: &str, record: NewRecord) -> Vec<NewRecord> {
@@ -18,8 +20,8 @@ pub(super) async fn placed(client: &Client, topic: &str, record: NewRecord) -> V
     let Some(count) = metadata.topics.get(topic).map(|it| it.partitions.len()).filter(|count| *count > 0) else {
         return vec![record];
     };
-    let homes = KeyHomes::find(client, topic, count, key, PATIENCE).await;
-    if let Some(warning) = homes.warning() {
+    let homes = KeyHomes::find(client, topic, count, key, if count == 1 { BRIEF_PATIENCE } else { PATIENCE }).await;
+    if let Some(warning) = homes.warning().filter(|_| count > 1 || homes.doubt.is_none()) {
         remark(&warning);
     }
     homes.targets().into_iter().map(|partition| NewRecord { partition, ..record.clone() }).collect()

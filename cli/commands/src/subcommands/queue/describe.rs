@@ -55,6 +55,7 @@ struct Consumer {
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let name = &arguments.name;
+    queue_lookup::refuse_reading_bookmark(admin, name).await?;
     let group = queue_lookup::existing(admin, name).await?;
     let state = State::ask(admin, name).await;
     let is_shown = |it: &&Setting| it.source == Source::Group || ALWAYS_SHOWN.contains(&&*it.name);

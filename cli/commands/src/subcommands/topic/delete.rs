@@ -1,8 +1,10 @@
 //! `weir topic delete`.
 
 use clap::Args;
+use weir_admin::dependents;
 use weir_admin::topics::restore::Undo;
 use weir_client::{Admin, TopicSelector};
+use weir_delivery::api;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::admin::topic_lookup::unknown;
@@ -10,8 +12,8 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
-use crate::output::Format;
 use crate::output::deletions::Deletions;
+use crate::output::{Format, remark};
 
 /// Delete topics and everything in them.
 #[derive(Debug, Args)]
@@ -30,6 +32,12 @@ pub(super) struct Arguments {
 /// Deletes every topic that can be deleted, and reports the failures at the end.
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     if arguments.confirmation.will_ask() {
+        for warning in dependents::warnings(admin, &arguments.names, |_| true).await {
+            remark(&warning);
+        }
+        for delivery in api::list_unless_kafka(admin.client()).await.unwrap_or_default() {
+            arguments.names.iter().filter_map(|topic| delivery.use_of(topic)).for_each(|warning| remark(&warning));
+        }
         let remedy = Undo::of(admin.client(), &arguments.names).await.remedy();
         arguments.confirmation.ask(&format!("{remedy}delete {} and all records in it?", arguments.names.join(", ")))?;
     }

@@ -1,4 +1,4 @@
-//! The users and topics that exist. An ACL may name others, so a name that is not among them gets only a remark.
+//! The users and topics that exist. An ACL or a quota may name others, so a name that is not among them gets only a remark.
 
 use maud::{Markup, html};
 use weir_client::host::Resource;
@@ -26,31 +26,33 @@ impl KnownNames {
         }
     }
 
+    /// A warning if `user` does not exist.
+    pub(super) fn remark_on_user(&self, user: &str) -> Markup {
+        let is_unknown = ANONYMOUS.strip_prefix("User:") != Some(user) && lacks(self.users.as_deref(), user);
+        let remark = format!(
+            "No user {user} has a password or an access key here. Check the name, unless it logs in another way."
+        );
+        html! { @if is_unknown { (parts::notice(Tone::Warning, &remark, "")) } }
+    }
+
     /// A warning for each user and each topic in `acls` that does not exist.
     pub(super) fn remarks(&self, visit: &Visit, acls: &[Acl]) -> Markup {
-        let lacks = |names: &Option<Vec<String>>, name: &str| {
-            name != WILDCARD && names.as_ref().is_some_and(|names| !names.iter().any(|it| it == name))
-        };
-        let users = acls
-            .iter()
-            .filter(|acl| *acl.principal != *ANONYMOUS)
-            .filter_map(|acl| acl.principal.strip_prefix("User:"));
-        let users = users.filter(|user| lacks(&self.users, user)).into_set();
+        let users = acls.iter().filter_map(|acl| acl.principal.strip_prefix("User:")).into_set();
         let on_topics =
             acls.iter().filter(|it| it.resource_type == ResourceType::Topic && it.pattern_type == PatternType::Literal);
-        let is_missing =
-            |topic: &&str| visit.caller.may(Operation::Describe, Resource::Topic(topic)) && lacks(&self.topics, topic);
+        let is_missing = |topic: &&str| {
+            visit.caller.may(Operation::Describe, Resource::Topic(topic)) && lacks(self.topics.as_deref(), topic)
+        };
         let topics = on_topics.map(|acl| &*acl.name).filter(is_missing).into_set();
         html! {
-            @for user in users {
-                @let remark = format!(
-                    "No user {user} has a password or an access key here. Check the name, unless it logs in another way."
-                );
-                (parts::notice(Tone::Warning, &remark, ""))
-            }
+            @for user in users { (self.remark_on_user(user)) }
             @for topic in topics {
                 (parts::notice(Tone::Warning, &format!("There is no topic {topic}. The ACL applies once there is."), ""))
             }
         }
     }
+}
+
+fn lacks(names: Option<&[String]>, name: &str) -> bool {
+    name != WILDCARD && names.is_some_and(|names| !names.iter().any(|it| it == name))
 }

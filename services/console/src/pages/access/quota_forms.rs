@@ -2,9 +2,10 @@
 
 use maud::html;
 use weir_admin::access::quotas::{self, OwnerFault, in_words, readable};
-use weir_protocol::quota::{QuotaEntity, QuotaKey};
+use weir_protocol::quota::{QuotaEntity, QuotaKey, USER};
 
 use super::form;
+use super::known_names::KnownNames;
 use super::quotas::{meaning, owner_fields};
 use crate::link::Link;
 use crate::problem::Problem;
@@ -67,17 +68,24 @@ pub(crate) async fn set(visit: &Visit) -> Result<Reply, Problem> {
             (field("value", "Value").example("10MiB").required().text())
         }
     };
-    form(visit, "Quotas", "Set a quota", fields).run(visit, plan_setting(visit), |change| change.make(visit)).await
+    let plan = plan_setting(visit).await;
+    form(visit, "Quotas", "Set a quota", fields).run(visit, plan, |change| change.make(visit)).await
 }
 
-fn plan_setting(visit: &Visit) -> Result<Plan<Change>, Problem> {
+async fn plan_setting(visit: &Visit) -> Result<Plan<Change>, Problem> {
     let change = Change::named(visit)?;
     let value = visit.parsed("value", |text| quotas::value(change.key, text))?;
     let (value, name) = (value.ok_or_else(|| Problem::input("Give the quota a value."))?, change.key.name());
+    let remark = match change.entity.name_of(USER).flatten() {
+        Some(user) => KnownNames::ask(visit).await.remark_on_user(user),
+        None => html! {},
+    };
     let effect = format!("Limits {} to {} of {name}.", in_words(&change.entity), readable(name, value));
     let command =
         Command::new("quota set").word(format_args!("{name}={}", visit.field("value").unwrap_or_default().trim()));
-    Ok(Change { value: Some(value), ..change }.plan(command).preview(html! { p { (text::sentence(&effect)) } }))
+    Ok(Change { value: Some(value), ..change }
+        .plan(command)
+        .preview(html! { p { (text::sentence(&effect)) } (remark) }))
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {

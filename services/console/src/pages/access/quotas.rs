@@ -2,9 +2,10 @@
 
 use maud::html;
 use weir_admin::access::quotas::{DEFAULT, in_words, readable};
+use weir_admin::access::users::user_text;
 use weir_client::host::Resource;
 use weir_protocol::acl::Operation;
-use weir_protocol::quota::{QuotaEntity, QuotaKey};
+use weir_protocol::quota::{QuotaEntity, QuotaKey, USER};
 
 use super::without_logins;
 use crate::link::Link;
@@ -26,8 +27,11 @@ impl Row<'_> {
 }
 
 /// The fields and options that name an entity, with their values.
-pub(super) fn owner_fields(entity: &QuotaEntity) -> impl Iterator<Item = (String, &str)> {
-    entity.parts().map(|(entity_type, name)| (format!("for-{entity_type}"), name.unwrap_or(DEFAULT)))
+pub(super) fn owner_fields(entity: &QuotaEntity) -> impl Iterator<Item = (String, String)> {
+    entity.parts().map(|(entity_type, name)| {
+        let name = name.unwrap_or(DEFAULT);
+        (format!("for-{entity_type}"), if entity_type == USER { user_text(name) } else { name.to_owned() })
+    })
 }
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use weir_admin::access::users::{delete_access_key, user_name};
+use weir_admin::access::users::{delete_access_key, user_name, user_text};
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::form;
@@ -68,7 +68,7 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
 
 /// The commands drop one `User:` before a name, so a name that begins so needs another.
 fn command(words: &'static str, name: &str) -> Command {
-    Command::new(words).word(format_args!("{}{name}", if name.starts_with("User:") { "User:" } else { "" }))
+    Command::new(words).word(user_text(name))
 }
 
 fn password_fields(visit: &Visit) -> Markup {

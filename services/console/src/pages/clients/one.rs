@@ -1,6 +1,7 @@
 //! The clients with one user and client id, which is the pair that a quota names: their topics, brokers and refusals.
 
 use maud::{Markup, html};
+use weir_admin::access::users::user_text;
 use weir_admin::clients::{clients_of_cluster, refusals_of_cluster};
 use weir_client::host::Resource;
 use weir_private::clients::{Client, Flow, Flows, ListClients};
@@ -36,7 +37,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         return Err(Problem::not_found("No such client is connected, or it is another user's and you may not see it."));
     }
     let limits = all.clients.iter().flat_map(|it| &it.throttled_by).into_set();
-    let quota = visit.link("new-quota").with("for-user", user).with("for-client-id", id);
+    let quota = visit.link("new-quota").with("for-user", user_text(user)).with("for-client-id", id);
     let page = Page::new(cells::label(id))
         .below("Clients", visit.link("clients"))
         .remark(html! { "of the user " (text::name(user)) })

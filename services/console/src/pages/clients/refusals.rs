@@ -20,13 +20,14 @@ const MAX_CAUSE_BYTES: usize = 800;
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let all = refusals_of_cluster(visit.ask_all("refusals", &ListRefusals {}).await?.into_values());
     let listing = listing(visit, &all.refusals).filter(words).empty(parts::empty(
-        "Nothing was rejected",
+        "No refusal is noted",
         "Denied requests, failed logins and records that do not fit their schema appear here, with their causes. \
          A broker keeps its last ones until it stops.",
         "",
     ));
     Ok(page(visit, "Refusals").content(html! {
         (listing)
+        p.muted { "Other rejections are not listed, such as a record that is too large, or has no key in a compacted topic." }
         @if all.is_own_only { p.muted { "Refusals: " (OWN_ONLY) "." } }
         (Command::new("client refusals"))
     }))

@@ -25,8 +25,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::number("Lag", |it: &Description| cells::count(it.lag)).sorted_by(|it| it.lag))
         .filter(|it| [&it.name, &it.topic, target(it), it.status.name()].join(" "))
         .empty(parts::empty(
-            "No deliveries yet",
-            "A delivery sends the records of a topic to a table, files, another topic, an endpoint, a function or an index.",
+            "No deliveries to show",
+            "A delivery sends the records of a topic to a table, files, another topic, an endpoint, a function or an index. \
+             Only those that you may see appear here.",
             Command::new("delivery create").word("TOPIC").flag("table"),
         ));
     let page = Page::new("Deliveries").button(can_change(visit), "Create a delivery", visit.link("new-delivery"));

@@ -68,11 +68,14 @@ fn number(value: Option<&str>) -> f64 {
     value.and_then(|text| text.parse::<f64>().ok()).filter(|it| it.is_finite()).unwrap_or(f64::NAN)
 }
 
-/// A number for people. An integer keeps all its digits.
-fn figure(value: Option<&str>) -> Markup {
+/// A number for people. An integer or a decimal keeps all its digits.
+fn figure(value: Option<&str>, type_name: &str) -> Markup {
+    let decimal = value.filter(|_| type_name.starts_with("DECIMAL")).and_then(|text| text.split_once('.'));
     html! {
         @if let Some(integer) = value.and_then(|text| text.parse::<i128>().ok()) {
             (figures::count(integer))
+        } @else if let Some((whole, fraction)) = decimal {
+            (figures::count(whole)) "." (fraction)
         } @else if number(value).is_nan() {
             (grid::cell(value))
         } @else {
@@ -172,7 +175,7 @@ fn bars(answer: &Answer) -> Markup {
                             svg aria-hidden="true" {
                                 rect x=(percent(value.min(0.0) - least)) width=(percent(value.abs())) height="100%" rx="2" {}
                             }
-                            span { (figure(row[*column].as_deref())) }
+                            span { (figure(row[*column].as_deref(), &answer.columns[*column].type_name)) }
                         }
                     }
                 }
@@ -196,7 +199,9 @@ fn numbers(answer: &Answer) -> Markup {
                 div {
                     dt { (text::name(&answer.columns[index].name)) }
                     dd.figure {
-                        @if answer.columns[index].kind() == ColumnKind::Number { (figure(value)) } @else { (grid::cell(value)) }
+                        @let column = &answer.columns[index];
+                        @if column.kind() == ColumnKind::Number { (figure(value, &column.type_name)) }
+                        @else { (grid::cell(value)) }
                     }
                 }
             }

@@ -63,10 +63,13 @@ fn status_of(outcome: &Result<Answer, QueryError>) -> StatusCode {
 }
 
 fn failure(error: &QueryError) -> Markup {
+    let message = error.to_string();
+    let is_at_dash = message.contains(r#"syntax error at or near "-""#);
     html! {
         div.notice.bad role="alert" {
-            pre.failure tabindex="0" { (text::lines(error.to_string().as_bytes(), MAX_ERROR_BYTES)) }
+            pre.failure tabindex="0" { (text::lines(message.as_bytes(), MAX_ERROR_BYTES)) }
         }
+        @if is_at_dash { small { "A name with a dash needs double quotes, such as " code { "\"page-views\"" } "." } }
     }
 }
 

@@ -19,12 +19,13 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(counts("Waiting", waiting))
         .column(counts("Held", |queue| sum(queue, |it| it.held)).minor())
         .column(counts("Delayed", |queue| sum(queue, |it| it.delayed)).minor())
-        .column(counts("Failed", |queue| sum(queue, |it| it.given_up)).minor())
+        .column(counts("Ever failed", |queue| sum(queue, |it| it.given_up)).minor())
         .column(Column::number("Time lag", |it: &Group| cells::span(it.age_ms())).sorted_by(Group::age_ms))
         .filter(list::words)
         .empty(parts::empty(
-            "No queues yet",
-            "A queue hands each record to one consumer, tries it again, and keeps those that fail as dead letters.",
+            "No queues to show",
+            "A queue hands each record to one consumer, tries it again, and keeps those that fail as dead letters. \
+             Only those that you may see appear here.",
             Command::new("queue create").word("jobs"),
         ));
     Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(listing.render()))

@@ -6,6 +6,7 @@ use std::time::Duration;
 use maud::{Markup, Render, html};
 use weir_admin::queues::count::Count;
 use weir_admin::queues::dead_letters::Owner;
+use weir_admin::queues::readers::bookmark_owner;
 use weir_admin::search::{Bound, MAX_MEMORY_BYTES, Query, Search};
 use weir_client::GroupMember;
 use weir_client::host::Resource;
@@ -34,6 +35,9 @@ struct Row<'a> {
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let found = find(visit).await?;
+    if let Some(owner) = bookmark_owner(&visit.admin(), &found.group.name).await {
+        return Ok(bookmark(visit, &found.group.name, owner));
+    }
     let (queue, mut rows) = (&found.group, rows(&found));
     let (description, dead, charts, previews) = tokio::join!(
         found.description(visit),
@@ -64,6 +68,15 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         @if description.is_some() { (parts::section("Consumers", cells::members(visit, members, no_consumers))) }
     };
     Ok(groups::page(visit, queue, "").refreshed().content(content))
+}
+
+fn bookmark(visit: &Visit, name: &str, owner: Owner<'_>) -> Page {
+    let link = match owner {
+        Owner::Queue(queue) => parts::named(visit.link("queues"), queue),
+        Owner::Topic(topic) => parts::named(visit.link("topics"), topic),
+    };
+    let purpose = format!("This group remembers which dead letters of {owner} are settled. It must have no consumers.");
+    Page::new(name).below("Queues", visit.link("queues")).content(parts::empty("Not a queue", &purpose, link))
 }
 
 /// The partitions, first those whose first record has failed most often, or is oldest.

@@ -27,6 +27,10 @@ pub(super) const MAX_EDITED_BYTES: usize = 32 << 10;
 enum Encoding {
     Text,
     Hex,
+    /// Big-endian, as Kafka's serializers write it.
+    Integer,
+    Long,
+    Uuid,
     Schema,
     Null,
     /// The field is empty, because the original is too large for it.
@@ -35,7 +39,7 @@ enum Encoding {
 
 impl Encoding {
     fn word(self) -> &'static str {
-        ["text", "hex", "schema", "null", "kept"][self as usize]
+        ["text", "hex", "integer", "long", "uuid", "schema", "null", "kept"][self as usize]
     }
 }
 
@@ -122,6 +126,9 @@ impl Draft {
             self.schema.as_ref().map(|(it, _)| (Encoding::Schema, format!("JSON by schema {}", it.id))),
             Some((Encoding::Text, "Text".to_owned())),
             Some((Encoding::Hex, "Hex".to_owned())),
+            Some((Encoding::Integer, "Integer (4 bytes)".to_owned())),
+            Some((Encoding::Long, "Long (8 bytes)".to_owned())),
+            Some((Encoding::Uuid, "UUID (16 bytes)".to_owned())),
             (self.part == Part::Value).then(|| (Encoding::Null, "Null (tombstone)".to_owned())),
         ];
         choices.into_iter().flatten()
@@ -192,6 +199,18 @@ impl Draft {
             (Encoding::Hex, _) => hex::parse(text)
                 .map(Bytes::from)
                 .ok_or_else(|| format!("Write the {part} as pairs of digits: 00 2a ff.")),
+            (Encoding::Integer, _) => match text.trim().parse::<i32>() {
+                Ok(number) => Ok(Bytes::copy_from_slice(&number.to_be_bytes())),
+                Err(_) => Err(format!("Write the {part} as a whole number that fits 4 bytes.")),
+            },
+            (Encoding::Long, _) => match text.trim().parse::<i64>() {
+                Ok(number) => Ok(Bytes::copy_from_slice(&number.to_be_bytes())),
+                Err(_) => Err(format!("Write the {part} as a whole number that fits 8 bytes.")),
+            },
+            (Encoding::Uuid, _) => hex::literal(text.trim())
+                .filter(|bytes| bytes.len() == size_of::<u128>())
+                .map(Bytes::from)
+                .ok_or_else(|| format!("Write the {part} as a UUID of 32 hex digits.")),
             _ => Ok(text.clone().into()),
         };
         encoded.map(Some).map_err(Problem::input)

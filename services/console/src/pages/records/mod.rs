@@ -10,6 +10,7 @@
 //! | `list`, `bar`, `histogram`, `rows`, `columns`, `progress` | the table of records, and its parts |
 //! | `record`, `raw`, `export` | the page of one record; its bytes as a file; a selection as a file |
 //! | `headers`, `draft`, `write` | a record in the fields of a form; the forms that write it |
+//! | `placement` | the partitions for a form's record, by those of its key |
 //! | `value_editor` | the value of a dead letter, shown and corrected |
 
 mod bar;
@@ -20,6 +21,7 @@ pub(crate) mod export;
 mod headers;
 mod histogram;
 pub(crate) mod list;
+mod placement;
 mod progress;
 mod raw;
 mod reading;

@@ -1,11 +1,8 @@
 //! The forms that write a new record, and that send a stored one again.
 
-use std::time::Duration;
-
 use maud::{Markup, html};
 use weir_admin::records::line;
 use weir_admin::records::payload::Part;
-use weir_admin::search::{KeyHomes, MAX_MEMORY_BYTES};
 use weir_client::host::Resource;
 use weir_client::{Delivery, NewRecord};
 use weir_protocol::acl::Operation;
@@ -17,6 +14,7 @@ use weir_services::threads::compute;
 
 use super::draft::{Draft, MAX_EDITED_BYTES, typed};
 use super::headers;
+use super::placement::Placement;
 use super::reading::Address;
 use super::schemas::Schemas;
 use super::selection::{self, topic_page};
@@ -24,13 +22,11 @@ use crate::link::Link;
 use crate::pages::queues::letter;
 use crate::pages::topics;
 use crate::problem::Problem;
-use crate::ui::{Command, Field, Form, Page, Plan, Reply, Tone, figures, parts};
+use crate::ui::{Command, Field, Form, Page, Plan, Reply, Tone, figures, parts, text};
 use crate::visit::Visit;
 
 /// The largest key or value that is sent again.
 const MAX_RESENT_BYTES: u32 = 4 << 20;
-/// The longest search for the key of a tombstone.
-const KEY_PATIENCE: Duration = Duration::from_secs(10);
 
 pub(crate) async fn new(visit: &Visit) -> Result<Reply, Problem> {
     topics::find(visit).await?;
@@ -43,7 +39,7 @@ pub(crate) async fn new(visit: &Visit) -> Result<Reply, Problem> {
     let fields = html! {
         @if visit.field("written").is_some() { (parts::notice(Tone::Good, "The record was written.", "")) }
         (editor.fields(visit))
-        (Field::new(visit, "partition", "Partition").example("by Java's hash of the key; for a tombstone, where its key is").text())
+        (Field::new(visit, "partition", "Partition").example("where its key is; for a new key, by Java's hash").text())
     };
     let form = Form { page: page(visit, "Write a record"), fields, back: visit.link("topics").join(topic) };
     form.run(visit, editor.plan(visit, topic, None).await, |records| send(visit, topic, records)).await
@@ -72,7 +68,7 @@ pub(crate) async fn again(visit: &Visit) -> Result<Reply, Problem> {
     let fields = html! {
         div.row {
             (Field::new(visit, "to", "To the topic").or(source.topic).required().text())
-            (Field::new(visit, "partition", "Partition").example("the same; in another topic, by the key").text())
+            (Field::new(visit, "partition", "Partition").example("the same; for another topic or key, where the key is").text())
         }
         (editor.fields(visit))
     };
@@ -152,27 +148,27 @@ impl Editor {
         self.value.check_id(visit, topic)?;
         let original = source.filter(|_| !is_edited).map(Address::command);
         let (record, editor) = compute(move || (self.encode(partition), self)).await;
-        let record = record?;
+        let mut record = record?;
         if original.is_none() && record.key.is_none() && record.value.is_none() {
             return Err(Problem::input("A tombstone needs the key that it deletes."));
         }
         let size = figures::bytes(record.key.iter().chain(&record.value).map(|it| it.len() as u64).sum());
-        let deleted_key = record.key.clone().filter(|_| record.value.is_none());
-        // An edit may have changed the key, so only an unedited record keeps its partition.
-        let homes = match &deleted_key {
-            Some(key) if named.is_none() && (is_edited || partition.is_none()) => find_key(visit, topic, key).await?,
-            _ => KeyHomes { partitions: partition.into_iter().collect(), doubt: None },
-        };
+        // The original's partition says nothing about another key, and a new tombstone may be needed in several.
+        if editor.key.is_edited() || is_edited && record.value.is_none() {
+            record.partition = named;
+        }
+        let Placement { targets, reason, deletion } = Box::pin(Placement::of(visit, topic, &record)).await?;
         let preview = html! {
             p.muted {
                 @if original.is_some() { "Unedited: the same bytes and headers, with the present time." }
                 @else { "Key and value take " (size) "." }
+                @if let Some(reason) = &reason { " " (text::sentence(reason)) }
             }
         };
-        let records = homes.targets().into_iter().map(|partition| NewRecord { partition, ..record.clone() }).collect();
-        let only = homes.partitions.first().copied().filter(|_| homes.partitions.len() == 1);
+        let only = if let [only] = targets[..] { only } else { None };
+        let records = targets.into_iter().map(|partition| NewRecord { partition, ..record.clone() }).collect();
         let plan = Plan::new(records, editor.command(&record, produce(topic, only), original)).preview(preview);
-        let losses = [deleted_key.map(|_| deletion(&homes)), editor.key.loss(), editor.value.loss()];
+        let losses = [deletion, editor.key.loss(), editor.value.loss()];
         let loss = losses.into_iter().flatten().collect::<Vec<_>>().join(" ");
         Ok(if loss.is_empty() { plan } else { plan.destroys(loss) })
     }
@@ -197,33 +193,6 @@ impl Editor {
     fn options(&self, produce: Command) -> Option<Command> {
         Some(self.value.options(self.key.options(produce)?)?.options("header", headers::words(&self.headers)?))
     }
-}
-
-async fn find_key(visit: &Visit, topic: &str, key: &[u8]) -> Result<KeyHomes, Problem> {
-    let metadata = visit.client().metadata_of(topic).await?;
-    let count = metadata.topics.get(topic).map_or(0, |it| it.partitions.len());
-    if count > 1 && !visit.caller.may(Operation::Read, Resource::Topic(topic)) {
-        return Ok(KeyHomes { partitions: Vec::new(), doubt: Some("you may not read the topic".to_owned()) });
-    }
-    let _charge = visit.memory.charge(MAX_MEMORY_BYTES)?;
-    let lease = visit.node.pool.lease(&*visit.caller, Purpose::Read).await?;
-    let homes = KeyHomes::find(lease.client(), topic, count, key, KEY_PATIENCE).await;
-    // A search that was broken off may have a request in flight.
-    if homes.doubt.is_none() {
-        lease.give_back();
-    }
-    Ok(homes)
-}
-
-/// The effect of the tombstones, for the user to confirm.
-fn deletion(homes: &KeyHomes) -> String {
-    let places: Vec<_> = homes.partitions.iter().map(|index| format!("partition {index}")).collect();
-    let promise = if places.is_empty() {
-        "It goes to the partition that Java's hash gives its key.".to_owned()
-    } else {
-        format!("In a compacted topic, this deletes the records of its key in {}.", places.join(" and in "))
-    };
-    homes.warning().into_iter().chain([promise]).collect::<Vec<_>>().join(" ")
 }
 
 /// Writes the records, and returns the page that shows the last.

@@ -23,9 +23,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(|it| it.name.to_string())
         .tools(html! { @if !deleted.is_empty() { (parts::choices("Subjects", choices)) } })
         .empty(parts::empty(
-            "No schemas yet",
+            "No schemas to show",
             "Serializers register their schemas by themselves if schema.registry.url names this server. \
-             The subject TOPIC-value describes the values of a topic.",
+             The subject TOPIC-value describes the values of a topic. \
+             Only those that you may see appear here.",
             Command::new("schema register").word("orders-value").word("order.avsc"),
         ));
     let can_configure = visit.can_change(Operation::AlterConfigs, Resource::Cluster);

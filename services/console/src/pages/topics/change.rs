@@ -11,7 +11,7 @@ use super::setting_fields::{self, MAX_SETTINGS};
 use super::{form_page, link, settings};
 use crate::link::Link;
 use crate::problem::Problem;
-use crate::ui::{Command, Field, Form, Plan, Reply, parts, text};
+use crate::ui::{Command, Field, Form, Plan, Reply, Tone, parts, text};
 use crate::visit::Visit;
 
 pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
@@ -57,7 +57,15 @@ fn preview(present: &[Setting], changes: &Changes) -> Markup {
         let [old, new] = values.map(|it| it.map_or("default".into(), |it| readable_value_of_setting(key, &it)));
         parts::fact(key, html! { (text::name(&old)) " → " strong { (text::name(&new)) } })
     };
-    html! { dl.facts { @for (key, value) in changes { (row(key, value)) } } }
+    let known = Vec::from_iter(present.iter().map(|it| &*it.name));
+    let unknown = changes.keys().map(String::as_str).filter(|key| !known.contains(key));
+    html! {
+        dl.facts { @for (key, value) in changes { (row(key, value)) } }
+        @for key in unknown {
+            @let hint = meant([key], &known).map_or(".".to_owned(), |hint| format!("; {hint}"));
+            (parts::notice(Tone::Warning, &format!("The topic lists no setting {key}{hint}"), ""))
+        }
+    }
 }
 
 async fn change(visit: &Visit, present: &[Setting], changes: Changes) -> Result<Link, Problem> {

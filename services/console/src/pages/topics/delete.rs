@@ -1,9 +1,12 @@
 //! Deletes a topic. The form carries its id, so an old form spares a new topic of the same name.
 
 use maud::html;
+use weir_admin::dependents;
 use weir_admin::topics::restore::Undo;
 use weir_client::TopicSelector;
-use weir_client::host::SCHEMAS_TOPIC;
+use weir_client::host::{Resource, SCHEMAS_TOPIC};
+use weir_delivery::api;
+use weir_protocol::acl::Operation;
 
 use super::readers::Readers;
 use super::survey::Survey;
@@ -19,7 +22,8 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
             "Nothing was deleted: {name} was created again since this form was shown."
         )));
     }
-    let (survey, readers) = tokio::join!(Survey::take(visit), Readers::ask(visit, Some(vec![name.to_owned()])));
+    let (survey, readers, warnings) =
+        tokio::join!(Survey::take(visit), Readers::ask(visit, Some(vec![name.to_owned()])), warnings(visit, name));
     let topic = survey?.topic;
     let fields = html! {
         input type="hidden" name="id" value=(id);
@@ -27,6 +31,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
             @let content = if name == SCHEMAS_TOPIC { "all schemas" } else { "its own state" };
             (parts::notice(Tone::Bad, &format!("The cluster keeps {content} in this topic."), ""))
         }
+        @for warning in &warnings { (parts::notice(Tone::Warning, warning, "")) }
         dl.facts {
             (parts::fact("Offset count", figures::count(topic.offsets)))
             (parts::fact("On disk", figures::bytes(topic.disk_bytes)))
@@ -45,4 +50,15 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
         Ok(visit.link("topics"))
     };
     Form { page: form_page(visit, "Delete the topic"), fields, back: link(visit) }.run(visit, Ok(plan), delete).await
+}
+
+/// Sentences about the queues and deliveries that need the topic.
+async fn warnings(visit: &Visit, topic: &str) -> Vec<String> {
+    let topics = [topic.to_owned()];
+    let may_ask = |queue: &str| visit.caller.may(Operation::DescribeConfigs, Resource::Group(queue));
+    let admin = visit.admin();
+    let (mut warnings, deliveries) =
+        tokio::join!(dependents::warnings(&admin, &topics, may_ask), api::list(visit.client()));
+    warnings.extend(visit.optional("deliveries", deliveries).iter().flatten().filter_map(|it| it.use_of(topic)));
+    warnings
 }

@@ -80,6 +80,7 @@ struct Taking {
 }
 
 pub(super) async fn run(admin: Admin, mut plan: QueuePlan, worker: Worker) -> Result<(), CommandError> {
+    queue_lookup::refuse_reading_bookmark(&admin, &plan.group).await?;
     if plan.selection.topics.is_empty() {
         plan.selection.topics = default_topics(&admin, &plan.group).await;
     }
