@@ -57,7 +57,11 @@ impl RankedGroups {
     pub(super) fn section(&self, visit: &Visit) -> Markup {
         let lags = |row: &&GroupRow| row.group.records() > Some(0) || row.level() > Some(Level::Unknown);
         let rows: Vec<&GroupRow> = self.rows.iter().filter(lags).take(ROWS).collect();
-        let none = parts::empty("No group has lag", "A group or a queue appears here while records wait for it.", "");
+        let none = parts::empty(
+            "No group has lag",
+            "A group or a queue appears here while its committed offsets are behind.",
+            "",
+        );
         let listing = Listing::new(visit, "groups", &rows)
             .column(Column::text("Group", |it: &&GroupRow| cells::name(visit, &it.group)))
             .column(Column::text("Verdict", |it: &&GroupRow| it.verdict_cell()))
