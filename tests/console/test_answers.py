@@ -17,6 +17,13 @@ def test_a_topic_shows_the_wildcards_and_prefixes_that_cover_it(secured):
         assert set(readers) <= principals(page) and other not in principals(page)
 
 
+def test_an_empty_list_does_not_deny_what_the_user_may_not_see(secured):
+    secured.commit(unique("group"), [TopicPartition(secured.topic(), 0, 0)])
+    visitor = secured.visitor(secured.user())
+    for section in ("topics", "groups"):
+        assert f"No {section} to show" in visitor.get(section)
+
+
 def test_the_button_of_a_user_lists_no_longer_name(secured):
     user, admin = secured.user("--operation read --topic a"), secured.visitor()
     secured.user("--operation read --topic b", name=f"{user.name}2")
@@ -49,7 +56,7 @@ def test_a_lost_majority_has_one_cause_and_one_remedy(new_cluster):
     page = eventually(lambda: "no active controller" in (page := cluster.visitor().get()).text.lower() and page)
     assert "start brokers 2, 3 again" in page and (page.facts["Brokers"], page.facts["Lag"]) == ("1", "–")
     assert "not mounted" not in page and "--unclean" not in page and len(page.gaps) == 2
-    assert "No groups yet" not in cluster.visitor().get("groups")
+    assert "No groups to show" not in cluster.visitor().get("groups")
 
 
 def test_the_partition_of_a_stopped_sole_replica_is_offline(new_cluster):

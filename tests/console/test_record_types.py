@@ -139,3 +139,23 @@ def test_csv_has_a_long_key_as_the_page_shows_it(laptop):
     for decoder in ("int", ""):
         link = laptop.visitor().get(f"topics/{topic}/records", key_as=decoder).link("CSV")
         assert [row["key"] for row in csv.DictReader(io.StringIO(laptop.visitor().get(link).text))] == ["1042", "-7"]
+
+
+def test_decoded_lines_have_a_long_key_as_the_page_shows_it(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, [{"key": struct.pack(">q", 1042), "value": "v"}])
+    keys = [json.loads(laptop.visitor().get(f"topics/{topic}/export", format=it).body)["key"] for it in ("decoded", "jsonl")]
+    assert keys == [1042, struct.pack(">q", 1042).decode()]
+
+
+def test_a_time_beside_another_number_in_a_union_has_the_unit_of_its_schema(laptop):
+    time = {"type": "long", "logicalType": "timestamp-millis"}
+    schema = record("Row", early=["null", time, "int"], all={"type": "map", "values": [time, "double"]})
+    topic = written(laptop, "AVRO", schema, {"early": 86_400_000, "all": {"time": 44_668_800_000, "real": 1.5}})
+    check(laptop, topic, ["early = 1970-01-02", "early = 86400000", "all.time = 1971-06-02", "all.real = 1.5"], ["early > 1971-01-01", "all.time > 2026-01-01"])
+
+
+def test_the_column_of_a_repeated_header_has_its_values_and_marks_a_cut(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, [{"value": "v", "headers": [("a", it) for it in "12"] + [("b", it) for it in "12345"]}])
+    assert [it.replace(" ", "") for it in cells(laptop, topic, "header.a", "header.b")] == ["1,2", "1,2,3,4,…"]

@@ -183,4 +183,5 @@ def test_a_partition_without_a_leader_is_named_and_never_taken_for_empty(new_clu
     page = eventually(lambda: (page := visitor.get("topics/split/records")).rows("records") and page)
     lost = 1 - int(page.rows("records")[0]["Partition"])
     assert f"partition {lost}" in " ".join(page.gaps) and "whole range" not in page
+    assert "An unknown number of offsets is left" in page
     assert visitor.get("topics/split/export").status == 503

@@ -69,6 +69,23 @@ def test_a_search_tells_of_the_records_behind_an_open_transaction(laptop):
     assert "whole range" not in visitor.get(older)
 
 
+def test_a_position_and_an_export_remember_the_records_that_a_transaction_hid(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, ["early"] * 3)
+    producer = open_transaction(laptop, topic, topic)
+
+    def told(*options):
+        return laptop.weir("consume", topic, "--newest-first", *options, check=False).stderr
+
+    position = told("--max=1").split()[-1]
+    export = laptop.visitor().get(f"topics/{topic}/export")
+    producer.commit_transaction(PATIENCE_S)
+    eventually(lambda: "whole range" in told())
+    position = told("--max=1", "--continue", position).split()[-1]
+    assert "Skipped 1 offset" in told("--continue", position)
+    assert f"{topic}-before-open-transaction.jsonl" in export.headers["Content-Disposition"]
+
+
 def claim(cluster, topic, batch, base_offset):
     """Overwrites the base offset of a batch. All batches have one size."""
     segments = sorted((cluster.nodes[1].folder / "data" / f"{topic}-0").glob("*.log"))

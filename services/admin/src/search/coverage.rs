@@ -75,6 +75,11 @@ impl Coverage {
         self.sum(|it| it.remaining.end.abs_diff(it.remaining.start))
     }
 
+    /// Whether [`Self::remaining`] lacks the offsets of a partition whose leader has not answered.
+    pub fn has_unknown_rest(&self) -> bool {
+        self.partitions.iter().any(|it| it.failure.is_some() && it.remaining.is_empty())
+    }
+
     /// The searched share of both, rounded down.
     pub fn percent(&self) -> u8 {
         let (searched, remaining) = (u128::from(self.searched()), u128::from(self.remaining()));
@@ -133,6 +138,9 @@ impl fmt::Display for Coverage {
         match self.remaining() {
             0 if gaps.is_empty() => f.write_str(", the whole range.")?,
             0 => f.write_str(".")?,
+            remaining if self.has_unknown_rest() => {
+                write!(f, ", with at least {} left to search.", counted(remaining as usize, "offset"))?;
+            }
             remaining => write!(f, ", with {} left to search.", counted(remaining as usize, "offset"))?,
         }
         if !self.throttled.is_zero() {

@@ -37,7 +37,9 @@ pub(super) struct Cursor {
     unreadable: u64,
     undecoded: u64,
     /// The offsets that an open transaction hid when the end was resolved.
-    unstable: Range<i64>,
+    pub(super) unstable: Range<i64>,
+    /// If it continues a search that goes newest first: that search's edge, and the offsets that were hidden above it.
+    pub(super) hidden_above: Option<(i64, u64)>,
     trouble: Option<Trouble>,
 }
 
@@ -67,6 +69,7 @@ impl Cursor {
             unreadable: 0,
             undecoded: 0,
             unstable: 0..0,
+            hidden_above: None,
             trouble: None,
         }
     }
@@ -243,7 +246,16 @@ impl Cursor {
             Some(Bound::BeforeEnd(offsets)) => end.saturating_sub(offsets),
             Some(Bound::End | Bound::Time(_)) | None => end,
         };
-        length(&(start..end))
+        let (edge, earlier) = self.hidden_above.unwrap_or((end, 0));
+        length(&(start..end.min(edge))).saturating_add(earlier)
+    }
+
+    /// The end that its leader has resolved, if a transaction that the leader has not reported may begin there.
+    pub(super) fn doubtful_end(&self, query: &Query) -> Option<i64> {
+        let end = self.unscanned.as_ref()?.end;
+        let is_explained =
+            !self.unstable.is_empty() || self.hidden_above.is_some() || query.until == Some(Bound::Offset(end));
+        (!is_explained).then_some(end)
     }
 }
 

@@ -7,19 +7,19 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use tokio::time::sleep_until;
-use weir_client::{Client, ClientError, Metadata};
+use tokio::time::{sleep_until, timeout};
+use weir_client::{Client, ClientError, Isolation, Metadata, OffsetSpec};
 use weir_private::Refused;
 use weir_private::search::{MAX_ANSWER_BYTES, MAX_SPANS, Scanned, Span, Step, StepAnswer};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, TopicId};
+use weir_protocol::ids::{BrokerId, TopicId, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
 use super::cursor::Cursor;
 use super::merge::{MAX_WAITING_BYTES, Merge};
 use super::position::scope;
-use super::{Bound, Coverage, Filter, Found, PartitionCoverage, Position, Query};
+use super::{Bound, Coverage, Direction, Filter, Found, PartitionCoverage, Position, Query};
 use crate::brokers::{Unanswered, ask};
 
 /// The memory of the records at which a page ends.
@@ -33,6 +33,8 @@ const MIN_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// The interval at which leaders and new partitions are looked up while nothing fails.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
+/// The longest wait for the ends of partitions whose leaders have just answered.
+const ENDS_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Why a search cannot go on. A partition that fails is no error: the [`Coverage`] names it.
 #[derive(Debug, thiserror::Error)]
@@ -105,7 +107,16 @@ impl Search {
             return Err(SearchError::Invalid(cause.to_owned()));
         }
         search.merge.add(&search.query, &partitions, position.map_or(&[], |position| &position.offsets));
+        if let Some(position) = position.filter(|_| search.query.direction == Direction::NewestFirst) {
+            let earlier = position.offsets.iter().zip(&position.hidden);
+            for (cursor, (edge, hidden)) in search.merge.cursors.values_mut().zip(earlier) {
+                cursor.hidden_above = edge.map(|edge| (edge, *hidden));
+            }
+        }
         search.round(search.merge.unresolved()).await?;
+        if !search.query.uncommitted && search.query.until.is_some() {
+            search.find_unstable().await;
+        }
         search.next_round_at = now + search.totals.throttled;
         Ok(search)
     }
@@ -138,7 +149,9 @@ impl Search {
     /// The place just behind the records that were handed out.
     pub fn position(&self) -> Position {
         let offsets = self.merge.cursors.values().map(Cursor::edge).collect();
-        Position { scope: scope(self.topic_id, &self.query), from_ms: self.query.times().from_ms, offsets }
+        let is_final = self.query.direction == Direction::NewestFirst;
+        let hidden = self.merge.cursors.values().map(|it| if is_final { it.hidden(&self.query) } else { 0 }).collect();
+        Position { scope: scope(self.topic_id, &self.query), from_ms: self.query.times().from_ms, offsets, hidden }
     }
 
     /// The place at the known end of each partition, for a follower that cannot keep up.
@@ -172,6 +185,37 @@ impl Search {
         }
         self.totals.matches += found.len() as u64;
         Ok(found)
+    }
+
+    /// Looks for open transactions, which a leader of an earlier release does not report.
+    async fn find_unstable(&mut self) {
+        let mut doubtful = BTreeMap::new();
+        for (index, cursor) in &self.merge.cursors {
+            doubtful.extend(cursor.doubtful_end(&self.query).map(|end| (*index, end)));
+        }
+        // The high watermarks come first, so that records which arrive meanwhile do not seem to be hidden.
+        let mut high_watermarks = self.ends(&doubtful, Isolation::ReadUncommitted).await;
+        high_watermarks.retain(|index, high_watermark| doubtful.get(index).is_some_and(|end| *end < *high_watermark));
+        let stable_ends = self.ends(&high_watermarks, Isolation::ReadCommitted).await;
+        for (index, cursor) in &mut self.merge.cursors {
+            if let Some((start, end)) = stable_ends.get(index).zip(high_watermarks.get(index)) {
+                cursor.unstable = *start..*end;
+            }
+        }
+    }
+
+    /// The ends of the partitions that are keys of `partitions`. There are none if a leader fails.
+    async fn ends(&self, partitions: &BTreeMap<i32, i64>, isolation: Isolation) -> BTreeMap<i32, i64> {
+        let topic = self.query.topic.as_str();
+        let wanted: Vec<_> =
+            partitions.keys().map(|index| (TopicPartition::new(topic, *index), OffsetSpec::Latest)).collect();
+        if wanted.is_empty() {
+            return BTreeMap::new();
+        }
+        let Ok(Ok(listed)) = timeout(ENDS_PATIENCE, self.client.list_offsets(&wanted, isolation)).await else {
+            return BTreeMap::new();
+        };
+        listed.iter().filter_map(|(it, end)| Some((it.partition.get(), end.offset?))).into_map()
     }
 
     /// Notes the leaders, and returns the chosen partitions.

@@ -1,11 +1,11 @@
 //! The text from which a search continues. It is Base64 for URLs, of:
 //!
 //! ```text
-//! version (1 byte)   scope (4)   in version 2, a time (8)   a zigzag varint for each partition   checksum (4)
+//! version (1 byte)   scope (4)   in versions 2 and 4, a time (8)   a zigzag varint for each partition   checksum (4)
 //! ```
 //!
 //! A varint is the partition's offset minus that of the one before, since partitions mostly grow alike. The offset -1
-//! means that the search has not reached the partition.
+//! means that the search has not reached the partition. In versions 3 and 4, a count of hidden offsets follows each varint.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,6 +18,8 @@ use super::Query;
 
 const VERSION: u8 = 1;
 const VERSION_WITH_TIME: u8 = 2;
+const VERSION_WITH_HIDDEN: u8 = 3;
+const VERSION_WITH_BOTH: u8 = 4;
 
 /// The place just behind the records that a search has handed out.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +30,8 @@ pub struct Position {
     pub(super) from_ms: Option<i64>,
     /// The edge of the remaining offsets in each chosen partition, by ascending index.
     pub(super) offsets: Vec<Option<i64>>,
+    /// For each of them, the offsets that a transaction hid from a search that goes newest first, and so never returns there.
+    pub(super) hidden: Vec<u64>,
 }
 
 /// A hash of all that gives the offsets their meaning: the topic, the direction and the choice of partitions.
@@ -40,12 +44,22 @@ pub(super) fn scope(topic_id: TopicId, query: &Query) -> [u8; 4] {
 
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut bytes = vec![if self.from_ms.is_some() { VERSION_WITH_TIME } else { VERSION }];
+        let has_hidden = self.hidden.iter().any(|count| *count > 0);
+        let version = match (self.from_ms, has_hidden) {
+            (None, false) => VERSION,
+            (Some(_), false) => VERSION_WITH_TIME,
+            (None, true) => VERSION_WITH_HIDDEN,
+            (Some(_), true) => VERSION_WITH_BOTH,
+        };
+        let mut bytes = vec![version];
         bytes.extend(self.scope);
         bytes.extend(self.from_ms.into_iter().flat_map(i64::to_be_bytes));
         let mut previous = 0;
-        for offset in self.offsets.iter().map(|offset| offset.unwrap_or(-1)) {
+        for (offset, hidden) in self.offsets.iter().map(|offset| offset.unwrap_or(-1)).zip(&self.hidden) {
             write_varint(offset.wrapping_sub(previous), &mut bytes);
+            if has_hidden {
+                write_varint(*hidden as i64, &mut bytes);
+            }
             previous = offset;
         }
         bytes.extend(murmur2(&bytes).to_be_bytes());
@@ -67,16 +81,21 @@ fn read(bytes: &[u8]) -> Option<Position> {
     let (body, _) = bytes.split_last_chunk().filter(|(body, checksum)| murmur2(body).to_be_bytes() == **checksum)?;
     let (&[version, scope @ ..], rest) = body.split_first_chunk::<5>()?;
     let (from_ms, mut rest) = match version {
-        VERSION => (None, rest),
-        VERSION_WITH_TIME => rest.split_first_chunk().map(|(time, rest)| (Some(i64::from_be_bytes(*time)), rest))?,
+        VERSION | VERSION_WITH_HIDDEN => (None, rest),
+        VERSION_WITH_TIME | VERSION_WITH_BOTH => {
+            rest.split_first_chunk().map(|(time, rest)| (Some(i64::from_be_bytes(*time)), rest))?
+        }
         _ => return None,
     };
     let (mut offsets, mut offset) = (Vec::new(), 0_i64);
+    let has_hidden = matches!(version, VERSION_WITH_HIDDEN | VERSION_WITH_BOTH);
+    let mut hidden = Vec::new();
     while !rest.is_empty() {
         offset = offset.wrapping_add(read_varint(&mut rest)?);
         offsets.push((offset >= 0).then_some(offset));
+        hidden.push(if has_hidden { u64::try_from(read_varint(&mut rest)?).ok()? } else { 0 });
     }
-    Some(Position { scope, from_ms, offsets })
+    Some(Position { scope, from_ms, offsets, hidden })
 }
 
 fn write_varint(number: i64, bytes: &mut Vec<u8>) {

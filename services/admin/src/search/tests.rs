@@ -109,7 +109,7 @@ fn the_coverage_names_all_that_was_not_searched() {
 fn the_position_of_a_thousand_partitions_fits_into_an_address() {
     let rng = &mut Rng::with_seed(1);
     let offsets = (0..1000).map(|_| Some(5_000_000_000 + rng.i64(0..1_000_000))).collect();
-    assert!(Position { scope: [0; 4], from_ms: None, offsets }.to_string().len() < 4096);
+    assert!(Position { scope: [0; 4], from_ms: None, offsets, hidden: vec![0; 1000] }.to_string().len() < 4096);
 }
 
 #[test]
@@ -118,8 +118,9 @@ fn a_position_is_read_back_and_refused_if_it_is_cut_or_changed() {
     for _ in 0..5000 {
         let offsets =
             (0..rng.usize(..9)).map(|_| [None, Some(i64::MAX), Some(rng.i64(0..) >> rng.u8(..64))][rng.usize(..3)]);
-        let position =
-            Position { scope: [1, 2, 3, 4], offsets: offsets.collect(), from_ms: rng.bool().then(|| rng.i64(..)) };
+        let offsets: Vec<_> = offsets.collect();
+        let hidden = offsets.iter().map(|_| rng.u64(..2) * 1000).collect();
+        let position = Position { scope: [1, 2, 3, 4], offsets, hidden, from_ms: rng.bool().then(|| rng.i64(..)) };
         let text = position.to_string();
         assert_eq!(text.parse(), Ok(position));
         let (front, back) = text.split_at(rng.usize(..text.len()));

@@ -178,7 +178,9 @@ pub(super) async fn run(
     let coverage = search.coverage();
     remark(&coverage.to_string());
     if coverage.hidden() > 0 {
-        remark("To see the hidden records, add --uncommitted, or wait for the transaction: weir transaction list");
+        remark(
+            "To see the hidden records, search anew with --uncommitted, or after the transaction: weir transaction list",
+        );
     }
     if !search.is_done() || !coverage.is_complete() {
         remark(&format!("To continue, repeat the command with --continue {}", search.position()));

@@ -75,7 +75,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 
 fn no_groups() -> Markup {
     parts::empty(
-        "No groups yet",
+        "No groups to show",
         "A group that you may describe appears when a consumer joins it or commits an offset.",
         Command::new("consume").word("TOPIC").option("group", "billing"),
     )

@@ -73,8 +73,13 @@ impl Column {
             FieldPath::Header(wanted) => {
                 let values =
                     record.headers.iter().filter(|(name, _)| name == wanted.as_str()).filter_map(|it| it.1.clone());
-                let lines =
-                    values.take(MAX_HEADER_VALUES).map(|it| Content::plain(it, Default::default()).line(CELL_BYTES));
+                let lines = values.take(MAX_HEADER_VALUES + 1).enumerate().map(|(index, value)| {
+                    if index < MAX_HEADER_VALUES {
+                        Content::plain(value, Default::default()).line(CELL_BYTES)
+                    } else {
+                        html! { "…" }
+                    }
+                });
                 lines.reduce(|earlier, line| html! { (earlier) ", " (line) })
             }
             FieldPath::Field(part, names) => contents[*part as usize].and_then(|it| field(record, *part, it, names)),

@@ -1,7 +1,8 @@
 //! Streams the selected records as a file. The oldest come first, so that an import keeps their order.
 //!
 //! An export that lacks records never looks whole. Its connection breaks, so a browser calls the download failed. A proxy may
-//! hide the break, so a last line says the same, unless the connection has no room for it.
+//! hide the break, so a last line says the same, unless the connection has no room for it. Records that an open
+//! transaction hides are known at the start, so the name of the file tells of them.
 
 use std::collections::VecDeque;
 use std::io::{self, BufWriter, Write};
@@ -38,9 +39,9 @@ const CHUNK_BYTES: usize = 256 << 10;
 enum Format {
     /// The lines of `weir consume -o json`.
     Lines,
-    /// The same with `--decode`, and with the decoders of the address.
+    /// The same with `--decode`, the decoders of the address, and the integers and UUIDs that the page shows.
     DecodedLines,
-    /// Always decoded, with the integers and UUIDs that the page shows for binary data.
+    /// Decoded in the same way.
     Csv,
 }
 
@@ -56,11 +57,12 @@ pub(crate) async fn download(visit: &Visit) -> Result<Response, Problem> {
         _ => ("application/jsonl", "jsonl", ""),
     };
     let export = Export::start(visit, format.unwrap_or(Format::Lines)).await?;
+    let mark = if export.reading.search.coverage().hidden() > 0 { "-before-open-transaction" } else { "" };
     let chunks = stream::try_unfold(export, Export::next_chunk);
     let chunks = stream::iter([Ok(heading.into())]).chain(chunks);
     let last_words = |problem| format!("{}: {problem}\n", line::BROKEN_OFF).into();
     let response = web::breakable_stream(media_type, chunks.map(move |chunk| chunk.map_err(last_words)));
-    Ok(attachment(response, &format!("{}.{extension}", visit.name("topic"))))
+    Ok(attachment(response, &format!("{}{mark}.{extension}", visit.name("topic"))))
 }
 
 /// Has the browser save the answer. The name of a topic that exists needs no escapes.
@@ -159,7 +161,7 @@ impl Export {
                 && let Some((id, json)) = self.schemas.json(&record, part)
             {
                 decoded.replace(&mut record, part, id, json);
-            } else if self.format == Format::Csv
+            } else if self.format != Format::Lines
                 && let Some((likely, _)) = part.of(&record).and_then(|it| guess(it))
             {
                 decoded.apply(&mut record, part, likely).ok();

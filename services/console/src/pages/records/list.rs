@@ -119,7 +119,7 @@ impl Step {
                 coverage.partitions.iter_mut().for_each(|it| it.remaining.start = it.remaining.end);
             }
         }
-        let progress = Progress::after(visit, query, coverage, passed_over)?;
+        let progress = Progress::after(visit, coverage, passed_over)?;
         let next = progress.carried_by(carried_to(visit, "records").with("position", position));
         Ok(Self { found, passed_over, next: (is_live || !progress.step.is_complete()).then_some(next), progress })
     }

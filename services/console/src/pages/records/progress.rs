@@ -1,7 +1,7 @@
 //! The account of a search over all its steps. The address of the next step carries the sums.
 
 use maud::{Markup, html};
-use weir_admin::search::{Coverage, Direction, Query};
+use weir_admin::search::{Coverage, Query};
 
 use crate::link::Link;
 use crate::problem::Problem;
@@ -23,16 +23,14 @@ pub(super) struct Progress {
 
 impl Progress {
     /// Adds `step` to the sums in the address, and the offsets that the live view has `passed_over`.
-    pub(super) fn after(visit: &Visit, query: &Query, mut step: Coverage, passed_over: u64) -> Result<Self, Problem> {
+    pub(super) fn after(visit: &Visit, mut step: Coverage, passed_over: u64) -> Result<Self, Problem> {
         if visit.field("judged").is_some() {
             step.note_unseen(Some(visit.values("unseen").map(str::to_owned).collect()));
         }
         let sum =
             |name, more: u64| visit.parsed(name, str::parse).map(|before| more.saturating_add(before.unwrap_or(0)));
-        // Going backwards, only the first step is at the end of the log.
-        let has_left_end = query.direction == Direction::NewestFirst && visit.field("position").is_some();
         Ok(Self {
-            hidden: if has_left_end { sum("hidden", 0)? } else { step.hidden() },
+            hidden: step.hidden(),
             found: sum("found", step.matches)?,
             searched: sum("searched", step.searched())?,
             skipped: sum("skipped", lost_offsets(&step).saturating_add(passed_over))?,
@@ -42,14 +40,8 @@ impl Progress {
     }
 
     pub(super) fn carried_by(&self, link: Link) -> Link {
-        let Self { found, searched, skipped, undecoded, hidden, .. } = *self;
-        let sums = [
-            ("found", found),
-            ("searched", searched),
-            ("skipped", skipped),
-            ("undecoded", undecoded),
-            ("hidden", hidden),
-        ];
+        let Self { found, searched, skipped, undecoded, .. } = *self;
+        let sums = [("found", found), ("searched", searched), ("skipped", skipped), ("undecoded", undecoded)];
         let link = match &self.step.unseen_fields {
             Some(names) => names.iter().fold(link.with("judged", 1), |link, name| link.and("unseen", name)),
             None => link,
@@ -87,6 +79,8 @@ impl Progress {
             } @else if step.is_complete() {
                 " in " (counted(searched, "offset")) " of " (place)
                 @if *hidden > 0 || *skipped > 0 { "." } @else { ": the whole range." }
+            } @else if step.has_unknown_rest() {
+                " so far. An unknown number of offsets is left in " (place) "."
             } @else {
                 " so far. " (counted(step.remaining(), "offset")) " left in " (place) "."
             }

@@ -52,10 +52,14 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 
 fn empty(shows_internal: bool) -> Markup {
     if shows_internal {
-        return parts::empty("No internal topics", "They come with the first group, transaction or schema.", "");
+        return parts::empty(
+            "No internal topics to show",
+            "They come with the first group, transaction or schema.",
+            "",
+        );
     }
     let explanation = "A topic is a log of records. Each topic that you may describe appears here.";
-    parts::empty("No topics yet", explanation, Command::new("topic create").word("orders"))
+    parts::empty("No topics to show", explanation, Command::new("topic create").word("orders"))
 }
 
 fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listing<'a, Row> {

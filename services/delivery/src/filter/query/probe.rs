@@ -127,19 +127,31 @@ fn stops(walker: &Walker, fields: &[Field], part: Part) -> Vec<Stop> {
         // Another field may need a shape on the way as JSON already.
         let last = route.iter().position(|(shape, _)| ends.contains(shape)).expect("its own end is among them");
         let (end, rest) = route[last];
+        let own = [end];
+        let judged = if needs_branch(walker, end) { &shapes[end].children[..] } else { &own[..] };
         for (shape, _) in &route[..=last] {
             stops[*shape].wanted = Wanted::Typed;
-            stops[*shape].tested.push(end);
+            stops[*shape].tested.extend_from_slice(judged);
         }
-        stops[end].tests.push(Test { field, rest: rest.to_vec() });
-        // Avro's UUID of fixed size has the form of a string, but bytes in JSON.
-        let is_text = shapes[end].form == Form::String && walker.format() == Format::Protobuf;
-        let is_integer = matches!(shapes[end].form, Form::Int | Form::Long) && shapes[end].logical.is_none();
-        if !is_text && !is_integer {
-            stops[end].wanted = Wanted::Json;
+        for &end in judged {
+            stops[end].tests.push(Test { field, rest: rest.to_vec() });
+            // Avro's UUID of fixed size has the form of a string, but bytes in JSON.
+            let is_text = shapes[end].form == Form::String && walker.format() == Format::Protobuf;
+            let is_integer = matches!(shapes[end].form, Form::Int | Form::Long) && shapes[end].logical.is_none();
+            stops[end].wanted = if is_text || is_integer { Wanted::Typed } else { Wanted::Json };
         }
     }
     stops
+}
+
+/// Whether a shape is a union of scalars whose JSON may not tell a time from another number.
+fn needs_branch(walker: &Walker, shape: usize) -> bool {
+    let shapes = walker.shapes();
+    let Shape { form, children, .. } = &shapes[shape];
+    walker.format() == Format::Avro
+        && *form == Form::Union
+        && children.iter().any(|it| walker.logical(*it).is_some())
+        && children.iter().all(|it| !matches!(shapes[*it].form, Form::Record | Form::List | Form::Map | Form::Json))
 }
 
 /// Whether a probe can judge the field.

@@ -214,6 +214,14 @@ fn resolved(shapes: &[Shape], index: usize, json: Json<'_>) -> usize {
         Form::List => Kind::Array,
         _ => Kind::Number,
     };
-    let mut fitting = shapes[index].children.iter().copied().map(original).filter(|it| kind_of(*it) == json.kind());
+    // A real is always written with a point or an exponent.
+    let holds = |branch: usize| match shapes[branch].form {
+        Form::Int | Form::Date => json.text().parse::<i32>().is_ok(),
+        Form::Long | Form::Time | Form::Timestamp | Form::LocalTimestamp => json.text().parse::<i64>().is_ok(),
+        Form::Float | Form::Double => json.text().contains(['.', 'e', 'E']),
+        _ => true,
+    };
+    let mut fitting =
+        shapes[index].children.iter().copied().map(original).filter(|it| kind_of(*it) == json.kind() && holds(*it));
     if let (Some(only), None) = (fitting.next(), fitting.next()) { only } else { index }
 }
