@@ -6,6 +6,7 @@ import json
 import re
 from concurrent.futures import ThreadPoolExecutor
 
+import chromium
 import pytest
 import scenes
 import shop
@@ -213,3 +214,12 @@ def test_the_first_load_of_a_large_result_is_small(tab):
     expect(tab.locator(".source pre")).to_be_attached()
     sizes = tab.evaluate("performance.getEntries().map(it => it.decodedBodySize ?? 0)")
     assert sum(sizes) < MAX_FIRST_LOAD_BYTES
+
+
+def test_a_line_has_the_times_of_its_table_in_any_zone(browser, new_cluster):
+    with chromium.watched_tab(browser, new_cluster(settings=shop.SQL), timezone_id="America/New_York") as tab:
+        tab.goto("sql?chart=line&q=select unnest(['2026-12-30', '2026-12-31']::timestamptz[]), 1")
+        tab.locator(".chart > svg").hover(position={"x": 5, "y": 5})
+        expect(tab.locator(".moment")).to_have_text("2026-12-30 00:00:00")
+        expect(tab.locator(".moment")).to_have_attribute("data-zone", "UTC")
+        expect(tab.locator(".rows td").first).to_have_text("2026-12-30 00:00:00+00")

@@ -224,3 +224,13 @@ def test_true_answers_describe_no_view_that_has_failed(cluster):
     for topic in ("Twin", "twin"):
         cluster.weir("topic", "create", topic)
     assert "several topics" in refusal(cluster, "describe TWIN")
+    assert "several topics" in refusal(cluster, "show TWIN")
+
+
+def test_true_answers_list_only_real_columns(cluster):
+    feed = Feed(cluster)
+    feed.write(kg=1)
+    feed.create()
+    feed.wait()
+    columns = {row[2]: row[3] for row in rows(cluster, "show all tables")}
+    assert "kg" in columns[feed.name] and "_offset" in columns[feed.topic] and "unreadable" not in str(columns)

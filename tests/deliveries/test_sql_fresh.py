@@ -405,3 +405,43 @@ def test_true_answers_of_a_table_take_no_other_field_and_miss_no_value(laptop):
 )
 def test_true_answers_for_each_spelling_of_a_query(laptop, query):
     assert sql(laptop, query.format(topic_with(laptop, [{"a": 7}])))[0] == [(7,)]
+
+
+def test_true_answers_miss_no_record_that_is_kept_whole(laptop):
+    large = {"kg": 5, "n": None, "l": ["x"] * 100_001}
+    feed = Feed(laptop, partitions=1)
+    feed.write(kg=2, n=1, l=[1])
+    feed.create()
+    feed.wait()
+    laptop.produce(feed.topic, [json.dumps(large)])
+    remedy = re.search("use (.*) instead", failure(laptop, f"select sum(kg) from {feed.name}"))[1]
+    assert sql(laptop, f"select sum({remedy}), count(n) from {feed.name}")[0] == [(7, 1)]
+
+
+def test_true_answers_need_the_remedy_in_each_place(laptop):
+    topic = topic_with(laptop, [{"kg": it} for it in ["5"] + [2] * 1000])
+    total = "sum(coalesce(kg, (_rest->>'kg')::double))"
+    for query in (f"{total}, count(kg) from {topic}", f"{total} from {topic} where kg > 4", f"sum(kg), count(_rest) from {topic}"):
+        assert "in each place" in failure(laptop, f"select {query}")
+    assert sql(laptop, f"select {total} as kg from {topic}")[0] == [(2005,)]
+    assert sql(laptop, f"select kg, _rest from {topic} where kg is null")[0] == [(None, '{"kg":"5"}')]
+
+
+def test_true_answers_name_the_offsets_that_were_trimmed_before_delivery(new_cluster):
+    feed = Feed(cluster := new_cluster(), partitions=1)
+    feed.write(1)
+    feed.create()
+    feed.wait()
+    feed.command("pause")
+    feed.write(4)
+    cluster.weir("topic", "trim", feed.topic, "--before", 4, "--yes")
+    expected = ([(2,)], f"table {feed.name} lacks 3 offsets that its topic deleted before delivery\n")
+    assert sql(cluster, query := f"select count(*) from {feed.name}") == expected
+    feed.command("resume")
+    eventually(lambda: feed.total() == 2)
+    assert sql(cluster, query) == sql(cluster, query, "--last-commit") == expected
+
+
+def test_a_name_with_a_dash_gets_a_hint(laptop):
+    assert "needs double quotes" in failure(laptop, "from page-views")
+    assert "needs double quotes" not in failure(laptop, "select a-b from absent")

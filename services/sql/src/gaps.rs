@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use weir_table::types::names::{REST, outer_field};
+use weir_table::types::names::{REST, is_ours, outer_field};
 use weir_table::types::{Field, Primitive, Type};
 
 use crate::syntax::{encoded_text, error, identifier, joined, text};
@@ -39,7 +39,7 @@ impl<'a> Gaps<'a> {
         let mut gaps = Self {
             view,
             words,
-            has_rest: columns.iter().any(|it| it.name == REST),
+            has_rest: columns.iter().any(|it| it.name == REST && is_ours(it.source())),
             found: Vec::new(),
             warnings: Vec::new(),
         };
@@ -107,36 +107,48 @@ impl<'a> Gaps<'a> {
         let field = *path.last()?;
         let is_outermost = path.len() == 1;
         let earlier: Vec<_> = siblings.iter().filter(|other| other.is_predecessor_of(field)).collect();
-        let has_misfits = self.has_rest && field.has_misfits();
-        if earlier.is_empty() && !has_misfits || self.words.is_some_and(|words| !words.may_use(&field.name)) {
+        // A record that is kept whole in `_rest` leaves no note in the comments of its columns.
+        let is_of_record = is_outermost && !is_ours(field.source()) && !field.is_retired();
+        let may_be_in_rest = self.has_rest && (field.has_misfits() || is_of_record);
+        if earlier.is_empty() && !may_be_in_rest || self.words.is_some_and(|words| !words.may_use(&field.name)) {
             return None;
         }
+        let all_values = self.all_values(field, &earlier).filter(|_| is_outermost);
+        let ignores = |other: &str| {
+            self.words.is_none_or(|words| {
+                !words.names(other) || all_values.is_some() && words.uses_without(&field.name, other)
+            })
+        };
         let mut conditions = Vec::new();
-        for other in earlier.iter().filter(|it| self.words.is_none_or(|words| !words.names(&it.name))) {
+        for other in earlier.iter().filter(|it| ignores(&it.name)) {
             conditions
                 .push(format!("{} IS NOT NULL", identifier(if is_outermost { &other.name } else { &path[0].name })));
         }
         let name = outer_field(field.source());
-        if has_misfits && self.words.is_none_or(|words| !words.reads_rest_of(name) && !words.reads_rest_of(&step(name)))
-        {
-            let mut condition = format!("json_exists({REST}, {})", pointer(path));
+        let reads_rest = self.words.is_some_and(|words| words.reads_rest_of(name) || words.reads_rest_of(&step(name)));
+        if may_be_in_rest && (!reads_rest || ignores(REST)) {
+            let mut parts = Vec::new();
+            let may_lack_items = field.kind.is_repeated() && field.has_misfits();
             // `_rest` also has the originals of some values that are in their columns.
-            if is_outermost && !field.kind.is_repeated() {
-                condition += &format!(" AND {} IS NULL", identifier(&field.name));
+            if is_outermost && !may_lack_items {
+                let columns = earlier.iter().copied().chain([field]);
+                parts.extend(columns.map(|it| format!("{} IS NULL", identifier(&it.name))));
             }
-            conditions.push(condition);
+            parts.push(format!("json_type({REST}, {}) <> 'NULL'", pointer(path)));
+            conditions.push(parts.join(" AND "));
         }
 
         let names = String::from_iter(path.iter().map(|it| format!(".{}", it.name)));
-        let places = joined(earlier.iter().map(|it| it.name.clone()).chain(has_misfits.then(|| REST.to_owned())));
-        let remedy = match self.all_values(field, &earlier).filter(|_| is_outermost) {
+        let places = joined(earlier.iter().map(|it| it.name.clone()).chain(may_be_in_rest.then(|| REST.to_owned())));
+        let remedy = match all_values {
+            Some(all) if reads_rest => format!("use {all} instead, in each place and under another name"),
             Some(all) => format!("use {all} instead"),
             None => format!("read {places} too"),
         };
         (!conditions.is_empty()).then(|| Gap {
             column: &path[0].name,
             condition: conditions.join(" OR "),
-            problem: format!("{}{names} lacks values of another type, which are in {places}; {remedy}", self.view),
+            problem: format!("{}{names} lacks values that did not fit, which are in {places}; {remedy}", self.view),
         })
     }
 

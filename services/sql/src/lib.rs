@@ -40,3 +40,4 @@ mod words;
 pub use files::Reader;
 pub use gather::{Extent, Wanted, gather};
 pub use views::Views;
+pub use words::has_dash_after_table;

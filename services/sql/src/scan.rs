@@ -157,6 +157,7 @@ mod tests {
                 is_mirror: false,
                 endpoint: None,
                 region: None,
+                skipped: 0,
                 uncommitted: Default::default(),
             },
             None,

@@ -57,6 +57,14 @@ impl Views {
                         self.remarks.push(format!("table {name} may lack its newest records: {cause}"));
                         self.lacks_records = true;
                     }
+                    if version.skipped > 0 {
+                        let noun = if version.skipped == 1 { "offset" } else { "offsets" };
+                        self.remarks.push(format!(
+                            "table {name} lacks {} {noun} that its topic deleted before delivery",
+                            version.skipped
+                        ));
+                        self.lacks_records = true;
+                    }
                     // The guards come last, so that a row that was replaced does not fail the newest rows.
                     let rows = if gaps.is_empty() { sql_name(namespace, name) } else { format!("({query})") };
                     (query, if version.is_mirror { format!("FROM {rows}") } else { newest_rows(&rows, columns) })

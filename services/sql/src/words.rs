@@ -206,6 +206,45 @@ impl Words {
         )
     }
 
+    /// Whether it computes with `column` outside of every `coalesce` that also has the column `other`.
+    pub(crate) fn uses_without(&self, column: &str, other: &str) -> bool {
+        let mut outer = Vec::new();
+        let (mut has_column, mut has_other) = (false, false);
+        for (place, token) in self.0.iter().enumerate() {
+            match token {
+                Token::Symbol('(') => {
+                    outer.push((has_column, has_other, self.follows(place, &["coalesce", "ifnull"])));
+                    (has_column, has_other) = (false, false);
+                }
+                Token::Symbol(')') => {
+                    let (had_column, had_other, is_coalesce) = outer.pop().unwrap_or_default();
+                    has_column &= !(is_coalesce && has_other);
+                    has_column |= had_column;
+                    has_other |= had_other;
+                }
+                Token::Name(parts, _) => {
+                    let is = |name: &str| parts.last().is_some_and(|last| last.eq_ignore_ascii_case(name));
+                    has_column |= is(column) && self.is_operand(place, outer.is_empty());
+                    has_other |= is(other);
+                }
+                _ => {}
+            }
+        }
+        has_column
+    }
+
+    /// Whether the name is a value that is neither just shown nor tested for null.
+    fn is_operand(&self, place: usize, is_outermost: bool) -> bool {
+        let (before, after) = (&self.0[..place], &self.0[place + 1..]);
+        let borders = |token: &Token| *token == Token::Symbol(',') || token.is_any(&["select", "from", "as"]);
+        let is_shown = is_outermost
+            && before.last().is_some_and(borders)
+            && after.first().is_some_and(borders)
+            && !self.names("group");
+        let is_tested = matches!(after, [is, null, ..] if is.is_any(&["is"]) && null.is_any(&["null"]));
+        !(is_shown || is_tested || self.is_call(place) || self.follows(place, &["as", "from", "join"]))
+    }
+
     fn follows(&self, place: usize, words: &[&str]) -> bool {
         place > 0 && self.0[place - 1].is_any(words)
     }
@@ -239,6 +278,16 @@ pub(crate) fn is_named_in(query: &str, table: &str) -> bool {
             !query[..start].ends_with(is_of_word)
                 && !after.strip_prefix(LATEST).unwrap_or(after).starts_with(is_of_word)
         })
+}
+
+/// Whether a dash follows a name in the place of a table, as in `FROM page-views`.
+pub fn has_dash_after_table(query: &str) -> bool {
+    let words = Words::of(query);
+    let tables = words.tables();
+    words.0.windows(2).any(|pair| match pair {
+        [Token::Name(parts, false), Token::Symbol('-')] => tables.contains(&without_defaults(parts)),
+        _ => false,
+    })
 }
 
 fn is_of_word(letter: char) -> bool {

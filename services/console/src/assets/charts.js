@@ -23,7 +23,7 @@ const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 const timesOf = (chart) => (chart.getAttribute("data-times") ?? "").split("|").map(Number);
 
 /** @param {Element} chart @param {number} timeMs @returns {number} */
-const leadAt = (chart, timeMs) => (chart.matches("[data-dates]") ? 0 : offsetMs(timeMs));
+const leadAt = (chart, timeMs) => (chart.matches("[data-utc]") ? 0 : offsetMs(timeMs));
 
 /** The round times from `from` to `until`, all on the wall clock. @param {number} from @param {number} until @param {number} step */
 function roundTimes(from, until, step) {

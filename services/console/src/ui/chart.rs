@@ -29,6 +29,7 @@ pub(crate) struct Chart {
     omitted_lines: usize,
     /// `None` if the chart cannot be zoomed.
     zoom: Option<Zoom>,
+    is_utc: bool,
     has_dates: bool,
     /// The times at which the values are lower bounds.
     incomplete: BTreeSet<i64>,
@@ -45,6 +46,7 @@ impl Chart {
             lines: Vec::new(),
             omitted_lines: 0,
             zoom: None,
+            is_utc: false,
             has_dates: false,
             incomplete: BTreeSet::new(),
         }
@@ -55,9 +57,9 @@ impl Chart {
         Self { zoom: Some(zoom), ..self }
     }
 
-    /// Says whether the times are dates, which no time zone may shift.
-    pub(crate) fn of_dates(self, has_dates: bool) -> Self {
-        Self { has_dates, ..self }
+    /// Keeps the times in UTC, in which a query has grouped them, and says whether they are dates.
+    pub(crate) fn in_utc(self, has_dates: bool) -> Self {
+        Self { is_utc: true, has_dates, ..self }
     }
 
     /// Marks the values at these times as lower bounds. They are dashed, and no line joins them to the others.
@@ -157,7 +159,7 @@ impl Render for Chart {
         let (times, lines) = self.columns();
         html! {
             figure.chart data-times=(listed(times.iter().map(i64::to_string))) data-zooms[self.zoom.is_some()]
-                data-dates[self.has_dates] {
+                data-utc[self.is_utc] data-dates[self.has_dates] {
                 figcaption {
                     @if !self.title.is_empty() { strong { (self.title) } }
                     span.moment {}

@@ -16,6 +16,7 @@ use weir_table::iceberg::metadata::Metadata;
 use weir_table::iceberg::snapshot::Change;
 
 use super::catalog::Loaded;
+use super::ledger::Ledger;
 use super::preview::{Preview, preview};
 use super::register::{Identity, MayRead, Registered, table_of};
 use super::store::{MAX_REQUESTS, Store};
@@ -117,7 +118,7 @@ async fn extend(
         Err(error) if error.is_unknown_topic() => return Ok(()),
         withheld => withheld?,
     };
-    let Some(Preview { schema, change, store, unread }) = preview(node, caller, entry, loaded).await? else {
+    let Some(Preview { schema, change, store, unread, skipped }) = preview(node, caller, entry, loaded).await? else {
         version.uncommitted.shortfall = withheld;
         return Ok(());
     };
@@ -128,6 +129,7 @@ async fn extend(
         version.files = None;
     }
     version.schema = schema;
+    version.skipped += skipped;
     let drafts = change.added.iter().filter_map(|file| Some((file.url.clone(), Content(store.draft(&file.url)?))));
     let behind = (unread > 0).then(|| format!("its delivery is far behind, and {unread} offsets were not read"));
     let shortfall = behind.into_iter().chain(withheld).reduce(|one, other| format!("{one}; {other}"));
@@ -201,6 +203,7 @@ async fn version(
         is_mirror,
         endpoint,
         region,
+        skipped: Ledger::of(&loaded.metadata).ok().and_then(|it| it.totals).map_or(0, |(_, totals)| totals.skipped),
         uncommitted: Uncommitted::default(),
     };
     Ok(Some((loaded, version)))

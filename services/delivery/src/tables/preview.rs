@@ -44,6 +44,8 @@ pub(super) struct Preview {
     pub(super) store: Store,
     /// The number of offsets that were left for lack of memory or time.
     pub(super) unread: i64,
+    /// The number of offsets that the topic no longer has.
+    pub(super) skipped: u64,
 }
 
 /// Fetches with the rights of `caller`. `None` if the table lacks no record, or has no topic any more.
@@ -104,9 +106,16 @@ pub(super) async fn preview(
     }
 
     let table = Table::for_preview(&job, catalog_of(node, &job.settings)?, with_room(loaded, &buffer)?)?;
+    let skipped = buffer.counts.skipped;
     let change = plan(&table, buffer).await?;
     let unread = ranges.values().map(|range| range.end - range.start).sum();
-    Ok(Some(Preview { schema: table.last_seen().schema().clone(), change, store: table.store.clone(), unread }))
+    Ok(Some(Preview {
+        schema: table.last_seen().schema().clone(),
+        change,
+        store: table.store.clone(),
+        unread,
+        skipped,
+    }))
 }
 
 /// The version with the columns and the spec that `buffer` needs.

@@ -25,11 +25,12 @@ use weir_client::Client;
 use weir_client::host::{Caller, SqlSetup};
 use weir_delivery::api::ApiError;
 use weir_delivery::service::Deliveries;
+use weir_table::types::names::OFFSET;
 
 use crate::files::{Files, Reader};
 use crate::gather::{Extent, Wanted, gather};
 use crate::relations::{Column, relations};
-use crate::syntax;
+use crate::syntax::{error, identifier, joined};
 use crate::views::Views;
 use crate::words::Words;
 
@@ -119,12 +120,18 @@ impl Engine {
         let max_bytes = self.setup.memory_bytes / 4;
         let wanted = Wanted { query: Some(query), topics: &[], extent: Extent::Now, since_ms: None, max_bytes };
         let mut views = gather(client, wanted, Reader::Confined { deliveries: &self.deliveries, caller }).await?;
-        if views.script.is_empty() && Words::of(query).is_listing() {
+        let words = Words::of(query);
+        if views.script.is_empty() && words.is_listing() {
             views = unread_views(client, caller).await?;
+            if words.names("all") {
+                views
+                    .remarks
+                    .push("SHOW reads no records, so it may omit columns: DESCRIBE NAME lists them".to_owned());
+            }
         }
         let remarks = std::mem::take(&mut views.remarks);
-        // DESCRIBE runs no view, so it would show the placeholder of a failed one.
-        if views.has_failure && Words::of(query).is_description() {
+        // DESCRIBE and SHOW run no view, so they would show the placeholder of a failed one.
+        if views.has_failure && (words.is_description() || words.is_listing()) {
             return Err(QueryError::Rejected(remarks.join("\n")));
         }
         let lacks_records = views.lacks_records;
@@ -144,7 +151,12 @@ impl Engine {
 async fn unread_views(client: &Client, caller: &dyn Caller) -> Result<Views, ApiError> {
     let mut views = Views::new(Files::new(true, 0));
     for relation in relations(client, caller).await? {
-        views.add_view(&[relation.name], &syntax::failure("SHOW reads no records"));
+        let known =
+            joined(relation.columns.iter().map(|it| format!("NULL::{} AS {}", it.type_name, identifier(&it.name))));
+        // A view needs a column, and every table has this one. The shell reads lines before it reads SQL.
+        let is_unusable = known.is_empty() || known.contains(char::is_control);
+        let columns = if is_unusable { format!("NULL::BIGINT AS {OFFSET}") } else { known };
+        views.add_view(&[relation.name], &format!("SELECT {columns} WHERE {}", error("SHOW reads no records")));
     }
     Ok(views)
 }

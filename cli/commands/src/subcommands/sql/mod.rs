@@ -12,7 +12,7 @@ use weir_admin::text::quantity;
 use weir_client::Client;
 use weir_delivery::settings::Address;
 use weir_protocol::clock::now_ms;
-use weir_sql::{Extent, Reader, Wanted, gather, syntax};
+use weir_sql::{Extent, Reader, Wanted, gather, has_dash_after_table, syntax};
 
 use crate::admin::deliveries::failed;
 use crate::connection::ConnectionOptions;
@@ -121,6 +121,9 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     };
     if lacks_topics && status.code() == Some(1) {
         remark("if the script reads a topic without a table, name that topic with --topic");
+    }
+    if status.code() == Some(1) && duckdb.query.as_deref().is_some_and(has_dash_after_table) {
+        remark("a name with a dash needs double quotes, as in: weir sql 'from \"page-views\"'");
     }
     // The outcome may end the process by a signal.
     drop(scripts);

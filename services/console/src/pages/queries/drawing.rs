@@ -114,7 +114,7 @@ fn lines(answer: &Answer, zoom: Zoom) -> Markup {
         }
     }
     let omitted_rows = answer.rows.len() - series.values().map(BTreeMap::len).sum::<usize>();
-    let mut chart = Chart::new("", Unit::Number).zoomed(zoom).of_dates(answer.columns[time].type_name == "DATE");
+    let mut chart = Chart::new("", Unit::Number).zoomed(zoom).in_utc(answer.columns[time].type_name == "DATE");
     for (label, rows) in &series {
         for &column in &values {
             let name = &answer.columns[column].name;
