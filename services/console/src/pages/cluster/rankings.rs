@@ -58,7 +58,7 @@ impl RankedGroups {
         let lags = |row: &&GroupRow| row.group.records() > Some(0) || row.level() > Some(Level::Unknown);
         let rows: Vec<&GroupRow> = self.rows.iter().filter(lags).take(ROWS).collect();
         let none = parts::empty(
-            "No group has lag",
+            "No lag to show",
             "A group or a queue appears here while its committed offsets are behind.",
             "",
         );

@@ -86,7 +86,7 @@ pub(super) async fn section(visit: &Visit) -> Markup {
         )
         .column(Column::number("Time lag", age).sorted_by(|it| it.age_ms))
         .empty(parts::empty(
-            "No group reads this topic",
+            "No readers to show",
             "A group appears here with its lag once it subscribes or commits.",
             Command::new("consume").word(topic).option("group", "my-group"),
         ));

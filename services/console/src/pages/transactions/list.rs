@@ -36,7 +36,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             format!("{} {} {}", it.id, it.client.as_deref().unwrap_or(""), Vec::from_iter(topics_of(it)).join(" "))
         })
         .empty(parts::empty(
-            "No open transactions",
+            "No open transactions to show",
             "Consumers with read_committed stop at an open transaction. This command also lists the idle producers.",
             Command::new("transaction list").flag("all"),
         ));
