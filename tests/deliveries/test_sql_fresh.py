@@ -363,8 +363,9 @@ def test_true_answers_fail_at_a_value_of_another_type(laptop):
         feed.write(kg=kg)
         feed.wait()
     for name, *options in ([topic, "--topic", topic.strip('"')], [feed.name]):
-        view = re.search("from the view (.*)", failure(laptop, *options, input=f"select sum(kg) from {name};"))[1]
-        assert laptop.weir("sql", "-ocsv", *options, input=f"select sum({remedy}) n from {view};") == "n\n2005.0\n"
+        done = laptop.weir("sql", "-ocsv", *options, input=f"select sum({remedy}) n from {name}; from {name};", check=False)
+        assert done.returncode == 0 and done.stdout.startswith("n\n2005.0\n") and f"use {remedy} instead" in done.stderr
+        assert "lacks values" in sql(laptop, f"select * from {name} order by 1")[1]
 
 
 def test_true_answers_keep_fields_with_similar_names_apart(laptop):
@@ -418,11 +419,12 @@ def test_true_answers_miss_no_record_that_is_kept_whole(laptop):
     assert sql(laptop, f"select sum({remedy}), count(n) from {feed.name}")[0] == [(7, 1)]
 
 
-def test_true_answers_need_the_remedy_in_each_place(laptop):
+def test_true_answers_warn_of_a_column_beside_its_other_values(laptop):
     topic = topic_with(laptop, [{"kg": it} for it in ["5"] + [2] * 1000])
     total = "sum(coalesce(kg, (_rest->>'kg')::double))"
     for query in (f"{total}, count(kg) from {topic}", f"{total} from {topic} where kg > 4", f"sum(kg), count(_rest) from {topic}"):
-        assert "in each place" in failure(laptop, f"select {query}")
+        assert "lacks values" in sql(laptop, f"select {query}")[1]
+    assert sql(laptop, f"select sum(kg) + sum((_rest->>'kg')::double) from {topic}")[0] == [(2005,)]
     assert sql(laptop, f"select {total} as kg from {topic}")[0] == [(2005,)]
     assert sql(laptop, f"select kg, _rest from {topic} where kg is null")[0] == [(None, '{"kg":"5"}')]
 

@@ -1,6 +1,7 @@
 //! The columns that would give a wrong answer: they lack values of their field, or hold another field than the query spells.
 //!
-//! A guard fails the query at the first such row, with a remedy. DuckDB evaluates it only if the query uses the column.
+//! A guard fails the query at the first such row, with a remedy. DuckDB evaluates it only if the query uses the column. A
+//! query that may be right gets a warning instead.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +13,6 @@ use crate::words::Words;
 
 /// The most warnings about one view.
 const MAX_WARNINGS: usize = 5;
-/// The suffix of a view without guards, for the remedies in unknown queries. No table or topic has a space in its name.
-pub(crate) const UNCHECKED: &str = " unchecked";
 
 /// The gaps of one view.
 pub(crate) struct Gaps<'a> {
@@ -21,7 +20,7 @@ pub(crate) struct Gaps<'a> {
     words: Option<&'a Words>,
     has_rest: bool,
     found: Vec<Gap<'a>>,
-    /// The names that an unknown query could mistake. A guard would fail their right use too.
+    /// The gaps whose guard could fail a right query too.
     pub(crate) warnings: Vec<String>,
 }
 
@@ -44,6 +43,9 @@ impl<'a> Gaps<'a> {
             warnings: Vec::new(),
         };
         gaps.collect(columns, &[]);
+        if words.is_none() && gaps.has_rest && gaps.warnings.is_empty() {
+            gaps.warnings.push(format!("{view} has values in {REST}, which its other columns may lack"));
+        }
         gaps.warnings.truncate(MAX_WARNINGS);
         gaps
     }
@@ -52,20 +54,14 @@ impl<'a> Gaps<'a> {
         self.found.is_empty()
     }
 
-    /// Whether the view needs a twin with the suffix [`UNCHECKED`].
-    pub(crate) fn needs_twin(&self) -> bool {
-        self.words.is_none() && !self.is_empty()
-    }
-
-    /// Adds the guards to the query of the view `name`.
-    pub(crate) fn guarded(&self, name: &str, query: String) -> String {
+    /// Adds the guards to the query of a view.
+    pub(crate) fn guarded(&self, query: String) -> String {
         if self.is_empty() {
             return query;
         }
-        let place = if self.needs_twin() { format!(", from the view \"{name}{UNCHECKED}\"") } else { String::new() };
         let mut cases = BTreeMap::<String, String>::new();
         for Gap { column, condition, problem } in &self.found {
-            let failure = error(&format!("{problem}{place}"));
+            let failure = error(problem);
             *cases.entry(identifier(column)).or_default() += &format!("WHEN {condition} THEN {failure} ");
         }
         let guards = cases.iter().map(|(column, cases)| format!("CASE {cases}ELSE {column} END AS {column}"));
@@ -103,53 +99,40 @@ impl<'a> Gaps<'a> {
         })
     }
 
-    fn missing_values(&self, path: &[&'a Field], siblings: &[Field]) -> Option<Gap<'a>> {
+    fn missing_values(&mut self, path: &[&'a Field], siblings: &[Field]) -> Option<Gap<'a>> {
         let field = *path.last()?;
         let is_outermost = path.len() == 1;
         let earlier: Vec<_> = siblings.iter().filter(|other| other.is_predecessor_of(field)).collect();
         // A record that is kept whole in `_rest` leaves no note in the comments of its columns.
         let is_of_record = is_outermost && !is_ours(field.source()) && !field.is_retired();
         let may_be_in_rest = self.has_rest && (field.has_misfits() || is_of_record);
-        if earlier.is_empty() && !may_be_in_rest || self.words.is_some_and(|words| !words.may_use(&field.name)) {
+        if earlier.is_empty() && !may_be_in_rest {
             return None;
         }
-        let all_values = self.all_values(field, &earlier).filter(|_| is_outermost);
-        let ignores = |other: &str| {
-            self.words.is_none_or(|words| {
-                !words.names(other) || all_values.is_some() && words.uses_without(&field.name, other)
-            })
-        };
-        let mut conditions = Vec::new();
-        for other in earlier.iter().filter(|it| ignores(&it.name)) {
-            conditions
-                .push(format!("{} IS NOT NULL", identifier(if is_outermost { &other.name } else { &path[0].name })));
-        }
-        let name = outer_field(field.source());
-        let reads_rest = self.words.is_some_and(|words| words.reads_rest_of(name) || words.reads_rest_of(&step(name)));
-        if may_be_in_rest && (!reads_rest || ignores(REST)) {
-            let mut parts = Vec::new();
-            let may_lack_items = field.kind.is_repeated() && field.has_misfits();
-            // `_rest` also has the originals of some values that are in their columns.
-            if is_outermost && !may_lack_items {
-                let columns = earlier.iter().copied().chain([field]);
-                parts.extend(columns.map(|it| format!("{} IS NULL", identifier(&it.name))));
-            }
-            parts.push(format!("json_type({REST}, {}) <> 'NULL'", pointer(path)));
-            conditions.push(parts.join(" AND "));
-        }
-
-        let names = String::from_iter(path.iter().map(|it| format!(".{}", it.name)));
-        let places = joined(earlier.iter().map(|it| it.name.clone()).chain(may_be_in_rest.then(|| REST.to_owned())));
-        let remedy = match all_values {
-            Some(all) if reads_rest => format!("use {all} instead, in each place and under another name"),
+        let mut others = earlier.iter().map(|it| it.name.as_str()).chain(may_be_in_rest.then_some(REST));
+        let places = joined(others.clone().map(str::to_owned));
+        let remedy = match self.all_values(field, &earlier).filter(|_| is_outermost) {
             Some(all) => format!("use {all} instead"),
             None => format!("read {places} too"),
         };
-        (!conditions.is_empty()).then(|| Gap {
-            column: &path[0].name,
-            condition: conditions.join(" OR "),
-            problem: format!("{}{names} lacks values that did not fit, which are in {places}; {remedy}", self.view),
-        })
+        let names = String::from_iter(path.iter().map(|it| format!(".{}", it.name)));
+        let problem = format!("{}{names} lacks values that did not fit, which are in {places}; {remedy}", self.view);
+
+        let may_be_wrong = match self.words {
+            Some(words) if words.may_use(&field.name) => {
+                let conditions = unread_values(words, path, &earlier, may_be_in_rest);
+                if !conditions.is_empty() {
+                    return Some(Gap { column: &path[0].name, condition: conditions.join(" OR "), problem });
+                }
+                others.any(|other| words.uses_without(&field.name, other))
+            }
+            Some(words) => words.takes_all_columns(),
+            None => true,
+        };
+        if may_be_wrong && (field.has_misfits() || !earlier.is_empty()) {
+            self.warnings.push(problem);
+        }
+        None
     }
 
     /// The expression for all values of an outermost field whose column is primitive. For a numeric column, those that are numbers.
@@ -161,6 +144,28 @@ impl<'a> Gaps<'a> {
         let rest = self.has_rest.then(|| format!("{REST}->>{}", pointer(&[field])));
         Some(format!("coalesce({})", joined(columns.chain(rest).map(|value| format!("TRY_CAST({value} AS {kind})")))))
     }
+}
+
+/// The SQL that finds a value of the field at `path` in each place that the query does not read: the `earlier` columns, and `_rest`.
+fn unread_values(words: &Words, path: &[&Field], earlier: &[&Field], may_be_in_rest: bool) -> Vec<String> {
+    let Some(&field) = path.last() else { return Vec::new() };
+    let is_outermost = path.len() == 1;
+    let unread = earlier.iter().filter(|it| !words.names(&it.name));
+    let columns = unread.map(|other| identifier(if is_outermost { &other.name } else { &path[0].name }));
+    let mut conditions = Vec::from_iter(columns.map(|column| format!("{column} IS NOT NULL")));
+    let name = outer_field(field.source());
+    if may_be_in_rest && !words.reads_rest_of(name) && !words.reads_rest_of(&step(name)) {
+        let mut parts = Vec::new();
+        let may_lack_items = field.kind.is_repeated() && field.has_misfits();
+        // `_rest` also has the originals of some values that are in their columns.
+        if is_outermost && !may_lack_items {
+            let columns = earlier.iter().copied().chain([field]);
+            parts.extend(columns.map(|it| format!("{} IS NULL", identifier(&it.name))));
+        }
+        parts.push(format!("json_type({REST}, {}) <> 'NULL'", pointer(path)));
+        conditions.push(parts.join(" AND "));
+    }
+    conditions
 }
 
 /// The SQL of the JSON pointer to a field in `_rest`, or to the first list or map around it. It has one line.

@@ -12,7 +12,7 @@ use weir_delivery::tables::served::DataFiles;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::files::{Files, Reader, is_in_s3};
-use crate::gaps::{Gaps, UNCHECKED};
+use crate::gaps::Gaps;
 use crate::syntax;
 use crate::topic::{self, Selection};
 use crate::views::Views;
@@ -114,13 +114,9 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
             Ok(view) => {
                 views.lacks_records |= view.lacks_records;
                 views.remarks.extend(view.remarks);
-                let gaps = Gaps::of(&topic, &view.columns, known_words);
-                // A table may have the topic's name.
-                let name = format!("topic {topic}");
-                if gaps.needs_twin() {
-                    views.add_view(&[format!("{name}{UNCHECKED}")], &view.query);
-                }
-                gaps.guarded(&name, view.query)
+                let mut gaps = Gaps::of(&topic, &view.columns, known_words);
+                views.remarks.append(&mut gaps.warnings);
+                gaps.guarded(view.query)
             }
             Err(cause) => views.fail(format!("cannot read topic {topic}: {cause}")),
         };

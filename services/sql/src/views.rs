@@ -4,7 +4,7 @@ use weir_delivery::api::TableListing;
 use weir_delivery::settings::NAMESPACE;
 
 use crate::files::Files;
-use crate::gaps::{Gaps, UNCHECKED};
+use crate::gaps::Gaps;
 use crate::latest::newest_rows;
 use crate::scan::Scan;
 use crate::syntax::{self, identifier, sql_name};
@@ -86,12 +86,7 @@ impl Views {
     }
 
     fn add_table_view(&mut self, namespace: &str, name: &str, query: String, gaps: &Gaps<'_>) {
-        let view =
-            |name: &str, query: &str| format!("CREATE OR REPLACE VIEW {} AS {query};\n", sql_name(namespace, name));
-        if gaps.needs_twin() {
-            self.script += &view(&format!("{name}{UNCHECKED}"), &query);
-        }
-        self.script += &view(name, &gaps.guarded(name, query));
+        self.script += &format!("CREATE OR REPLACE VIEW {} AS {};\n", sql_name(namespace, name), gaps.guarded(query));
     }
 
     /// Defines a view under a name of one or two parts, unless the user's start script has taken it.

@@ -187,6 +187,16 @@ impl Words {
             })
     }
 
+    /// Whether it has `SELECT *`, or no `SELECT`. It may then sort or group by a column without naming it.
+    pub(crate) fn takes_all_columns(&self) -> bool {
+        let is_star = |pair: &[Token]| {
+            pair[1] == Token::Symbol('*')
+                && (pair[0].is_any(&["select", "distinct"]) || matches!(pair[0], Token::Symbol(',' | '.')))
+        };
+        let has = |word: &str| self.0.iter().any(|token| token.is_any(&[word]));
+        self.0.windows(2).any(is_star) || has("from") && !has("select")
+    }
+
     /// Whether it reads `_rest` as a whole, or at a path that has `field` in it.
     pub(crate) fn reads_rest_of(&self, field: &str) -> bool {
         let is_rest = |parts: &[String]| parts.last().is_some_and(|last| last.eq_ignore_ascii_case(REST));
