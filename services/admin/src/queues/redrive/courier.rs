@@ -294,7 +294,7 @@ impl<'a> Courier<'a> {
     async fn settle(&mut self, partition: &TopicPartition, settlement: &Settlement) -> Result<Option<Settled>, Failed> {
         if let Some(start) = self.unbegun.remove(partition)
             // Kafka would reset a bookmark that another command has begun meanwhile.
- && Bookmark::read(self.admin, &self.group).await?.start(partition).is_none()
+            && Bookmark::read(self.admin, &self.group).await?.start(partition).is_none()
         {
             bookmark::begin(self.admin, &self.group, partition, start).await.map_err(|error| self.failed(error))?;
         }
