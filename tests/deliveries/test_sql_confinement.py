@@ -225,6 +225,7 @@ def test_true_answers_describe_no_view_that_has_failed(cluster):
         cluster.weir("topic", "create", topic)
     assert "several topics" in refusal(cluster, "describe TWIN")
     assert "several topics" in refusal(cluster, "show TWIN")
+    assert "several topics" in refusal(cluster, "describe select * from TWIN")
 
 
 def test_true_answers_list_only_real_columns(cluster):
@@ -233,4 +234,4 @@ def test_true_answers_list_only_real_columns(cluster):
     feed.create()
     feed.wait()
     columns = {row[2]: row[3] for row in rows(cluster, "show all tables")}
-    assert "kg" in columns[feed.name] and "_offset" in columns[feed.topic] and "unreadable" not in str(columns)
+    assert "kg" in columns[feed.name] and "_offset" in columns[feed.topic] and "cannot be read" not in str(columns)

@@ -437,11 +437,19 @@ def test_true_answers_name_the_offsets_that_were_trimmed_before_delivery(new_clu
     feed.command("pause")
     feed.write(4)
     cluster.weir("topic", "trim", feed.topic, "--before", 4, "--yes")
-    expected = ([(2,)], f"table {feed.name} lacks 3 offsets that its topic deleted before delivery\n")
+    expected = ([(2,)], f"table {feed.name} lacks at least 3 offsets that its topic deleted before delivery\n")
     assert sql(cluster, query := f"select count(*) from {feed.name}") == expected
     feed.command("resume")
     eventually(lambda: feed.total() == 2)
     assert sql(cluster, query) == sql(cluster, query, "--last-commit") == expected
+
+
+def test_a_view_that_has_failed_has_no_columns(laptop):
+    name = unique("twin")
+    for topic in (name, name.capitalize()):
+        laptop.weir("topic", "create", topic)
+    for query in ("describe {}", "describe select * from {}", "select kg from {}", "from {} limit 0"):
+        assert "Error: several topics" in failure(laptop, query.format(f'"{name.upper()}"'))
 
 
 def test_a_name_with_a_dash_gets_a_hint(laptop):

@@ -125,7 +125,7 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
     if wanted.since_ms.is_some() && !tables.is_empty() {
         views.remarks.push("--since limits topics, but no table: filter a table by its column _timestamp".to_owned());
     }
-    Ok(views)
+    Ok(views.finished())
 }
 
 /// Whether a name in a query is one of the views of a table. Without a `namespace`, the table may be in any.

@@ -14,6 +14,8 @@ const KEYWORDS: &str = "\
     null offset on only or order outer overlaps pivot pivot_longer pivot_wider placing positional primary qualify \
     references returning right select semi show similar some struct summarize symmetric table tablesample then to \
     trailing true try_cast union unique unpack unpivot using variadic verbose when where window with";
+/// The variable that is true while views are defined. DuckDB would otherwise reject the view of a [`failure`].
+pub(crate) const IS_DEFINING: &str = "weir_is_defining";
 
 /// Quotes a text.
 pub fn text(text: &str) -> String {
@@ -50,12 +52,14 @@ pub(crate) fn pattern(path: &str) -> String {
     path.replace('[', "[[]").replace('*', "[*]").replace('?', "[?]")
 }
 
-/// Returns a query that fails with this message once it runs. It has one line.
+/// Returns a query that fails with this message as soon as DuckDB looks up its columns, as DESCRIBE does. It has one line.
 pub fn failure(message: &str) -> String {
-    format!("SELECT NULL AS unreadable WHERE {}", error(message))
+    let error = error(message);
+    let rows = format!("range(CASE WHEN getvariable('{IS_DEFINING}') THEN 1 ELSE {error} END)");
+    format!(r#"SELECT NULL AS "(cannot be read)" FROM {rows} WHERE {error}"#)
 }
 
-/// Returns an expression that fails in the same way.
+/// Returns an expression that fails with this message once it is evaluated.
 pub(crate) fn error(message: &str) -> String {
     format!("error({})", text(&message.replace(char::is_control, " ")))
 }

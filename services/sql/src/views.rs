@@ -7,7 +7,7 @@ use crate::files::Files;
 use crate::gaps::Gaps;
 use crate::latest::newest_rows;
 use crate::scan::Scan;
-use crate::syntax::{self, identifier, sql_name};
+use crate::syntax::{self, IS_DEFINING, identifier, sql_name};
 use crate::words::{LATEST, Words};
 
 /// The views of one run of DuckDB. Their files in memory last as long as this value.
@@ -21,7 +21,7 @@ pub struct Views {
     /// Whether a limit or a failure has kept records out of a view. A remark tells which.
     pub(crate) lacks_records: bool,
     /// Whether a view stands only for its error.
-    pub(crate) has_failure: bool,
+    has_failure: bool,
     pub(crate) files: Files,
 }
 
@@ -60,7 +60,7 @@ impl Views {
                     if version.skipped > 0 {
                         let noun = if version.skipped == 1 { "offset" } else { "offsets" };
                         self.remarks.push(format!(
-                            "table {name} lacks {} {noun} that its topic deleted before delivery",
+                            "table {name} lacks at least {} {noun} that its topic deleted before delivery",
                             version.skipped
                         ));
                         self.lacks_records = true;
@@ -104,6 +104,14 @@ impl Views {
         self.remarks.push(problem);
         self.has_failure = true;
         failure
+    }
+
+    /// Completes the script, after the last view.
+    pub(crate) fn finished(mut self) -> Self {
+        if self.has_failure {
+            self.script = format!("SET VARIABLE {IS_DEFINING} = true;\n{}RESET VARIABLE {IS_DEFINING};\n", self.script);
+        }
+        self
     }
 
     fn add_schema(&mut self, name: &str) {

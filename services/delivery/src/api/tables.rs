@@ -39,7 +39,7 @@ pub struct TableVersion {
     pub endpoint: Option<String>,
     /// The region of its store.
     pub region: Option<String>,
-    /// The offsets that were deleted before they were delivered.
+    /// A lower bound of the offsets that were deleted before they were delivered.
     #[serde(default)]
     pub skipped: u64,
     /// The records after its last commit. Only [`table`](super::table) tells them.

@@ -41,6 +41,10 @@ pub(super) struct Ledger {
     /// The sequence number after which its delivery's commits were added up, and their totals. A rollback keeps them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) totals: Option<(i64, Counts)>,
+    /// The offsets before `positions` that were deleted before delivery. Unlike `totals`, the count follows a rollback, and
+    /// passes to the next delivery. It is a lower bound, because an earlier release drops this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) skipped: Option<u64>,
     /// The sequence numbers of our snapshots from which and to which the table was last rolled back. That may have undone
     /// a redrive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -82,6 +86,7 @@ impl Ledger {
             mirror,
             erased: None,
             totals: None,
+            skipped: None,
             rollback: None,
             knows_glue: true,
             is_rewound: false,
@@ -99,10 +104,12 @@ impl Ledger {
         for snapshot in ancestors(table, table.current_snapshot_id()) {
             match Self::parse(&snapshot.summary) {
                 Err(NoLedger::Absent) => oldest = Some(snapshot),
-                Ok(Self { topic_id, sequence, positions, mirror, erased, .. }) if topic_id == latest.topic_id => {
+                Ok(Self { topic_id, sequence, positions, mirror, erased, skipped, .. })
+                    if topic_id == latest.topic_id =>
+                {
                     let is_rewound = sequence != latest.sequence;
                     let rollback = if is_rewound { Some((latest.sequence, sequence)) } else { latest.rollback };
-                    return Ok(Self { positions, mirror, erased, rollback, is_rewound, ..latest });
+                    return Ok(Self { positions, mirror, erased, skipped, rollback, is_rewound, ..latest });
                 }
                 _ => return Err(NoLedger::Detached),
             }
@@ -161,6 +168,7 @@ impl Ledger {
             fence: self.fence,
             erased: self.erased,
             totals: self.totals.filter(|_| self.delivery == definition.id),
+            skipped: self.skipped,
             rollback: self.rollback,
             knows_glue: self.knows_glue,
             mirror: self.mirror.clone(),
@@ -187,6 +195,9 @@ impl Ledger {
 
     pub(super) fn count(&mut self, counts: Counts) {
         self.totals.get_or_insert((self.sequence, Counts::default())).1 += counts;
+        if counts.skipped > 0 {
+            *self.skipped.get_or_insert(0) += counts.skipped;
+        }
     }
 
     pub(super) fn erasure_ms(&self) -> Option<i64> {
@@ -231,7 +242,8 @@ mod tests {
     }
 
     /// Plays a history: `w` is our commit, `f` a foreign one, `x` an expiry, `r` a REPLACE TABLE, and a digit a rollback.
-    fn offset_after(history: &str) -> Result<(i64, bool), NoLedger> {
+    /// Our commit `s` skips three offsets.
+    fn ledger_after(history: &str) -> Result<Ledger, NoLedger> {
         let partition_spec = PartitionSpec { spec_id: 0, fields: Vec::new() };
         let new = NewTable { schema: Default::default(), partition_spec, properties: stored(0) };
         let mut table = Metadata::new(new, Uuid::nil(), String::new(), 0);
@@ -242,7 +254,15 @@ mod tests {
             } else if event == 'x' {
                 table.snapshots.remove(0);
             } else {
-                let summary = if event == 'w' { stored(n) } else { Properties::new() };
+                let summary = match event {
+                    'w' => stored(n),
+                    's' => {
+                        let mut ledger = Ledger { sequence: n, ..Ledger::of(&table)? };
+                        ledger.count(Counts { skipped: 3, ..Counts::default() });
+                        ledger.to_properties()
+                    }
+                    _ => Properties::new(),
+                };
                 let snapshot = Snapshot {
                     snapshot_id: n,
                     parent_snapshot_id: head.filter(|_| event != 'r'),
@@ -255,7 +275,17 @@ mod tests {
                 table = Commit::of_snapshot(&table, snapshot, summary).apply(&table, "", 0).unwrap();
             }
         }
-        Ledger::of(&table).map(|ledger| (ledger.position(0).offset, ledger.is_rewound))
+        Ledger::of(&table)
+    }
+
+    fn offset_after(history: &str) -> Result<(i64, bool), NoLedger> {
+        ledger_after(history).map(|ledger| (ledger.position(0).offset, ledger.is_rewound))
+    }
+
+    #[test]
+    fn skipped_offsets_count_once_after_a_rollback() {
+        let skipped = ["wss", "ws1", "ws1s", "wsfxx"].map(|history| ledger_after(history).unwrap().skipped);
+        assert_eq!(skipped, [Some(6), None, Some(3), Some(3)]);
     }
 
     #[test]

@@ -203,7 +203,7 @@ async fn version(
         is_mirror,
         endpoint,
         region,
-        skipped: Ledger::of(&loaded.metadata).ok().and_then(|it| it.totals).map_or(0, |(_, totals)| totals.skipped),
+        skipped: Ledger::of(&loaded.metadata).ok().and_then(|it| it.skipped).unwrap_or(0),
         uncommitted: Uncommitted::default(),
     };
     Ok(Some((loaded, version)))

@@ -130,10 +130,6 @@ impl Engine {
             }
         }
         let remarks = std::mem::take(&mut views.remarks);
-        // DESCRIBE and SHOW run no view, so they would show the placeholder of a failed one.
-        if views.has_failure && (words.is_description() || words.is_listing()) {
-            return Err(QueryError::Rejected(remarks.join("\n")));
-        }
         let lacks_records = views.lacks_records;
         match dialogue::hold(&self.setup, views, query, turn).await {
             Ok(answer) => Ok(Answer { lacks_records, remarks, elapsed: began.elapsed(), ..answer }),
