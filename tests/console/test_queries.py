@@ -205,6 +205,8 @@ def test_a_dashboard_follows_its_topic_and_shows_no_old_figure_after_a_failure(t
     expect(tab.locator(".figure")).to_have_text("3")
     write_readings(cluster, topic)
     expect(tab.locator(".figure")).to_have_text("6")
+    tab.locator(".figure").select_text()
+    expect(tab.locator(".outdated")).to_contain_text("a selection")
     tab.context.clear_cookies()
     expect(tab.locator(".answer")).to_have_text(re.compile("^The session has ended"))
 
@@ -223,3 +225,15 @@ def test_a_line_has_the_times_of_its_table_in_any_zone(browser, new_cluster):
         expect(tab.locator(".moment")).to_have_text("2026-12-30 00:00:00")
         expect(tab.locator(".moment")).to_have_attribute("data-zone", "UTC")
         expect(tab.locator(".rows td").first).to_have_text("2026-12-30 00:00:00+00")
+
+
+def test_a_line_without_times_promises_no_samples_and_the_command_names_its_zone(admin):
+    page = admin.get("sql", q="select null::timestamp, 1", chart="line")
+    assert "No row has a time" in page and "TZ=UTC" in page.html
+
+
+def test_a_thinned_line_names_the_range_of_a_value_and_no_zone_that_its_times_lack(tab):
+    tab.goto("sql?chart=line&q=select to_timestamp(range * 60) at time zone 'Asia/Tokyo', 1 from range(240)")
+    expect(tab.locator(".moment")).to_have_attribute("data-zone", "")
+    tab.locator(".chart > svg").hover(position={"x": 1, "y": 5})
+    expect(tab.locator(".moment")).to_have_text("09:00:00 to 09:01:00")

@@ -61,7 +61,7 @@ function drawTimeAxis(chart) {
     tick.style.left = `${((wallMs - leadAt(chart, wallMs - leadAt(chart, wallMs)) - first) / (last - first || 1)) * 100}%`;
     return tick;
   });
-  chart.querySelector(".moment")?.setAttribute("data-zone", chart.matches("[data-dates]") ? "" : zoneName(leadAt(chart, last)));
+  chart.querySelector(".moment")?.setAttribute("data-zone", chart.matches("[data-dates], [data-zoneless]") ? "" : zoneName(leadAt(chart, last)));
   // A range without a round time keeps the server's two labels.
   if (!ticks.length) return;
   axis.classList.add("ticks");
@@ -104,8 +104,12 @@ function showValues(chart, drawing, clientX) {
   const span = times[times.length - 1] - times[0];
   const x = ((times[nearest] - times[0]) / (span || 1)) * drawing.viewBox.baseVal.width;
   drawing.querySelector(".pointer")?.setAttribute("transform", `translate(${x})`);
-  const moment = wallClock(times[nearest], leadAt(chart, times[nearest]));
-  replace(chart.querySelector(".moment"), chart.matches("[data-dates]") ? moment.slice(0, 10) : moment.slice(span < DAY_MS ? 11 : 0, 19));
+  const start = Number(chart.getAttribute("data-starts")?.split("|")[nearest] ?? times[nearest]);
+  const [from, until] = [start, times[nearest]].map((time) => {
+    const moment = wallClock(time, leadAt(chart, time));
+    return chart.matches("[data-dates]") ? moment.slice(0, 10) : moment.slice(span < DAY_MS ? 11 : 0, 19);
+  });
+  replace(chart.querySelector(".moment"), from === until ? until : `${from} to ${until}`);
   for (const label of chart.querySelectorAll("[data-values]")) replace(label, label.getAttribute("data-values")?.split("|")[nearest] ?? "");
 }
 

@@ -4,6 +4,8 @@ import { fetchPart } from "./updates.js";
 
 /** The most queries at once. Browsers have few connections to a node, and a node runs few queries. */
 const MAX_RUNNING = 2;
+/** The time after which a panel says that it still waits for its refresh. */
+const LATE_MS = 10_000;
 
 /** Whether new content would take something from the user. @param {Element} answer @returns {boolean} */
 function isUsed(answer) {
@@ -12,18 +14,25 @@ function isUsed(answer) {
   return isSelected || answer.querySelector(":focus-visible, .chart > svg:active") !== null;
 }
 
+/** Says why an answer is old, until the next one replaces it. @param {Element} answer @param {string} cause */
+function markOld(answer, cause) {
+  if (!answer.hasChildNodes()) return;
+  answer.querySelector(".outdated")?.remove();
+  answer.append(Object.assign(document.createElement("small"), { className: "cut outdated", textContent: `Not refreshed: ${cause}.` }));
+}
+
 /** Shows a failure in place of the answer, so that no old figure passes for a new one. @param {Element} panel @param {boolean} isFirst */
 async function fill(panel, isFirst) {
   const answer = panel.querySelector(".answer");
   if (!answer) return;
-  panel.ariaBusy = "true";
   // The header keeps an open tab from prolonging its session.
   const shown = await fetchPart("answer", panel.getAttribute("data-address") ?? "", { headers: { "Weir-Refresh": "1" } }).then(
     (newer) => [...newer.childNodes],
     (error) => [Object.assign(document.createElement("p"), { className: "notice warning", textContent: error.message })],
   );
   panel.ariaBusy = null;
-  if (!isFirst && isUsed(answer)) return;
+  const hasFailed = shown.some((node) => node instanceof Element && node.matches(".notice"));
+  if (!isFirst && !hasFailed && isUsed(answer)) return markOld(answer, "the panel has the focus or a selection");
   const { scrollLeft = 0, scrollTop = 0 } = answer.querySelector(".table") ?? {};
   answer.replaceChildren(...shown);
   answer.querySelector(".table")?.scrollTo(scrollLeft, scrollTop);
@@ -32,10 +41,15 @@ async function fill(panel, isFirst) {
 /** @param {boolean} isFirst */
 async function fillAll(isFirst) {
   const waiting = [...document.querySelectorAll(".panel")];
+  for (const panel of waiting) panel.ariaBusy = "true";
+  const late = setTimeout(() => {
+    for (const answer of document.querySelectorAll(".panel[aria-busy] .answer")) markOld(answer, "the server has not answered yet");
+  }, LATE_MS);
   const work = async () => {
     for (let panel; (panel = waiting.shift()); ) await fill(panel, isFirst);
   };
   await Promise.all(Array.from({ length: MAX_RUNNING }, work));
+  clearTimeout(late);
 }
 
 const refreshMs = Number(document.getElementById("dashboard")?.dataset.refreshSeconds) * 1000;

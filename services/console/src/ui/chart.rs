@@ -29,10 +29,20 @@ pub(crate) struct Chart {
     omitted_lines: usize,
     /// `None` if the chart cannot be zoomed.
     zoom: Option<Zoom>,
-    is_utc: bool,
-    has_dates: bool,
+    clock: Clock,
     /// The times at which the values are lower bounds.
     incomplete: BTreeSet<i64>,
+}
+
+/// The way in which a chart names its times.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Clock {
+    /// In the reader's zone.
+    Reader,
+    Utc,
+    /// As they are. A query may have moved them to any zone.
+    Zoneless,
+    Dates,
 }
 
 /// The extremes of a line's values at one moment, in their order. Both are NaN at a gap, and `None` is no value.
@@ -46,8 +56,7 @@ impl Chart {
             lines: Vec::new(),
             omitted_lines: 0,
             zoom: None,
-            is_utc: false,
-            has_dates: false,
+            clock: Clock::Reader,
             incomplete: BTreeSet::new(),
         }
     }
@@ -57,9 +66,14 @@ impl Chart {
         Self { zoom: Some(zoom), ..self }
     }
 
-    /// Keeps the times in UTC, in which a query has grouped them, and says whether they are dates.
-    pub(crate) fn in_utc(self, has_dates: bool) -> Self {
-        Self { is_utc: true, has_dates, ..self }
+    /// Keeps the times as a query has grouped them. `type_name` is DuckDB's type of their column.
+    pub(crate) fn with_times_of(self, type_name: &str) -> Self {
+        let clock = match type_name {
+            "DATE" => Clock::Dates,
+            "TIMESTAMP WITH TIME ZONE" => Clock::Utc,
+            _ => Clock::Zoneless,
+        };
+        Self { clock, ..self }
     }
 
     /// Marks the values at these times as lower bounds. They are dashed, and no line joins them to the others.
@@ -77,10 +91,27 @@ impl Chart {
         self
     }
 
+    /// The times of all values within the zoom, in order.
+    fn all_times(&self) -> Vec<i64> {
+        let times = self.lines.iter().flat_map(|(_, points)| points.keys().copied());
+        Vec::from_iter(times.filter(|time| self.zoom.unwrap_or_default().contains(*time)).into_set())
+    }
+
+    /// The first time that each moment stands for, if any stands for several.
+    fn starts(&self, moments: &[i64]) -> Option<String> {
+        let times = self.all_times();
+        let runs = times.split_inclusive(|time| moments.binary_search(time).is_ok());
+        (times.len() > moments.len()).then(|| listed(runs.map(|run| run[0].to_string())))
+    }
+
+    fn time_label(&self, time_ms: i64) -> String {
+        let label = timestamp::format(time_ms);
+        if matches!(self.clock, Clock::Reader | Clock::Utc) { label } else { label.replace('Z', "") }
+    }
+
     /// The moments, and the extremes of each line at each.
     fn columns(&self) -> (Vec<i64>, Vec<Vec<Extremes>>) {
-        let times = self.lines.iter().flat_map(|(_, points)| points.keys().copied());
-        let times = Vec::from_iter(times.filter(|time| self.zoom.unwrap_or_default().contains(*time)).into_set());
+        let times = self.all_times();
         let runs = match times[..] {
             [first, .., last] if times.len() > MAX_MOMENTS => {
                 let width = last.abs_diff(first) / MAX_MOMENTS as u64 + 1;
@@ -149,7 +180,7 @@ impl Chart {
                 rect.selection height=(SIZE) {}
                 line.pointer y2=(SIZE) {}
             }
-            div.x { span { (timestamp::format(first)) } span { (timestamp::format(last)) } }
+            div.x { span { (self.time_label(first)) } span { (self.time_label(last)) } }
         }
     }
 }
@@ -159,7 +190,8 @@ impl Render for Chart {
         let (times, lines) = self.columns();
         html! {
             figure.chart data-times=(listed(times.iter().map(i64::to_string))) data-zooms[self.zoom.is_some()]
-                data-utc[self.is_utc] data-dates[self.has_dates] {
+                data-starts=[self.starts(&times)] data-utc[self.clock != Clock::Reader]
+                data-zoneless[self.clock == Clock::Zoneless] data-dates[self.clock == Clock::Dates] {
                 figcaption {
                     @if !self.title.is_empty() { strong { (self.title) } }
                     span.moment {}

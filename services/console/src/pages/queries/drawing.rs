@@ -113,8 +113,11 @@ fn lines(answer: &Answer, zoom: Zoom) -> Markup {
             series.entry(label_of(row, &labels)).or_default().insert(time_ms, row);
         }
     }
+    if series.is_empty() {
+        return html! { p.empty { "No row has a time that can be drawn." } };
+    }
     let omitted_rows = answer.rows.len() - series.values().map(BTreeMap::len).sum::<usize>();
-    let mut chart = Chart::new("", Unit::Number).zoomed(zoom).in_utc(answer.columns[time].type_name == "DATE");
+    let mut chart = Chart::new("", Unit::Number).zoomed(zoom).with_times_of(&answer.columns[time].type_name);
     for (label, rows) in &series {
         for &column in &values {
             let name = &answer.columns[column].name;
@@ -132,7 +135,7 @@ fn lines(answer: &Answer, zoom: Zoom) -> Markup {
         @if omitted_rows > 0 {
             small.cut {
                 "The chart lacks " (figures::counted(omitted_rows, "row"))
-                " without a time, or with the time of another row. Group by the time."
+                " without a time, or with the time of another row. Group by the time, and cast a number that names a line to text."
             }
         }
     }

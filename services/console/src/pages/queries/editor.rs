@@ -108,7 +108,11 @@ fn result(visit: &Visit, query: &str, shape: Shape, answer: &Answer) -> Markup {
         (remarks(answer))
         @if shape != Shape::Table { (shape.draw(answer, "Result", zoom)) }
         (grid::table(answer, "Result"))
-        details { summary.muted { "The same as a command" } (Command::new("sql").word(query)) }
+        details {
+            summary.muted { "The same as a command" }
+            (Command::new("sql").word(query))
+            small { "The command uses your machine’s time zone. Set " code { "TZ=UTC" } " to get the same hours and days as here." }
+        }
     }
 }
 
