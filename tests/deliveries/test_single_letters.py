@@ -24,7 +24,9 @@ def test_an_endpoint_gets_single_letters_once_and_the_next_redrive_takes_the_res
     name = deliver(laptop, ["bad 0", "bad 1", "bad 2", "bad 3"], "--http", endpoint.url, "--event=json", MASK)
     counted(laptop, name, dead_letters=4)
     assert "1 delivered" in letter(laptop, name, "retry", 0, "--value", '{"card": 1, "n": 0}').stdout
-    assert "failed again" in letter(laptop, name, "retry", 1).stderr
+    told = letter(laptop, name, "retry", 1).stderr
+    cause = laptop.json("dead-letter", "show", 5, "--delivery", name)["cause"]
+    assert f"failed again, and is now dead letter 5: {cause}" in told
     assert letter(laptop, name, "discard", 2, "--yes").returncode == 0
     assert "retried already" in letter(laptop, name, "retry", 0).stderr
     assert "discarded already" in letter(laptop, name, "retry", 2).stderr
@@ -33,7 +35,8 @@ def test_an_endpoint_gets_single_letters_once_and_the_next_redrive_takes_the_res
     assert laptop.json("topic", "redrive", f"{name}.dead-letters", "--to", name, "--dry-run")["sent"] == 2
 
     page = laptop.visitor().act(f"topics/{name}.dead-letters/dead-letters/0/5/retry", value="still bad")
-    assert "failed again" in page
+    cause = laptop.json("dead-letter", "show", 7, "--delivery", name)["cause"]
+    assert f"failed again, and is now letter 7: {cause}" in page
     awaits(laptop, name, 2)
     laptop.weir("delivery", "alter", name, "--unset", "omit")
     assert redrive(laptop, name) == [{"letters": 2}, {"delivered": 2}]

@@ -99,3 +99,21 @@ def test_a_user_without_the_right_to_claim_is_warned(new_cluster):
     reads = f"--group {topic}.topic.redrive --topic {redrive[2]} --operation read"
     user = cluster.user(reads, f"--topic {topic} --operation write")
     assert "can be sent twice" in cluster.weir(*redrive, user=user, check=False).stderr and sent(cluster, topic) == ["a"]
+
+
+@pytest.mark.upgrade
+@pytest.mark.parametrize(("decision", "expected"), [("send", "babc"), ("discard", "b"), (None, "bac")])
+def test_a_retried_letter_is_not_sent_again_unasked_after_a_rollback(new_cluster, decision, expected):
+    cluster = new_cluster()
+    node = cluster.nodes[1]
+    topic, redrive = with_letters(cluster, "abc")
+    cluster.weir("dead-letter", "retry", 1, "--topic", redrive[2])
+    start_earlier(cluster, node)
+    assert "at 0 to 2: this earlier release" in cluster.weir(*redrive, check=False).stderr and sent(cluster, topic) == ["b"]
+    if decision:
+        cluster.weir(*redrive, "--in-doubt", decision)
+    else:
+        node.stop()
+        node.start()
+    cluster.weir(*redrive)
+    assert sent(cluster, topic) == list(expected)

@@ -54,7 +54,8 @@ pub enum LetterError {
     Stale,
     /// The leader would ignore the marks and the shipment that an upgraded leader has stored.
     #[error(
-        "the leader of {0} is not upgraded yet, and may not know which letters are settled; finish the upgrade first"
+        "the leader of {0} is not upgraded yet, and may not know which letters are settled; finish the upgrade, or \
+         make an upgraded broker its leader"
     )]
     Upgrading(TopicPartition),
     /// The bookmark cannot hold the mark.

@@ -38,9 +38,11 @@ pub(super) enum Cause {
     Removed(TopicPartition),
     #[error("the search for their records has reached its limit before the end of {0}")]
     TooLong(TopicPartition),
+    #[error("this earlier release cannot tell which, and an upgraded broker can")]
+    RolledBack,
 }
 
-/// Letters of one partition that an unfinished command may have sent.
+/// Letters of one partition that another command may have sent.
 #[derive(Debug)]
 pub struct Doubt {
     pub(super) partition: TopicPartition,
@@ -72,6 +74,10 @@ impl Doubt {
 
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "an unfinished redrive or retry may have sent {}: {}", self.letters(), self.cause)
+        let finding = match self.cause {
+            Cause::RolledBack => "a later release has sent or discarded some of",
+            _ => "an unfinished redrive or retry may have sent",
+        };
+        write!(f, "{finding} {}: {}", self.letters(), self.cause)
     }
 }

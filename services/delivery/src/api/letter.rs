@@ -30,6 +30,8 @@ const MAX_CORRECTION_BYTES: usize = 512 << 10;
 /// Most deliveries, and most bookmarks, that one call asks.
 const MAX_KEEPERS: usize = 8;
 const POLL: Duration = Duration::from_millis(200);
+/// The longest search for the letter of a failed retry.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// One failure of a record in a delivery. Copies of a letter have the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -251,7 +253,18 @@ pub enum Retried {
         redrive: Option<RedriveStatus>,
         /// Warnings in whole sentences.
         notes: Vec<String>,
+        /// `None` unless the record has failed again, and its letter was found.
+        new_letter: Option<NewLetter>,
     },
+}
+
+/// The letter of a record that has failed in a retry.
+#[derive(Debug)]
+pub struct NewLetter {
+    /// Its place.
+    pub place: Place,
+    /// The cause of the failure, without control characters.
+    pub cause: String,
 }
 
 impl Keeper<'_> {
@@ -277,11 +290,16 @@ impl Keeper<'_> {
             includes_superseded: retry.includes_superseded,
         };
         let RedriveAnswer { mut redrive, notes, .. } = order(admin.client(), name, letter, Some(retry)).await?;
+        let mut new_letter = None;
         if let Some(redrive) = &mut redrive {
             // The delivery goes on with it after the wait.
             let _ = timeout(wait, follow(admin.client(), name, redrive)).await;
+            if redrive.counts.failed > 0 {
+                let search = Box::pin(find_new_letter(admin, name, letter, redrive.number));
+                new_letter = timeout(SEARCH_TIMEOUT, search).await.ok().flatten();
+            }
         }
-        Ok(Retried::Ordered { redrive, notes })
+        Ok(Retried::Ordered { redrive, notes, new_letter })
     }
 
     /// Marks a letter, so that no redrive takes it. It stays in its topic.
@@ -309,6 +327,19 @@ async fn order(
 ) -> Result<RedriveAnswer, ApiError> {
     let order = LetterOrder { name: name.to_owned(), topic: letter.topic.to_owned(), place: letter.place, retry };
     call(client, Command::SettleLetter(order)).await
+}
+
+/// The letter that delivery `name` has written for the record of `old` in the redrive with this `number`.
+async fn find_new_letter(admin: &Admin, name: &str, old: &Single<'_>, number: u32) -> Option<NewLetter> {
+    let id = LetterId::claimed_by(&old.record)?;
+    let wanted = (id.partition, id.offset, number);
+    let is_new = |record: &Record| {
+        Letter::of(record).is_some_and(|it| it.delivery() == Some(name))
+            && LetterId::claimed_by(record).is_some_and(|it| (it.partition, it.offset, it.redrive) == wanted)
+    };
+    let record = old.find_later(admin, &is_new).await.ok().flatten()?;
+    let cause = String::from_utf8_lossy(Letter::of(&record)?.cause()?).replace(char::is_control, " ");
+    Some(NewLetter { place: Place { offset: record.offset, ..old.place }, cause })
 }
 
 /// Keeps `redrive` up to date while it runs.

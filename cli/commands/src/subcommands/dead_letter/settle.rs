@@ -76,7 +76,7 @@ pub(super) async fn retry(admin: &Admin, arguments: &RetryArguments, format: For
         return Err(Refusal { doing: format!("retry dead letter {name}"), cause }.into());
     }
     let retried = keeper.retry(admin, &letter, &retry, arguments.wait).await;
-    let redrive = match retried.map_err(|error| chosen.failed("retry", error))? {
+    let (redrive, new_letter) = match retried.map_err(|error| chosen.failed("retry", error))? {
         Retried::Written(partition) => {
             let topic = &*partition.topic;
             match format {
@@ -88,9 +88,9 @@ pub(super) async fn retry(admin: &Admin, arguments: &RetryArguments, format: For
             output::remark(&format!("every other group or delivery that reads {topic} gets the record again too"));
             return Ok(());
         }
-        Retried::Ordered { redrive, notes } => {
+        Retried::Ordered { redrive, notes, new_letter } => {
             notes.iter().for_each(|note| output::remark(note));
-            redrive
+            (redrive, new_letter)
         }
     };
     match format {
@@ -98,9 +98,13 @@ pub(super) async fn retry(admin: &Admin, arguments: &RetryArguments, format: For
         Format::Table => output::print(&format!("retried dead letter {name}: {}", output::or_dash(redrive.as_ref())))?,
     }
     let Some(redrive) = redrive.filter(|_| !arguments.wait.is_zero()) else { return Ok(()) };
+    let failure = match new_letter {
+        Some(new) => format!("the record has failed again, and is now dead letter {}: {}", new.place, new.cause),
+        None => "the record has failed again; `weir dead-letter list` shows its new letter with the cause".to_owned(),
+    };
     let cause = match redrive.counts {
         _ if redrive.state != RedriveState::Finished => "the delivery goes on with it; see `weir delivery describe`",
-        counts if counts.failed > 0 => "the record has failed again, and has a new dead letter",
+        counts if counts.failed > 0 => failure.as_str(),
         counts if counts.delivered + counts.present + counts.filtered == 0 => "the delivery has skipped the record",
         _ => return Ok(()),
     };

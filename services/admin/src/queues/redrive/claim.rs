@@ -10,6 +10,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
+use std::slice;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -19,8 +20,8 @@ use weir_protocol::ids::TopicPartition;
 
 use crate::failure::Failed;
 use crate::queues::bookmark::Bookmark;
-use crate::queues::dead_letters::Owner;
-use crate::queues::share_offsets::begin_at;
+use crate::queues::dead_letters::{self, LETTER_ISOLATION, LetterError, Owner};
+use crate::queues::share_offsets::{begin_at, share_offsets};
 
 /// The longest wait for the list of groups, which needs every broker.
 const LIST_TIMEOUT: Duration = Duration::from_secs(1);
@@ -50,6 +51,20 @@ impl<'a> Claims<'a> {
         let claims = if_allowed(Bookmark::read(self.admin, &self.group).await)?.unwrap_or_default();
         let bookmark = Bookmark::read(self.admin, &self.bookmark_group).await?;
         Ok(bookmark.start(partition).unwrap_or(0)..claims.start(partition).unwrap_or(0))
+    }
+
+    /// The offsets behind the bookmark, if a later release has marked some. An earlier release shows that only in the lag.
+    pub(super) async fn with_hidden_marks(
+        &self,
+        partition: &TopicPartition,
+    ) -> Result<Option<Range<i64>>, LetterError> {
+        // The end is read first, so that a new letter cannot pass for a mark.
+        let kept = dead_letters::kept(self.admin, slice::from_ref(partition), LETTER_ISOLATION).await?;
+        let end = kept.get(partition).map_or(0, |offsets| offsets.end);
+        let progress = share_offsets(self.admin, &self.bookmark_group).await?.remove(partition);
+        // Kafka has no marks, and tells no backlog.
+        let counts = progress.filter(|it| it.backlog.is_some()).and_then(|it| it.start_offset.zip(it.lag));
+        Ok(counts.filter(|&(start, lag)| lag < end - start).map(|(start, _)| start..end))
     }
 
     /// Claims the letters before `end`.

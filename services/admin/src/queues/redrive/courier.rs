@@ -9,7 +9,7 @@
 //! records, and makes the last two steps. So the length of the wait decides nothing. If the records cannot be counted, the
 //! shipment stays until the user has made a [`Decision`]. On Kafka and earlier releases, a `claim` replaces the shipment.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
@@ -49,6 +49,8 @@ pub(super) struct Courier<'a> {
     claims: Claims<'a>,
     /// Whether an earlier command may have left a claim, perhaps before an upgrade.
     may_meet_claim: bool,
+    /// The partitions that were checked for marks from before a rollback.
+    checked: BTreeSet<TopicPartition>,
     /// Whether the user knows that no claim protects this run.
     is_warned: bool,
     /// Applies to the first doubt only, which is the one that the user was told of.
@@ -76,16 +78,36 @@ impl<'a> Courier<'a> {
         let claims = Claims::new(admin, owner);
         let may_meet_claim = claims.may_exist().await;
         let group = owner.bookmark_group();
-        Ok(Self { admin, group, unbegun, claims, may_meet_claim, is_warned: false, decision: None, discarded: None })
+        Ok(Self {
+            admin,
+            group,
+            unbegun,
+            claims,
+            may_meet_claim,
+            checked: BTreeSet::new(),
+            is_warned: false,
+            decision: None,
+            discarded: None,
+        })
     }
 
     /// Settles all letters before `offset`.
-    pub(super) async fn move_to(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), LetterError> {
+    pub(super) async fn move_to(&mut self, partition: &TopicPartition, mut offset: i64) -> Result<(), LetterError> {
         if self.settle(partition, &Settlement::Purge(offset)).await?.is_some() {
             return Ok(());
         }
         if settlement::is_known(self.admin.client(), &self.group, partition).await {
             return Err(LetterError::Upgrading(partition.clone()));
+        }
+        // A move on these brokers erases the marks.
+        if self.checked.insert(partition.clone())
+            && let Some(offsets) = Box::pin(self.claims.with_hidden_marks(partition)).await?
+        {
+            let end = offsets.end;
+            let doubt = Doubt { partition: partition.clone(), offsets: vec![offsets], cause: Cause::RolledBack };
+            if self.decide(doubt)? == Decision::Discard {
+                offset = offset.max(end);
+            }
         }
         // These brokers would also move it back, behind the letters that another command has sent.
         if Bookmark::read(self.admin, &self.group).await?.start(partition) < Some(offset) {
@@ -171,8 +193,8 @@ impl<'a> Courier<'a> {
             }
         } else if !std::mem::replace(&mut self.is_warned, true) {
             warn(format!(
-                "if this redrive fails, is killed or overlaps another, letters can be sent twice; to prevent that, these \
-                 brokers need Read on the groups with the prefix {}",
+                "if this redrive or the previous one is interrupted, or if two overlap, letters can be sent twice; to \
+                 prevent that on these brokers, each user needs Read on the groups with the prefix {}",
                 self.group
             ));
         }

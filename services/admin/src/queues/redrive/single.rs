@@ -20,6 +20,9 @@ use crate::queues::letter::Letter;
 use crate::queues::reader::Reader;
 use crate::topics::lookup::partitions_of;
 
+/// Most offsets that are searched for a later letter.
+const MAX_LATER_OFFSETS: i64 = 1000;
+
 /// The place of a letter in its dead-letter topic. It is written `OFFSET` in partition 0, and else `PARTITION:OFFSET`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Place {
@@ -209,6 +212,26 @@ impl<'a> Single<'a> {
         let was_dead =
             Box::pin(courier.discard(&partition, self.place.offset)).await?.ok_or(SingleError::Unsupported)?;
         if was_dead { Ok(()) } else { Err(SingleError::Settled) }
+    }
+
+    /// Finds a later record among the newest of the letter's partition.
+    pub async fn find_later(
+        &self,
+        admin: &Admin,
+        is_wanted: &(dyn Fn(&Record) -> bool + Sync),
+    ) -> Result<Option<Record>, LetterError> {
+        let partition = self.partition();
+        let mut kept = dead_letters::kept(admin, slice::from_ref(&partition), LETTER_ISOLATION).await?;
+        let kept = kept.remove(&partition).unwrap_or_default();
+        let mut next = kept.start.max(self.place.offset + 1).max(kept.end - MAX_LATER_OFFSETS);
+        let mut reader = Reader::new(admin, LETTER_ISOLATION, self.max_batch_bytes);
+        while let Some(record) = reader.first_in(&partition, next..kept.end).await? {
+            if is_wanted(&record) {
+                return Ok(Some(record));
+            }
+            next = record.offset + 1;
+        }
+        Ok(None)
     }
 
     fn partition(&self) -> TopicPartition {

@@ -210,17 +210,21 @@ fn plan_retry(
 
 fn outcome(retried: &Retried, list: &Link) -> Markup {
     let back = html! { a href=(list) { "See the dead letters" } };
-    let (redrive, notes) = match retried {
+    let (redrive, notes, new_letter) = match retried {
         Retried::Written(partition) => {
             return parts::notice(Tone::Good, &format!("The record is in {partition} again."), back);
         }
-        Retried::Ordered { redrive, notes } => (redrive, notes),
+        Retried::Ordered { redrive, notes, new_letter } => (redrive, notes, new_letter),
     };
     let (tone, sentence) = match redrive.as_ref().filter(|it| it.state == RedriveState::Finished) {
         None => (Tone::Warning, "The delivery is still trying. Its page shows the outcome.".to_owned()),
         Some(it) if it.counts.delivered > 0 => (Tone::Good, "The target has accepted the record.".to_owned()),
         Some(it) if it.counts.failed > 0 => {
-            (Tone::Bad, "The record has failed again, and has a new letter.".to_owned())
+            let sentence = match new_letter {
+                Some(new) => format!("The record has failed again, and is now letter {}: {}", new.place, new.cause),
+                None => "The record has failed again. Its new letter shows the cause.".to_owned(),
+            };
+            (Tone::Bad, sentence)
         }
         Some(it) => (Tone::Warning, format!("The retry has ended with {it}.")),
     };

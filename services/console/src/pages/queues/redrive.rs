@@ -145,6 +145,8 @@ async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result
             @let finding = format!("{} could not be redriven.", figures::counted(report.unsendable, "dead letter"));
             @let causes = html! { @for remark in &remarks { p { (text::sentence(remark)) } } };
             (parts::notice(Tone::Warning, &finding, causes))
+        } @else {
+            @for remark in &remarks { (parts::notice(Tone::Warning, &text::sentence(remark), "")) }
         }
     }))
 }
