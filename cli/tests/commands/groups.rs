@@ -262,7 +262,7 @@ fn a_reset_shows_the_new_offsets_and_commits_them_when_told() {
 
     let clamped = reset(&["--to", "9", "--topic", "orders", "--execute"]);
     clamped.printed("TOPIC   PARTITION  OLD  NEW\norders          0    3    3\norders          1    0    1\n");
-    assert!(clamped.err.contains("orders-0 holds offsets 0 to 3: 3 instead of 9"), "{clamped:?}");
+    assert!(clamped.err.contains("orders-0 starts at 0 and ends at 3: 3 instead of 9"), "{clamped:?}");
 }
 
 #[test]

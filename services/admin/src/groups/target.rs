@@ -79,7 +79,7 @@ impl Target {
             let wanted = wanted.get(partition).copied().unwrap_or(end);
             *offset = wanted.max(start).min(end);
             if *offset != wanted {
-                remarks.push(format!("{partition} holds offsets {start} to {end}: {offset} instead of {wanted}"));
+                remarks.push(format!("{partition} starts at {start} and ends at {end}: {offset} instead of {wanted}"));
             }
         }
         Ok(offsets)

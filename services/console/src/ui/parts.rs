@@ -7,6 +7,8 @@ use crate::link::Link;
 
 /// The longest command that is shown. A cut one would do something else.
 const MAX_COMMAND_BYTES: usize = 4096;
+/// The first words of error messages that get a capital. Any other may be a name, whose case matters.
+const OPENING_WORDS: [&str; 8] = ["an ", "cannot ", "it ", "its ", "no ", "the ", "there ", "this "];
 
 /// The colour of a state. Words always say the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +52,8 @@ pub(crate) fn badge(tone: Tone, label: &str) -> Markup {
 
 /// A finding, and below it the next step.
 pub(crate) fn notice(tone: Tone, finding: &str, next: impl Render) -> Markup {
-    html! { div.notice.(tone) { p { (text::sentence(finding)) } (next) } }
+    let class = OPENING_WORDS.iter().any(|word| finding.starts_with(*word)).then_some("capital");
+    html! { div.notice.(tone) { p class=[class] { (text::sentence(finding)) } (next) } }
 }
 
 /// Stands for a list without rows, and teaches the next step.

@@ -6,13 +6,16 @@ use weir_admin::text::acl_words::{operation_word, resource_option, sentence};
 use weir_private::refusals::Denial;
 use weir_protocol::acl::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 
+use super::acls::{all, outranks};
 use super::form;
 use super::known_names::KnownNames;
 use crate::link::Link;
 use crate::problem::Problem;
-use crate::ui::{Command, Field, Plan, Reply, text};
+use crate::ui::{Command, Field, Plan, Reply, Tone, parts, text};
 use crate::visit::Visit;
 
+/// The most denies that a preview names.
+const MAX_DENIES: usize = 5;
 const PREFIX_LABEL: &str = "The names are prefixes";
 const SHORTCUTS: [(&str, &str); 3] =
     [("producer", "Producer: write"), ("consumer", "Consumer: read"), ("both", "Producer and consumer")];
@@ -56,7 +59,8 @@ pub(crate) async fn create(visit: &Visit) -> Result<Reply, Problem> {
         Ok(visit.link("acls").with("principal", acls.first().map_or("", |acl| &acl.principal)))
     };
     let known = KnownNames::ask(visit).await;
-    form(visit, "ACLs", "Add ACLs", fields(visit)).run(visit, plan_creation(visit, &known), action).await
+    let present = visit.optional("ACLs", all(visit).await).flatten().unwrap_or_default();
+    form(visit, "ACLs", "Add ACLs", fields(visit)).run(visit, plan_creation(visit, &known, &present), action).await
 }
 
 fn fields(visit: &Visit) -> Markup {
@@ -67,7 +71,7 @@ fn fields(visit: &Visit) -> Markup {
         div.row {
             (field("principal", "User").hint("* stands for every client.").text())
             (field("permission", "Permission").select([("allow", "Allow"), ("deny", "Deny")]))
-            (field("operation", "Right").hint("Read and write include describe.").select(rights))
+            (field("operation", "Right").hint("To allow read or write also allows describe.").select(rights))
         }
         div.row {
             (field("topic", "Topic").hint("* stands for all.").text())
@@ -84,7 +88,7 @@ fn fields(visit: &Visit) -> Markup {
     }
 }
 
-fn plan_creation(visit: &Visit, known: &KnownNames) -> Result<Plan<Vec<Acl>>, Problem> {
+fn plan_creation(visit: &Visit, known: &KnownNames, present: &[Acl]) -> Result<Plan<Vec<Acl>>, Problem> {
     let principal = visit.parsed_as("principal", "User", principal)?.ok_or_else(|| Problem::input("Name the user."))?;
     let (permission, command) = match visit.field("permission") {
         None | Some("allow") => (Permission::Allow, "acl allow"),
@@ -93,11 +97,19 @@ fn plan_creation(visit: &Visit, known: &KnownNames) -> Result<Plan<Vec<Acl>>, Pr
     };
     let (command, selection) = (Command::new(command).word(&principal), selection(visit)?);
     let acls = selection.acls(&[principal], permission).map_err(problem)?;
-    let preview = html! { (preview(&acls)) (known.remarks(visit, &acls)) };
+    let denies = present.iter().filter(|deny| acls.iter().any(|allow| outranks(deny, allow)));
+    let preview = html! {
+        (preview(&acls))
+        @for deny in denies.take(MAX_DENIES) {
+            (parts::notice(Tone::Warning, &format!("Where both apply, this ACL wins: {}", sentence(deny)), ""))
+        }
+        (known.remarks(visit, &acls))
+    };
     let plan = Plan::new(acls, with_options(command, &selection)).preview(preview);
     Ok(match permission {
         Permission::Allow => plan,
-        Permission::Deny => plan.destroys("Running clients lose these rights at once, whatever other ACLs allow."),
+        Permission::Deny => plan
+            .destroys("Running clients lose these rights at once, whatever other ACLs allow. Super users keep them."),
     })
 }
 
@@ -159,8 +171,11 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
     let command = with_options(Command::new("acl delete").word(&acl.principal), &Selection::of(&acl));
     let command = command.option("permission", acl.permission.name().to_lowercase());
     let loss = match acl.permission {
-        Permission::Allow => "Running clients lose this right at once, unless another ACL gives it.",
-        Permission::Deny => "Clients get this right at once, if another ACL allows it.",
+        Permission::Allow => {
+            "Running clients lose this right at once, unless another ACL, super.users or \
+             allow.everyone.if.no.acl.found gives it."
+        }
+        Permission::Deny => "Clients get this right at once, if another ACL allows it and no other denies it.",
     };
     let plan = Plan::new([acl.clone()], command).preview(preview(&[acl])).destroys(loss);
     let action = |acls: [Acl; 1]| async move {

@@ -45,6 +45,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             }
         }
         (listing(visit, &acls).filter(words).empty(none))
+        p.muted { "A deny outranks an allow. No ACL binds the principals in super.users." }
     };
     let page = Page::new("ACLs").remark(figures::count(acls.len())).refreshed();
     Ok(page.button(can_change(visit), "Add ACLs", visit.link("new-acl")).content(content))
@@ -65,13 +66,13 @@ pub(crate) async fn of_topic(visit: &Visit) -> Result<Page, Problem> {
     let add = html! { @if can_change(visit) { a.button.small href=(form) { "Add ACLs" } } };
     Ok(page.refreshed().content(html! {
         (parts::section_with("ACLs that apply", add, listing(visit, &acls).empty(none)))
-        p.muted { "A deny outranks an allow. Super users need no ACL, and a consumer also needs the right to its group." }
+        p.muted { "A deny outranks an allow. No ACL binds a super user, and a consumer also needs the right to its group." }
         (Command::new("acl list").option("topic", topic))
     }))
 }
 
 /// By principal; `None` if the cluster has no authoriser.
-async fn all(visit: &Visit) -> Result<Option<Vec<Acl>>, Problem> {
+pub(super) async fn all(visit: &Visit) -> Result<Option<Vec<Acl>>, Problem> {
     let mut acls = match visit.admin().describe_acls(&AclFilter::default()).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(None),
         outcome => outcome?,
@@ -82,7 +83,20 @@ async fn all(visit: &Visit) -> Result<Option<Vec<Acl>>, Problem> {
 
 /// As `weir acl list --topic` decides it.
 fn applies_to(acl: &Acl, topic: &str) -> bool {
-    Selection { resources: vec![(ResourceType::Topic, topic.to_owned())], ..Selection::default() }.selects(acl, true)
+    covers(acl, ResourceType::Topic, topic)
+}
+
+fn covers(acl: &Acl, kind: ResourceType, name: &str) -> bool {
+    Selection { resources: vec![(kind, name.to_owned())], ..Selection::default() }.selects(acl, true)
+}
+
+/// Whether `deny` takes away some of the rights that `allow` gives, whatever their hosts are.
+pub(super) fn outranks(deny: &Acl, allow: &Acl) -> bool {
+    let both = [deny, allow];
+    (deny.permission, allow.permission) == (Permission::Deny, Permission::Allow)
+        && (deny.principal == allow.principal || both.iter().any(|it| &*it.principal == WILDCARD_PRINCIPAL))
+        && (deny.operation == allow.operation || both.iter().any(|it| it.operation == Operation::All))
+        && (covers(deny, allow.resource_type, &allow.name) || covers(allow, deny.resource_type, &deny.name))
 }
 
 /// The words of the filter that are names of topics.

@@ -28,7 +28,7 @@ fn without_logins(visit: &Visit, consequence: &str) -> Markup {
         (Command::new("security init"))
     };
     let is_anonymous = ANONYMOUS.strip_prefix("User:") == Some(visit.caller.name());
-    html! { @if is_anonymous { (parts::notice(Tone::Plain, "Clients come in without a login, as ANONYMOUS.", next)) } }
+    html! { @if is_anonymous { (parts::notice(Tone::Plain, "Clients without a login are ANONYMOUS, as you are.", next)) } }
 }
 
 /// A form that belongs to the list with the title `list`.

@@ -59,8 +59,8 @@ pub(crate) async fn set(visit: &Visit) -> Result<Reply, Problem> {
     let field = |name, label| Field::new(visit, name, label);
     let fields = html! {
         div.row {
-            (field("for-user", "User").hint("* gives each user this much.").text())
-            (field("for-client-id", "Client id").hint("* gives each client id this much.").text())
+            (field("for-user", "User").hint("* is the default for each user.").text())
+            (field("for-client-id", "Client id").hint("* is the default for each client id.").text())
             (field("for-ip", "Address").hint("Only for new connections.").text())
         }
         div.row {
@@ -80,7 +80,12 @@ async fn plan_setting(visit: &Visit) -> Result<Plan<Change>, Problem> {
         Some(user) => KnownNames::ask(visit).await.remark_on_user(user),
         None => html! {},
     };
-    let effect = format!("Limits {} to {} of {name}.", in_words(&change.entity), readable(name, value));
+    let effect = format!(
+        "Limits {} to {} of {name}, unless a more specific quota applies. {}.",
+        in_words(&change.entity),
+        readable(name, value),
+        meaning(change.key)
+    );
     let command =
         Command::new("quota set").word(format_args!("{name}={}", visit.field("value").unwrap_or_default().trim()));
     Ok(Change { value: Some(value), ..change }

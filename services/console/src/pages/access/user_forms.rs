@@ -49,7 +49,7 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
         format!("Delete {name}, with its password and {}.{own}", figures::counted(account.keys.len(), "access key"));
     let fields = html! {
         p {
-            "The " a href=(visit.link("acls").with("q", format_args!("User:{name}"))) { "ACLs" } " and quotas of "
+            "The " a href=(visit.link("acls").with("principal", format_args!("User:{name}"))) { "ACLs" } " and quotas of "
             (text::name(name)) " stay, for its open connections and for a new user of that name."
         }
     };

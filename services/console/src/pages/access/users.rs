@@ -54,8 +54,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(|(name, _)| name.clone())
         .empty(parts::empty(
             "No users yet",
-            "A user has a password or an access key. Users who log in with a certificate or a token need no entry \
-             here.",
+            "A user here has a SCRAM password or an access key.",
             Command::new("user create").word("alice"),
         ));
     let keys = Vec::from_iter(rows.iter().flat_map(|(_, account)| account.keys.clone()));
@@ -72,6 +71,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     Ok(page.button(can_change, "Create a user", visit.link("new-user")).content(html! {
         (without_logins(visit, "A password counts only on a listener with SASL."))
         (users)
+        p.muted { "Users of certificates, of tokens and of a listener's JAAS setting are not listed." }
         @if !rows.is_empty() { (parts::section("Access keys", keys)) }
     }))
 }

@@ -24,8 +24,10 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let plan = lookup::check_changeable(visit, group, "delete")
         .await
         .map(|()| Plan::new((), Command::new("group delete").word(&group.name)).destroys(loss));
-    let fields =
-        html! { p { "The topics keep their records. A consumer that uses this group id again starts a new group." } };
+    let fields = html! {
+        p { "The topics keep their records. A consumer that uses this group id again starts a new group." }
+        @if !group.is_queue() { p.muted { (lookup::NON_MEMBERS) } }
+    };
     let form = Form { page: action_page(visit, group, "Delete group"), fields, back: home(visit, group) };
     form.run(visit, plan, |()| delete(visit, group)).await
 }

@@ -13,6 +13,10 @@ use crate::problem::Problem;
 use crate::ui::figures;
 use crate::visit::Visit;
 
+/// The consumers that [`check_changeable`] cannot see.
+pub(super) const NON_MEMBERS: &str =
+    "Consumers that assign their own partitions are not members. Stop them too, or their next commit undoes this.";
+
 /// The group that the path names.
 pub(crate) struct Found {
     pub(crate) group: Group,

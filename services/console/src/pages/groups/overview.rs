@@ -189,7 +189,8 @@ fn no_members(group: &Group) -> Markup {
     let command = Command::new("consume").word(topic).option("group", &group.name);
     parts::empty(
         "No members",
-        "A consumer with this group id continues at the committed offsets, and moves them.",
+        "Consumers that assign their own partitions may be reading: they are not members. This command joins the \
+         group, and moves its offsets.",
         command,
     )
 }

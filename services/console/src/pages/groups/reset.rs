@@ -3,26 +3,30 @@
 use maud::{Markup, html};
 use weir_admin::groups::reset::{CommitError, Reset};
 use weir_admin::groups::target::{Target, TargetError};
-use weir_admin::topics::lookup::partitions_of;
+use weir_admin::log_position::{LogPosition, resolve};
+use weir_client::Isolation;
 use weir_private::groups::Group;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
 use super::{action_page, home, lookup};
 use crate::link::Link;
+use crate::pages::topics;
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Field, Form, Listing, Plan, Reply, figures, text};
 use crate::visit::Visit;
 
 /// Most partitions, and most remarks, in a preview. It has one page.
 const MAX_PREVIEWED: usize = 50;
-const TARGETS: &str = "Write earliest, latest, an offset, -N for the last N, a time such as 2026-01-02T03:04 (UTC), \
-                       or an age such as 15m.";
+const TARGETS: &str = "Write earliest, latest, an offset, -N for the last N records of each partition, a time such as \
+                       2026-01-02T03:04 (UTC), or an age such as 15m.";
 
 struct Change<'a> {
     partition: &'a TopicPartition,
     old: Option<i64>,
     new: i64,
+    log_start: i64,
+    log_end: i64,
 }
 
 pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
@@ -30,12 +34,13 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let fields = html! {
         div.row {
             (Field::new(visit, "to", "Continue at").example("earliest").hint(TARGETS).text())
-            (Field::new(visit, "shift", "Or shift by").example("-100").hint("1 skips the next record.").text())
+            (Field::new(visit, "shift", "Or shift by").example("-100").hint("Offsets in each partition.").text())
         }
         div.row {
             (Field::new(visit, "topic", "Topic").example("all in which it has offsets").text())
             (Field::new(visit, "partitions", "Partitions").example("all, or such as 0,2").text())
         }
+        @if !group.is_queue() { p.muted { (lookup::NON_MEMBERS) } }
     };
     let form = Form { page: action_page(visit, group, "Reset offsets"), fields, back: home(visit, group) };
     form.run(visit, plan(visit, group).await, |reset| commit(visit, group, reset)).await
@@ -60,10 +65,15 @@ async fn plan(visit: &Visit, group: &Group) -> Result<Plan<Reset>, Problem> {
     if reset.offsets.is_empty() {
         return Err(Problem::input("The group has no offsets yet. Name the topic to begin with."));
     }
+    let chosen = Vec::from_iter(reset.offsets.keys().cloned());
+    let starts = resolve(visit.client(), &chosen, LogPosition::Earliest, Isolation::ReadUncommitted).await?;
+    let ends = resolve(visit.client(), &chosen, LogPosition::Latest, Isolation::ReadUncommitted).await?;
     let changes = reset.offsets.iter().map(|(partition, &new)| Change {
         partition,
         old: reset.committed.get(partition).copied(),
         new,
+        log_start: starts[partition],
+        log_end: ends[partition],
     });
     let changes: Vec<_> = changes.collect();
     let (preview, loss) = (preview(visit, &changes, &reset.remarks), loss(group, &changes));
@@ -82,7 +92,8 @@ async fn scope(visit: &Visit, command: Command) -> Result<(Option<Vec<TopicParti
         (None, Some(_)) => return Err(Problem::input("Name the topic of these partitions.")),
         (Some(topic), wanted) => (topic, wanted.map(|it| it.into_iter().into_set())),
     };
-    let mut partitions = partitions_of(&visit.admin(), topic).await?;
+    let found = topics::find_named(visit, topic).await?;
+    let mut partitions = Vec::from_iter(found.partitions.keys().map(|index| TopicPartition::new(topic, *index)));
     let Some(wanted) = wanted else { return Ok((Some(partitions), command.option("topic", topic))) };
     let last = partitions.len().saturating_sub(1);
     partitions.retain(|it| wanted.contains(&it.partition.get()));
@@ -107,13 +118,16 @@ async fn commit(visit: &Visit, group: &Group, reset: Reset) -> Result<Link, Prob
 }
 
 impl Change<'_> {
+    /// Counts only the offsets that the log has.
     fn step(&self) -> Option<i64> {
-        self.old.map(|old| self.new.saturating_sub(old))
+        self.old.map(|old| self.new.saturating_sub(old.max(self.log_start).min(self.log_end)))
     }
 
     fn effect(&self) -> String {
         match self.step() {
             None => "begins here".to_owned(),
+            Some(0) if self.old < Some(self.new) => "skips only deleted records".to_owned(),
+            Some(0) if self.old > Some(self.new) => "returns to the end".to_owned(),
             Some(0) => "stays".to_owned(),
             Some(step @ 1..) => format!("skips {}", figures::count(step)),
             Some(step) => format!("repeats {}", figures::count(step.unsigned_abs())),
@@ -128,7 +142,11 @@ fn loss(group: &Group, changes: &[Change<'_>]) -> String {
     });
     let finished =
         if group.is_queue() { " It gets every record from there on, also those that it has finished." } else { "" };
-    format!("The group skips {skipped} and repeats {repeated}. Its present offsets are lost.{finished}")
+    let uncounted = match changes.iter().filter(|it| it.old.is_none()).count() {
+        0 => String::new(),
+        count => format!(", not counting {} without a commit", figures::counted(count, "partition")),
+    };
+    format!("The group skips {skipped} and repeats {repeated}{uncounted}. The old offsets are lost.{finished}")
 }
 
 fn preview(visit: &Visit, changes: &[Change<'_>], remarks: &[String]) -> Markup {

@@ -98,8 +98,11 @@ impl Details<'_> {
         let holder = self.holder.filter(|_| self.group.members > 0)?;
         let id = holder.id.as_str();
         let open_ms = self.age_ms(holder.started_ms?);
-        let sentence =
-            format!("The group waits for the transaction {id}, which has been open for {}.", figures::span(open_ms));
+        let sentence = format!(
+            "The group waits for the transaction {id}, which has been open for {}, unless it reads \
+             uncommitted records.",
+            figures::span(open_ms)
+        );
         Some((if open_ms < LONG_MS as i64 { Tone::Plain } else { Tone::Warning }, id, sentence))
     }
 

@@ -7,7 +7,7 @@ use weir_admin::topics::losses::{Changes, inherited, losses};
 use weir_client::{ConfigChange, ConfigResource};
 use weir_protocol::ordered::Ordered;
 
-use super::setting_fields::{self, MAX_SETTINGS};
+use super::setting_fields::{self, MAX_SETTINGS, POLICY};
 use super::{form_page, link, settings};
 use crate::link::Link;
 use crate::problem::Problem;
@@ -59,8 +59,15 @@ fn preview(present: &[Setting], changes: &Changes) -> Markup {
     };
     let known = Vec::from_iter(present.iter().map(|it| &*it.name));
     let unknown = changes.keys().map(String::as_str).filter(|key| !known.contains(key));
+    let old_policy = present.iter().find(|it| it.name == POLICY);
+    let policy = match changes.get(POLICY) {
+        Some(value) => value.clone().or_else(|| old_policy.and_then(inherited)),
+        None => old_policy.and_then(|it| it.value.clone()),
+    };
+    let ignored = setting_fields::ignored_limits(&policy.unwrap_or_default(), |key| changes.contains_key(key));
     html! {
         dl.facts { @for (key, value) in changes { (row(key, value)) } }
+        (ignored)
         @for key in unknown {
             @let hint = meant([key], &known).map_or(".".to_owned(), |hint| format!("; {hint}"));
             (parts::notice(Tone::Warning, &format!("The topic lists no setting {key}{hint}"), ""))

@@ -45,8 +45,11 @@ fn plan(visit: &Visit) -> Result<Plan<NewTopic>, Problem> {
         .options("partitions", partitions)
         .options("replication-factor", replication_factor)
         .options("config", setting_fields::arguments(&settings));
+    let policy = settings.get(setting_fields::POLICY).map_or("", String::as_str);
+    let ignored = setting_fields::ignored_limits(policy, |key| settings.contains_key(key));
     let configs = settings.into_iter().collect();
-    Ok(Plan::new(NewTopic { name, partitions, replication_factor, configs, assignments: Vec::new() }, command))
+    let topic = NewTopic { name, partitions, replication_factor, configs, assignments: Vec::new() };
+    Ok(Plan::new(topic, command).preview(ignored))
 }
 
 async fn create(visit: &Visit, topic: NewTopic) -> Result<Link, Problem> {

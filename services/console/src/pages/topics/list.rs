@@ -8,7 +8,7 @@ use weir_private::history::Rates;
 use weir_private::topics::{State, Topic, Topics, merge};
 
 use super::readers::Readers;
-use super::{badges, marks};
+use super::{badges, marks, offset_count};
 use crate::pages::groups::cells;
 use crate::pages::history;
 use crate::problem::Problem;
@@ -77,6 +77,8 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
     let lag = move |it: &Row| readers.of(&it.topic.name).first().and_then(|slowest| slowest.lag);
     let is_lower_bound = move |it: &Row| readers.of(&it.topic.name).iter().any(|reader| reader.is_lower_bound);
     let rate = |bytes| figures::byte_rate(bytes as f64);
+    let offsets =
+        |it: &Row| html! { span class=[(it.topic.offsets == 0).then_some("muted")] { (offset_count(&it.topic)) } };
     let has_bucket = rows.iter().any(|it| it.topic.is_tiered);
     Listing::new(visit, "topics", rows)
         .filter(|it| marks(&it.topic).fold(it.topic.name.to_string(), |words, (_, word)| words + " " + word))
@@ -85,7 +87,7 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
         .column(figure("Replicas", |it| it.topic.replicas as u64, figures::count).minor())
         .column(figure("In", |it| it.rates.bytes_in.ceil() as u64, rate))
         .column(figure("Out", |it| it.rates.bytes_out.ceil() as u64, rate).minor())
-        .column(figure("Offset count", |it| it.topic.offsets, figures::count).minor())
+        .column(Column::number("Offset count", offsets).sorted_by(|it| it.topic.offsets).minor())
         .column(figure("On disk", |it| it.topic.disk_bytes, figures::bytes))
         .column_if(has_bucket, figure("In bucket", |it| it.topic.bucket_bytes, figures::bytes).minor())
         .column(Column::text("Readers", groups).minor())

@@ -34,7 +34,7 @@ use weir_protocol::acl::Operation;
 
 use crate::link::Link;
 use crate::problem::Problem;
-use crate::ui::{Page, Tone, parts};
+use crate::ui::{Page, Tone, figures, parts};
 use crate::visit::Visit;
 
 /// The last segment of its path, its label, and the right that it needs.
@@ -78,7 +78,12 @@ pub(crate) fn page(visit: &Visit, tab: &str) -> Page {
 
 /// The path's topic.
 pub(crate) async fn find(visit: &Visit) -> Result<TopicMetadata, Problem> {
-    let (admin, name) = (visit.admin(), visit.name("topic"));
+    find_named(visit, visit.name("topic")).await
+}
+
+/// The topic of this name. If there is none, the problem suggests similar names.
+pub(crate) async fn find_named(visit: &Visit, name: &str) -> Result<TopicMetadata, Problem> {
+    let admin = visit.admin();
     let Some(mut topic) = lookup::find(&admin, name).await? else {
         let similar = did_you_mean(&lookup::similar(&admin, name).await);
         return Err(Problem::not_found(format_args!("There is no topic {name}{similar}")));
@@ -124,6 +129,17 @@ fn marks(topic: &Topic) -> impl Iterator<Item = (Tone, &'static str)> {
     let kinds = [(topic.is_compacted, "compacted"), (topic.is_tiered, "tiered"), (topic.link.is_some(), "copy")];
     let kinds = kinds.into_iter().filter_map(|(applies, word)| applies.then_some((Tone::Plain, word)));
     kinds.chain((topic.state != State::InSync).then(|| tone_and_word(topic.state)))
+}
+
+/// The offsets of a partition without a leader are not counted.
+fn offset_count(topic: &Topic) -> String {
+    let bound = if topic.state == State::Offline { "≥ " } else { "" };
+    format!("{bound}{}", figures::count(topic.offsets))
+}
+
+/// Whether a value of `cleanup.policy` rules out retention and trims.
+fn is_only_compacted(policy: &str) -> bool {
+    policy.contains("compact") && !policy.contains("delete")
 }
 
 fn badges(topic: &Topic) -> Markup {

@@ -7,7 +7,7 @@ use weir_private::topics::State;
 use weir_protocol::acl::Operation;
 
 use super::survey::Survey;
-use super::{badges, link, page, readers, storage, tone_and_word};
+use super::{badges, link, offset_count, page, readers, storage, tone_and_word};
 use crate::pages::{clients, history, schemas};
 use crate::problem::Problem;
 use crate::ui::{Page, Tone, figures, parts};
@@ -71,12 +71,14 @@ fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
     let records = |rate| figures::rough(rate) + " records/s";
     let counted =
         if topic.is_compacted { "compaction leaves fewer records" } else { "records and transaction markers" };
+    let is_complete = partitions.iter().all(|it| it.replicas.len() >= it.metadata.replicas.len());
+    let measured = if is_complete { "all replicas" } else { "only the replicas that answer" };
     html! {
         dl.stats {
             (parts::stat("In", figures::byte_rate(rates.bytes_in), records(rates.records_in)))
             (parts::stat("Out", figures::byte_rate(rates.bytes_out), records(rates.records_out)))
-            (parts::stat("Offset count", figures::count(topic.offsets), counted))
-            (parts::stat("On disk", figures::bytes(topic.disk_bytes), "all replicas"))
+            (parts::stat("Offset count", offset_count(topic), counted))
+            (parts::stat("On disk", figures::bytes(topic.disk_bytes), measured))
             @if topic.is_tiered { (parts::stat("In bucket", figures::bytes(topic.bucket_bytes), "one copy")) }
             @let replicas = figures::counted(topic.replicas, "replica") + " each";
             (parts::stat("Partitions", figures::count(partitions.len()), replicas))

@@ -87,7 +87,8 @@ pub(super) async fn section(visit: &Visit) -> Markup {
         .column(Column::number("Time lag", age).sorted_by(|it| it.age_ms))
         .empty(parts::empty(
             "No readers to show",
-            "A group appears here with its lag once it subscribes or commits.",
+            "A group that you may describe appears here once it subscribes or commits. A consumer that assigns its \
+             own partitions and never commits does not.",
             Command::new("consume").word(topic).option("group", "my-group"),
         ));
     let form = visit.link("new-delivery").with("topic", topic);

@@ -6,8 +6,9 @@ use maud::{Markup, html};
 use weir_admin::setting::Setting;
 use weir_admin::text::quantity::value_of_setting;
 
+use super::is_only_compacted;
 use crate::problem::Problem;
-use crate::ui::Field;
+use crate::ui::{Field, Tone, parts};
 use crate::visit::Visit;
 
 /// The most settings in one form. A topic has fewer keys.
@@ -16,7 +17,7 @@ pub(super) const MAX_SETTINGS: usize = 100;
 const MAX_TEXT_BYTES: usize = i16::MAX as usize;
 /// A smaller limit without a unit was meant as days or gigabytes, and would delete records at once.
 const LEAST_PLAIN_LIMIT: u64 = 1000;
-const POLICY: &str = "cleanup.policy";
+pub(super) const POLICY: &str = "cleanup.policy";
 /// The key, label and hint of each limit.
 const LIMITS: [(&str, &str, &str); 2] = [
     ("retention.ms", "Retention time", "Such as 12h or 30d; -1 is no limit."),
@@ -73,6 +74,17 @@ pub(super) fn read(visit: &Visit) -> Result<BTreeMap<String, String>, Problem> {
         }
     }
     Ok(settings)
+}
+
+/// A warning for each limit that the form sets, and that `policy` ignores.
+pub(super) fn ignored_limits(policy: &str, is_set: impl Fn(&str) -> bool) -> Markup {
+    html! {
+        @for (key, _, _) in LIMITS {
+            @if is_only_compacted(policy) && is_set(key) {
+                (parts::notice(Tone::Warning, &format!("{key} deletes nothing while {POLICY} is only compact."), ""))
+            }
+        }
+    }
 }
 
 pub(super) fn twice(key: &str) -> Problem {

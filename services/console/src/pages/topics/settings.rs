@@ -3,16 +3,23 @@
 use maud::{Markup, html};
 use weir_admin::setting::{self, Setting, Source};
 use weir_client::ConfigResource;
+use weir_client::host::Resource;
 use weir_protocol::acl::Operation;
 
-use super::{can_change, link, page};
+use super::{can_change, find, link, page};
 use crate::problem::Problem;
 use crate::ui::{Column, Listing, Page, Tone, parts, text};
 use crate::visit::Visit;
 
 /// The settings of the path's topic.
 pub(super) async fn ask(visit: &Visit) -> Result<Vec<Setting>, Problem> {
-    Ok(setting::settings(&visit.admin(), &ConfigResource::Topic(visit.name("topic").to_owned())).await?)
+    let settings = setting::settings(&visit.admin(), &ConfigResource::Topic(visit.name("topic").to_owned())).await;
+    let is_unknown = settings.as_ref().is_err_and(|failed| failed.source.is_unknown_topic());
+    if is_unknown && visit.caller.may(Operation::Describe, Resource::Topic(visit.name("topic"))) {
+        // This problem suggests similar names.
+        find(visit).await?;
+    }
+    Ok(settings?)
 }
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {

@@ -33,7 +33,7 @@ pub(super) fn sections(survey: &Survey, settings: &[Setting]) -> Markup {
     }
 }
 
-fn value<'a>(settings: &'a [Setting], key: &str) -> &'a str {
+pub(super) fn value<'a>(settings: &'a [Setting], key: &str) -> &'a str {
     settings.iter().find(|it| it.name == key).and_then(|it| it.value.as_deref()).unwrap_or(NONE)
 }
 
@@ -48,12 +48,15 @@ fn limits(settings: &[Setting], stem: &str) -> Option<String> {
 fn retention(settings: &[Setting]) -> Markup {
     let policy = value(settings, "cleanup.policy");
     let limits = limits(settings, "retention").filter(|_| policy.contains("delete"));
+    let kept = if policy.contains("compact") { "at least the last record of each key" } else { "every record" };
+    let until = if limits.is_some() { ", until it expires" } else { "" };
     html! {
         dl.facts {
-            (fact("Keeps", if policy.contains("compact") { "the last record of each key" } else { "every record" }))
+            (fact("Keeps", format!("{kept}{until}")))
             (fact("Records expire", limits.as_deref().unwrap_or("never")))
             @if let Some(limits) = self::limits(settings, "segment") { (fact("A new segment begins", limits)) }
         }
+        @if limits.is_some() { p.muted { "Only whole segments are deleted, so records can outlast these limits." } }
     }
 }
 
@@ -98,7 +101,7 @@ fn bucket(survey: &Survey, settings: &[Setting]) -> Markup {
     let offsets = |count: fn(&Replica) -> Option<i64>| {
         figures::counted(survey.leaders().filter_map(count).sum::<i64>(), "offset")
     };
-    let only_uploaded = offsets(|it| Some(it.uploaded?.local_start_offset - it.offsets.as_ref()?.start));
+    let only_uploaded = offsets(|it| Some((it.uploaded?.local_start_offset - it.offsets.as_ref()?.start).max(0)));
     let is_stopped = value(settings, "remote.log.copy.disable").eq_ignore_ascii_case("true");
     html! {
         dl.facts {

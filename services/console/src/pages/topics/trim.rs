@@ -9,7 +9,7 @@ use weir_client::TopicMetadata;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
-use super::{find, form_page, link};
+use super::{find, form_page, is_only_compacted, link, storage};
 use crate::link::Link;
 use crate::problem::Problem;
 use crate::ui::{Command, Field, Form, Plan, Reply, figures, parts};
@@ -17,11 +17,13 @@ use crate::visit::Visit;
 
 /// The most partitions in the preview.
 const MAX_SHOWN: usize = 12;
+const ONLY_COMPACTED: &str = "the topic is only compacted; add delete to its cleanup.policy";
+const INTERNAL: &str = "the cluster needs all records of an internal topic";
 
 pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let topic = find(visit).await?;
-    let points = "An offset, a time such as 2026-01-02T03:04:05Z, an age such as 7d, or -N to keep the last N records. \
-                  latest keeps none.";
+    let points = "An offset, a time such as 2026-01-02T03:04:05Z, an age such as 7d, or -N to keep the last N records \
+                  of each partition. latest keeps none. A time keeps everything from the first record that is as new.";
     let fields = html! {
         (Field::new(visit, "before", "Delete the records before").hint(points).required().text())
         (Field::new(visit, "partition", "Partition").example("all").text())
@@ -46,6 +48,12 @@ async fn plan(visit: &Visit, topic: &TopicMetadata) -> Result<Plan<Trim>, Proble
             format_args!("The partition {offline} has no leader. Choose another, or wait."),
         ));
     }
+    // Without the right to the settings, the user learns this from the brokers' answer.
+    let settings = storage::settings(visit).await.unwrap_or_default();
+    if is_only_compacted(storage::value(&settings, "cleanup.policy")) {
+        let cause = if topic.is_internal { INTERNAL } else { ONLY_COMPACTED };
+        return Err(Problem::input(format_args!("Nothing can be trimmed: {cause}.")));
+    }
     let trim = Trim::plan(visit.client(), chosen, before).await?;
     let (offsets, preview) = (figures::counted(trim.offsets(), "offset"), preview(&trim));
     let command = Command::new("topic trim").word(name).option("before", written).options("partition", only);
@@ -57,7 +65,7 @@ async fn plan(visit: &Visit, topic: &TopicMetadata) -> Result<Plan<Trim>, Proble
 
 fn preview(Trim { starts, first_kept }: &Trim) -> Markup {
     if first_kept.is_empty() {
-        return html! { p.muted { "No record is before this point." } };
+        return html! { p.muted { "Nothing is deleted: each chosen partition starts at this point or after it." } };
     }
     html! {
         dl.facts {
@@ -76,8 +84,8 @@ async fn trim(visit: &Visit, trim: Trim) -> Result<Link, Problem> {
         return Ok(link(visit).join("partitions"));
     };
     let cause = match error.code() {
-        Some(ErrorCode::PolicyViolation) => "the topic is only compacted; add delete to its cleanup.policy".to_owned(),
-        Some(ErrorCode::InvalidTopicException) => "the cluster needs all records of an internal topic".to_owned(),
+        Some(ErrorCode::PolicyViolation) => ONLY_COMPACTED.to_owned(),
+        Some(ErrorCode::InvalidTopicException) => INTERNAL.to_owned(),
         Some(ErrorCode::InvalidRequest) => "a link copies the topic; trim it at the source".to_owned(),
         _ => reason(error),
     };

@@ -8,7 +8,8 @@ use crate::problem::Problem;
 use crate::ui::{Command, Form, Page, Plan, Reply};
 use crate::visit::Visit;
 
-const LOSS: &str = "The transaction's records are discarded. Its producer is fenced, and must be started again.";
+const LOSS: &str = "The transaction's records are aborted: only read_uncommitted consumers get them. \
+                    Its producer is fenced, and must be started again.";
 
 pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let transaction = &find(visit).await?;
@@ -20,7 +21,7 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     };
     let (list, back) = (visit.link("transactions"), visit.link("transactions").join(id));
     let page = Page::new("Abort transaction").below("Transactions", list.clone()).below(id, back.clone());
-    let fields = html! { p { "Consumers that this transaction blocks continue at once." } };
+    let fields = html! { p { "Consumers that this transaction blocks continue, up to the next open transaction." } };
     let abort = |()| async move { Ok(visit.admin().fence_producer(transaction).await.map(|()| list)?) };
     Form { page, fields, back }.run(visit, plan, abort).await
 }

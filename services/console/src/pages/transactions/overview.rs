@@ -20,6 +20,9 @@ use crate::visit::Visit;
 
 /// Most groups whose offsets are asked for.
 const MAX_PLACED: usize = 500;
+const READERS_REMARK: &str = "by their committed offsets; only read_committed consumers are blocked";
+const SHARED_BARRIER: &str =
+    "Both tables go by the oldest open transaction of each partition, which may be another one.";
 
 struct Reader {
     group: Group,
@@ -36,13 +39,14 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let content = html! {
         dl.facts {
             (parts::fact("Open for", cells::span(open_ms(&transaction))))
-            (parts::fact("Aborted after", figures::span(transaction.timeout_ms.into())))
+            (parts::fact("Timeout", figures::span(transaction.timeout_ms.into())))
             (parts::fact("Client", or_none(transaction.client.as_deref().map(text::name))))
             (parts::fact("Producer", format!("id {}, epoch {}", transaction.producer_id, transaction.producer_epoch)))
         }
         @if transaction.is_unfinished() {
-            (parts::section_with("Readers", "by their committed offsets", reader_table(visit, &readers)))
+            (parts::section_with("Readers", READERS_REMARK, reader_table(visit, &readers)))
             (parts::section("Partitions", partition_table(visit, &transaction.partitions, &barriers)))
+            p.muted { (SHARED_BARRIER) }
         } @else {
             (parts::empty("No open transaction", "This producer blocks no consumer.", ""))
         }
@@ -79,7 +83,7 @@ fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
         .column(Column::text("Effect", effect))
         .column(Column::number("Members", |it: &Reader| figures::count(it.group.members)).minor())
         .column(Column::number("Lag", |it: &Reader| cells::lag(&it.group)))
-        .column(Column::number("Time lag", |it: &Reader| cells::span(it.group.age_ms())).minor())
+        .column(Column::number("Time lag", |it: &Reader| cells::time_lag(&it.group)).minor())
         .render()
 }
 
