@@ -188,6 +188,26 @@ def test_refused_records_name_their_subject_and_cause(laptop):
     assert row["Cause"].startswith(f"subject {topic}-key: The key has no schema id") and "private" not in page.html
 
 
+@pytest.mark.parametrize(
+    ("settings", "cause"),
+    [
+        ({"cleanup.policy": "compact"}, "INVALID_RECORD: Compacted topic cannot accept message without key"),
+        ({"message.timestamp.before.max.ms": 1000}, "INVALID_TIMESTAMP: Timestamp 500 "),
+        ({"max.message.bytes": 200}, "MESSAGE_TOO_LARGE: The record batch size"),
+    ],
+    ids=["key", "time", "size"],
+)
+def test_records_that_break_a_rule_of_their_topic_are_counted_in_one_row(laptop, settings, cause):
+    topic, producer = laptop.topic(settings=settings), laptop.producer({"enable.idempotence": False})
+    for number in (500, 5000):
+        producer.produce(topic, "x" * number, timestamp=number)
+        assert producer.flush(PATIENCE_S) == 0
+    page = laptop.visitor().get("clients/refusals", q=topic)
+    [row] = page.rows("refusals")
+    assert row["Cause"].startswith(cause) and row["Count"] == "2"
+    assert cause in page.run_command()
+
+
 @pytest.mark.parametrize("name", ["", "refusals", "../<script>\u202e\n", "é" * 15_000], ids=range(4))
 def test_any_client_id_stays_text_and_has_a_page(laptop, name):
     kept = name if len(name) < 100 else name[:125] + "…"

@@ -2,10 +2,12 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::net::IpAddr;
 
 use parking_lot::Mutex;
 use weir_private::refusals::{CUT_MARK, Cause, Denial, Refusal};
+use weir_protocol::error_code::ErrorCode;
 
 use super::{Operation, Resource};
 
@@ -32,6 +34,19 @@ pub(crate) enum Fault<'a> {
     Acl(Operation, Resource<'a>),
     Login { reason: &'a str },
     Schema { topic: &'a str, subject: &'a str, reason: &'a str },
+    Produce { topic: &'a str, code: ErrorCode, reason: Wording<'a> },
+}
+
+/// A text that is hashed without its numbers, so that batches with other sizes, times or CRCs count as one refusal.
+#[derive(Clone, Copy)]
+pub(crate) struct Wording<'a>(pub(crate) &'a str);
+
+impl Hash for Wording<'_> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        for word in self.0.split(' ').filter(|word| !word.contains(char::is_numeric)) {
+            word.hash(state);
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -81,6 +96,10 @@ impl Incident<'_> {
             Fault::Schema { topic, subject, reason } => {
                 let [subject, reason] = [subject, reason].map(|it| cut(it, MAX_REASON_BYTES));
                 Cause::Schema { topic: topic.to_owned(), subject, reason }
+            }
+            Fault::Produce { topic, code, reason } => {
+                let (error, reason) = (code.name().to_owned(), cut(reason.0, MAX_REASON_BYTES));
+                Cause::Produce { topic: kept_name(topic), error, reason }
             }
         };
         // The user's name decides who sees the refusal, so it stays whole.

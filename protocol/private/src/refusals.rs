@@ -13,7 +13,16 @@ pub const CUT_MARK: char = '…';
 
 /// Asks for the refusals. Without Describe on the cluster, only those of the asker's user are told, and no failed logins.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct ListRefusals {}
+pub struct ListRefusals {
+    /// Whether the asker can read [`Cause::Produce`]. An earlier release cannot, and does not send this field.
+    #[serde(default)]
+    pub with_produce: bool,
+}
+
+impl ListRefusals {
+    /// Asks for every cause.
+    pub const ALL: Self = Self { with_produce: true };
+}
 
 impl Question for ListRefusals {
     const API: PrivateApi = PrivateApi::Refusals;
@@ -70,6 +79,15 @@ pub enum Cause {
         /// Its fault. It quotes no payload.
         reason: String,
     },
+    /// A batch was not appended for another reason.
+    Produce {
+        /// The topic, or its id if no topic has that id.
+        topic: String,
+        /// Kafka's name of the error.
+        error: String,
+        /// The fault of the first such batch. Later ones may differ in its numbers.
+        reason: String,
+    },
 }
 
 /// A denied operation.
@@ -99,4 +117,14 @@ pub enum Standing {
     Reserved,
     /// It is allowed by now.
     Allowed,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_earlier_release_asks_for_no_cause_that_it_cannot_read() {
+        assert!(!serde_json::from_str::<ListRefusals>("{}").unwrap().with_produce);
+    }
 }

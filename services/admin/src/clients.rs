@@ -11,6 +11,10 @@ use crate::text::acl_words::{operation_word, resource_option, sentence};
 
 /// Explains a list that the asker's rights have narrowed.
 pub const OWN_ONLY: &str = "only those of your own user are shown; Describe on the cluster shows all";
+/// Names the limits of a list of refusals.
+pub const NOT_LISTED: &str = "the list has no timeouts, changes of leader, or errors that a client raises itself, \
+    such as for a missing topic or its own size limit; of other requests than writes, and from brokers of an earlier \
+    release, it has only ACL denials, failed logins and schema violations";
 
 /// Adds up the answers of several brokers.
 pub fn clients_of_cluster(answers: impl IntoIterator<Item = Clients>) -> Clients {
@@ -51,7 +55,7 @@ pub fn acks_word(acks: i16) -> String {
 pub fn attempt(cause: &Cause) -> String {
     match cause {
         Cause::Login { .. } => "login".to_owned(),
-        Cause::Schema { topic, .. } => format!("records for topic {topic}"),
+        Cause::Schema { topic, .. } | Cause::Produce { topic, .. } => format!("records for topic {topic}"),
         Cause::Acl(denial) => {
             let (operation, kind) = (operation_word(denial.operation), resource_option(denial.resource_type));
             match &denial.name {
@@ -69,6 +73,7 @@ pub fn reason(cause: &Cause) -> String {
     match cause {
         Cause::Login { reason } => reason.clone(),
         Cause::Schema { subject, reason, .. } => format!("subject {subject}: {reason}"),
+        Cause::Produce { error, reason, .. } => format!("{error}: {reason}"),
         Cause::Acl(denial) => match &denial.standing {
             None => "the ACLs did not allow it".to_owned(),
             Some(Standing::Missing) => "no ACL allows it".to_owned(),

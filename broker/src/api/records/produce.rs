@@ -3,9 +3,10 @@
 //! The ordered stage validates and appends. Only the acknowledgement may wait, for replicas (acks=all) or for a sync
 //! that the topic asks for. The bytes are received once and written once. The first batch of a transaction in a
 //! partition waits for the coordinator before it is appended, and so do the requests behind it. A batch that the
-//! validator must judge waits in the same way. `answer` makes the response.
+//! validator must judge waits in the same way. `answer` makes the response, and `rejection` notes its errors.
 
 mod answer;
+mod rejection;
 
 use std::io;
 use std::mem::take;
@@ -50,6 +51,8 @@ pub(super) struct Part {
     pub(super) records: Option<Range<usize>>,
     /// Set for a transactional batch of a request that names its transactional id, and for a conditional append.
     pub(super) admission: Option<Admission>,
+    /// Whether the batch went to the validator.
+    is_judged: bool,
 }
 
 /// A topic of the request.
@@ -119,8 +122,8 @@ impl Appends {
             if at_topic == answers.len() {
                 answers.push(TopicProduceResponse::default().with_name(take(&mut topic.name)).with_topic_id(topic.id));
             }
-            let answers = &mut answers[at_topic].partition_responses;
-            for (at_part, part) in topic.parts.iter().enumerate().skip(answers.len()) {
+            let TopicProduceResponse { name, partition_responses: answers, .. } = &mut answers[at_topic];
+            for (at_part, part) in topic.parts.iter_mut().enumerate().skip(answers.len()) {
                 let appended = append(call, part, bytes, acks, verdict.take());
                 match (&appended, &part.partition) {
                     (Ok(appended), Ok(partition)) => {
@@ -141,8 +144,10 @@ impl Appends {
                         }
                     }
                     (Err(refused), Ok(partition)) if refused.error.is_held_back() => {
+                        part.is_judged = true;
                         return Err(Obstacle::Validator(partition.clone(), part.records.clone().unwrap_or_default()));
                     }
+                    (Err(refused), _) => rejection::note(call, name.as_str(), topic.id, part, &refused.error),
                     _ => {}
                 }
                 answers.push(partition_answer(call, part, appended));
@@ -268,7 +273,13 @@ fn locate(call: &Call, request: ProduceRequest, condition: Option<Offset>, frame
                 Placement::Unknown => Err(ErrorCode::UnknownTopicOrPartition.into()),
             };
             let records = data.records.as_ref().and_then(|records| frame.range_of(records));
-            Part { partition, index: data.index, records, admission: condition.map(Admission::LogEndsAt) }
+            Part {
+                partition,
+                index: data.index,
+                records,
+                admission: condition.map(Admission::LogEndsAt),
+                is_judged: false,
+            }
         });
         Topic { parts: parts.collect(), id: topic.topic_id, name: owned(&topic.name) }
     };

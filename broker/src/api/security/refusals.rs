@@ -17,9 +17,10 @@ use crate::security::access::Access;
 use crate::security::{Operation, Resource, ResourceType};
 
 pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
-    let Some(ListRefusals {}) = call.question() else { return refuse_private(&call.connection) };
+    let Some(ListRefusals { with_produce }) = call.question() else { return refuse_private(&call.connection) };
     let is_own_only = !sees_all(&call);
     let mut refusals = call.node.security.refusals.list();
+    refusals.retain(|refusal| with_produce || !matches!(refusal.cause, Cause::Produce { .. }));
     refusals.retain_mut(|refusal| prepare(&call, refusal, is_own_only));
     Dispatch::Ready(call.answer::<ListRefusals>(Ok(Refusals { refusals, is_own_only })))
 }
@@ -31,7 +32,7 @@ fn prepare(call: &PrivateCall, refusal: &mut Refusal, is_own_only: bool) -> bool
     }
     match &mut refusal.cause {
         Cause::Login { .. } => return !is_own_only,
-        Cause::Schema { topic, .. } => return may_know(call, Resource::Topic(topic)),
+        Cause::Schema { topic, .. } | Cause::Produce { topic, .. } => return may_know(call, Resource::Topic(topic)),
         Cause::Acl(denial) if !may_know(call, resource(denial)) => (denial.name, denial.is_hidden) = (None, true),
         Cause::Acl(_) if is_own_only => {}
         Cause::Acl(denial) => {

@@ -27,7 +27,7 @@ enum Action {
     /// List the clients with their libraries, rates, topics and throttles.
     #[command(alias = "ls", after_help = examples!["weir client list", "weir client list --topic orders -o json"])]
     List(list::Arguments),
-    /// List the latest rejected requests: by an ACL, at a login, or by a schema.
+    /// List the latest ACL denials, failed logins and rejected records.
     #[command(after_help = examples!["weir client refusals"])]
     Refusals,
 }
@@ -52,7 +52,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             report(all, |answers| list::print(answers, format))
         }
         Action::Refusals => {
-            let all = brokers::ask_all(&client, &ListRefusals {}).await.map_err(failed)?;
+            let all = brokers::ask_all(&client, &ListRefusals::ALL).await.map_err(failed)?;
             report(all, |answers| refusals::print(answers, format))
         }
     }

@@ -1,6 +1,6 @@
 //! `weir client refusals`.
 
-use weir_admin::clients::{OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};
+use weir_admin::clients::{NOT_LISTED, OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};
 use weir_client::timestamp;
 use weir_private::refusals::{Refusal, Refusals};
 
@@ -25,6 +25,7 @@ pub(super) fn print(answers: Vec<Refusals>, format: Format) -> Result<(), Comman
         words("CAUSE"),
     ];
     output::print(&output::table(columns, refusals.iter().map(row)))?;
+    output::remark(NOT_LISTED);
     if refusals.iter().any(|refusal| missing_right(&refusal.cause).is_some()) {
         output::remark("`weir acl allow USER --operation NAME --topic NAME` gives a missing right");
     }

@@ -26,7 +26,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let question =
         ListClients { user: Some(user.into()), client_id: Some(id.into()), with_internal: true, ..Default::default() };
     let (answers, refused) =
-        tokio::join!(visit.ask_all("clients", &question), visit.ask_all("refusals", &ListRefusals {}));
+        tokio::join!(visit.ask_all("clients", &question), visit.ask_all("refusals", &ListRefusals::ALL));
     let answers = answers?;
     let at_brokers = answers.iter().flat_map(|(broker, answer)| answer.clients.iter().map(|it| (*broker, it.clone())));
     let at_brokers = Vec::from_iter(at_brokers);

@@ -1,7 +1,7 @@
 //! The last refusals of all brokers, each with its cause and the remedy.
 
 use maud::{Markup, html};
-use weir_admin::clients::{OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};
+use weir_admin::clients::{NOT_LISTED, OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};
 use weir_client::host::Resource;
 use weir_private::refusals::{Cause, Denial, ListRefusals, Refusal, Standing};
 use weir_protocol::acl::{Operation, WILDCARD};
@@ -18,16 +18,16 @@ use crate::visit::Visit;
 const MAX_CAUSE_BYTES: usize = 800;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
-    let all = refusals_of_cluster(visit.ask_all("refusals", &ListRefusals {}).await?.into_values());
+    let all = refusals_of_cluster(visit.ask_all("refusals", &ListRefusals::ALL).await?.into_values());
     let listing = listing(visit, &all.refusals).filter(words).empty(parts::empty(
         "No refusal is noted",
-        "Denied requests, failed logins and records that do not fit their schema appear here, with their causes. \
+        "Denied requests, failed logins and rejected records appear here, with their causes. \
          A broker keeps its last ones until it stops.",
         "",
     ));
     Ok(page(visit, "Refusals").content(html! {
         (listing)
-        p.muted { "Other rejections are not listed, such as a record that is too large, or has no key in a compacted topic." }
+        p.muted { "Not every failure is here: " (NOT_LISTED) "." }
         @if all.is_own_only { p.muted { "Refusals: " (OWN_ONLY) "." } }
         (Command::new("client refusals"))
     }))
