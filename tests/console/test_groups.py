@@ -54,6 +54,17 @@ def test_a_group_shows_its_lag_in_records_and_time_and_says_that_it_has_no_membe
     assert visitor.get(f"queues/{group}").status == 404
 
 
+def test_an_emptied_partition_loses_its_time_lag(laptop):
+    topic, visitor = laptop.topic(), laptop.visitor()
+    laptop.produce(topic, [{"value": "v", "timestamp": int(time.time() - 3.5 * 3600) * 1000}] * 5)
+    group = group_at(laptop, topic, 2)
+    # The survey of all groups keeps the record's time.
+    eventually(lambda: [row["Time lag"][:2] for row in visitor.get("groups", q=topic).rows("groups")] == ["3h"])
+    laptop.weir("topic", "trim", topic, "--before", 5, "--yes")
+    eventually(lambda: not visitor.get(f"groups/{group}").facts["Time lag"].startswith("3h"))
+    assert (described(laptop, group, "lag"), described(laptop, group, "lag_ms")) == ([3], [None])
+
+
 @pytest.mark.complaint(5)
 def test_lag_reaches_zero_behind_a_transaction_marker_in_the_console_and_in_commands(secured):
     # The coordinator leads one of the partitions, and asks other brokers about the rest.

@@ -54,12 +54,13 @@ impl Partition {
                 return record;
             }
             next = Offset(header.next_offset());
-            // Records before the start may lie in the bucket.
             if next >= end && offset >= start {
                 return NextRecord::OnlyMarkers;
             }
         }
-        NextRecord::Unknown
+        // Records before the start may lie in the bucket.
+        let is_deleted = offset < start && self.log_start(start) >= start;
+        if is_deleted && next >= end { NextRecord::Deleted } else { NextRecord::Unknown }
     }
 }
 

@@ -8,6 +8,7 @@ use bytes::Bytes;
 const UNKNOWN: i64 = -1;
 /// Earlier releases read every negative number as unknown.
 const ONLY_MARKERS: i64 = -2;
+const DELETED: i64 = -3;
 
 /// The next record that a consumer gets from an offset on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -19,6 +20,8 @@ pub enum NextRecord {
     At(i64),
     /// There is none: only transaction markers follow.
     OnlyMarkers,
+    /// There is none: the offset is before the log start, and no record is left.
+    Deleted,
 }
 
 impl NextRecord {
@@ -33,6 +36,7 @@ impl From<i64> for NextRecord {
         match number {
             0.. => Self::At(number),
             ONLY_MARKERS => Self::OnlyMarkers,
+            DELETED => Self::Deleted,
             _ => Self::Unknown,
         }
     }
@@ -43,6 +47,7 @@ impl From<NextRecord> for i64 {
         match next {
             NextRecord::At(time_ms) => time_ms.max(UNKNOWN),
             NextRecord::OnlyMarkers => ONLY_MARKERS,
+            NextRecord::Deleted => DELETED,
             NextRecord::Unknown => UNKNOWN,
         }
     }

@@ -154,6 +154,7 @@ impl Known {
         match answer.next {
             NextRecord::At(time_ms) => _ = self.times_ms.insert(position, time_ms),
             NextRecord::OnlyMarkers => self.markers_until.extend(answer.end.map(|end| (position, end))),
+            NextRecord::Deleted => _ = self.times_ms.remove(&position),
             NextRecord::Unknown => {}
         }
     }
@@ -265,6 +266,14 @@ mod tests {
         assert_eq!(lag(&known.about(&[committed(&[3])]), &[3]), Some((0, Some(0))));
         known.learn(question(0, 3), answer(6, Some(99_000)));
         assert_eq!(lag(&known, &[3]), Some((3, Some(1_000))));
+    }
+
+    #[test]
+    fn deleted_records_have_no_age() {
+        let mut known = Known::default();
+        known.learn(question(0, 3), answer(5, Some(1)));
+        known.learn(question(0, 3), Answer { end: Some(Offset(5)), next: NextRecord::Deleted });
+        assert_eq!(lag(&known, &[3]), Some((2, None)));
     }
 
     #[test]

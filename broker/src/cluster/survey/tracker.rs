@@ -272,7 +272,7 @@ impl Place {
         self.facts.pending = match stable.map(|stable| stable.get()) {
             None => Pending::NoLeader,
             Some(stable) if offset < stable && next == NextRecord::Unknown => Pending::Unknown,
-            Some(stable) if offset < stable && next != NextRecord::OnlyMarkers => Pending::Records,
+            Some(stable) if offset < stable && next.time_ms().is_some() => Pending::Records,
             Some(stable) if stable < end && offset < end => Pending::Transaction,
             Some(_) => Pending::Nothing,
         };

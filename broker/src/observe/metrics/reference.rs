@@ -72,7 +72,7 @@ The coordinator of a group reports its lag, so each group comes from one broker 
   count if the group has committed no offset in it, or if only transaction markers are left.
 - `weir_group_lag_seconds` is the age of the oldest unread record, by its timestamp. A producer that sends old timestamps, such as a mirror,
   raises this value. A batch's first record counts instead if the batch exceeds 16 MiB, or exceeds 64 KiB and has no record that is a second newer.
-  A deleted record can count for another minute, or until the partition has a record again.
+  A deleted record can count for another minute. An emptied partition has no age.
 - If the group's next record is only in the bucket, `weir_group_lag_seconds` is too low, because a scrape never reads the bucket. It then counts
   from the first record on the leader's disk, and is absent if there is none. `weir_group_lag_records` and `weir group describe` stay exact.
 
