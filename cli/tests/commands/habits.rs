@@ -178,7 +178,7 @@ fn an_advertised_address_that_cannot_be_reached_is_told_with_the_setting_that_co
     let broker = Broker::start_with(&[format!("advertised.listeners=PLAINTEXT://{host}:9092")]);
     broker.weir("topic list -o json").printed("[]\n");
     let started = Instant::now();
-    for line in ["topic create t", "produce t --create -v hello", "cluster dirs"] {
+    for line in ["topic create t", "produce t --create -v hello", "cluster dirs", "cluster balance --dry-run"] {
         let said = broker.weir(line);
         let expected: [&str; 3] = [
             &format!(

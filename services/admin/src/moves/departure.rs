@@ -26,7 +26,9 @@ pub(super) async fn any_has_left(admin: &Admin, error: &ClientError, brokers: &[
         if brokers.iter().any(|id| !serving.contains(id)) {
             return true;
         }
-        if !error.is_of_connection() || began.elapsed() > PATIENCE {
+        // The only broker has just answered, so a wait for its departure would only delay the error.
+        let is_alone = admin.client().metadata().brokers.len() == 1;
+        if is_alone || !error.is_of_connection() || began.elapsed() > PATIENCE {
             break;
         }
         tokio::time::sleep(PAUSE).await;

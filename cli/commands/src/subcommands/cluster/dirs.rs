@@ -51,11 +51,7 @@ struct Replica {
 }
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
-    let mut brokers = Vec::from_iter(arguments.brokers.iter().copied().map(BrokerId));
-    // The only broker has just answered, so a wait for its departure would only delay the error.
-    if brokers.is_empty() && admin.client().metadata().brokers.len() == 1 {
-        brokers = admin.client().metadata().brokers.keys().copied().collect();
-    }
+    let brokers = Vec::from_iter(arguments.brokers.iter().copied().map(BrokerId));
     let dirs = if brokers.is_empty() { all_log_dirs(admin).await? } else { log_dirs(admin, &brokers).await? };
     let found = directories(dirs, arguments.topic.as_deref());
     if let Some(topic) = &arguments.topic
