@@ -100,25 +100,28 @@ fn a_resize_copies_nothing_that_is_in_the_bucket() {
     const BATCH_BYTES: usize = 500_000;
     let dir = TempDir::new().unwrap();
     let (node, scaling) = start(&dir, &bucket(&dir));
-    assert_eq!(create(&node, "orders", 1, false).error_code, 0);
+    // The usage topic appears at a full minute, and gets a replica on the added broker. That broker must still count as
+    // nearly empty, which it would not beside two partitions.
+    weir(&node.bootstrap(), "topic create orders --partitions 4 -r 1").unwrap();
     let mut wire = Wire::connect(&node.bootstrap()).unwrap();
-    wire.wait_for_leaders("orders", 2).unwrap();
-    for partition in [0, 1] {
+    wire.wait_for_leaders("orders", 4).unwrap();
+    for partition in 0..4 {
         produce(&mut wire, ("orders", partition), BATCH_BYTES);
     }
     let uploaded = || node.metric("weir_bucket_size_bytes").unwrap_or(0.0);
-    until("the records are uploaded", || uploaded() >= 2.0 * BATCH_BYTES as f64);
+    until("the records are uploaded", || uploaded() >= 4.0 * BATCH_BYTES as f64);
 
     scaling.set("serverless.brokers.min", 2).unwrap();
     scaling.wait_for_size(PATIENCE, |brokers| brokers == 2).unwrap();
     let data = scaling.folders()[&5000].join("data");
-    let moved: Vec<_> =
-        ["orders-0", "orders-1"].map(|name| data.join(name)).into_iter().filter(|it| it.exists()).collect();
-    assert_eq!(moved.len(), 1);
-    let copied: u64 = moved[0].read_dir().unwrap().map(|file| file.unwrap().metadata().unwrap().len()).sum();
+    let moved = || (0..4).map(|index| data.join(format!("orders-{index}"))).filter(|it| it.exists());
+    until("a partition moves", || moved().next().is_some());
+    scaling.wait_for_size(PATIENCE, |brokers| brokers == 2).unwrap();
+    let files = moved().flat_map(|folder| folder.read_dir().unwrap());
+    let copied: u64 = files.map(|file| file.unwrap().metadata().unwrap().len()).sum();
     assert!(copied < BATCH_BYTES as u64, "{copied} bytes");
     let read = weir(&node.bootstrap(), "consume orders --from earliest --exit-at-end").unwrap();
-    assert_eq!(read.lines().count(), 2);
+    assert_eq!(read.lines().count(), 4);
     node.stop().unwrap();
 }
 
