@@ -98,3 +98,16 @@ def test_a_pattern_is_created_and_shows_its_topics(cluster):
     assert visitor.get(f"deliveries/all.{topic}").facts["Pattern"] == "all"
     assert visitor.act("deliveries/all/delete", purge="on", sure=True).status == 200
     assert visitor.get(f"deliveries/all.{topic}").status == 404
+
+
+def test_the_preview_checks_the_filters_and_says_which_records_are_taken(cluster):
+    topic, visitor = cluster.topic(), cluster.visitor()
+    given = {"topic": topic, "target": "http", "http": cluster.closed_url}
+    wrong = visitor.preview("new-delivery", given, filter='status = "PAID"')
+    assert "not an object of JSON" in wrong and not wrong.commands
+    indented = '{\r\n  "value": {"status": ["PAID"]}\r\n}'
+    page = visitor.preview("new-delivery", given, filter=indented)
+    assert page.commands[0].count("--filter") == 1
+    assert "present records are not delivered" in page and "must match at least one filter" in page
+    assert visitor.act("new-delivery", given, filter='{"key": ["a"]}\r\n{"key": ["b"]}').status == 200
+    assert visitor.get(f"deliveries/{topic}").facts["Filters"] == '{"key": ["a"]} or {"key": ["b"]}'

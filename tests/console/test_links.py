@@ -52,3 +52,4 @@ def test_each_problem_comes_with_its_next_step(cluster):
         assert page.texts(".remark") == ["troubled"] and len(page.rows("problems")) == 2
     page = eventually(lambda: "does not answer" in (page := visitor.get(f"links/{name}")) and page)
     assert page.texts(".remark") == ["unreachable"] and page.facts["Its last answer"].endswith("ago")
+    assert page.facts["Lag"] == "unknown" and {row["Lag"] for row in page.rows("topics")} == {"unknown"}

@@ -63,6 +63,14 @@ def test_the_preview_judges_by_the_level_of_the_subject(laptop):
     assert "backward (inherited)" in visitor.act(path, level="inherited")
 
 
+def test_the_preview_says_with_which_versions_it_has_compared(laptop):
+    subject, visitor = subject_with(laptop, order(COUNT), order()), laptop.visitor()
+    assert "no live version" in visitor.preview("new-schema", subject=unique(), schema=order())
+    for level, scope in (("backward", "version 2 only"), ("backward_transitive", "all live versions"), ("none", "is not checked")):
+        visitor.act(f"schemas/{subject}/compatibility", level=level)
+        assert scope in visitor.preview("new-schema", subject=subject, schema=order(NOTE))
+
+
 def test_the_default_level_applies_to_subjects_without_their_own(new_cluster):
     cluster = new_cluster()
     subject_with(cluster, order())

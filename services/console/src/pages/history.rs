@@ -257,6 +257,10 @@ impl Past {
         };
         let content = html! {
             div.charts { (charts) }
+            small {
+                "Each point stands for " (figures::span(STRIDES[chosen_period(visit)] * interval_ms))
+                ", so shorter peaks may not show. A broker’s history begins when it starts."
+            }
             @if self.samples.iter().any(|it| it.coverage == Coverage::Partial) {
                 small { "The lines have gaps, because a broker keeps the past of only its largest topics, groups and deliveries." }
             }

@@ -99,7 +99,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             } @else if wanted.is_empty() {
                 p.muted { "Topics, groups, queues, deliveries, schemas, dashboards, saved queries, open transactions, clients, users and links." }
             } @else {
-                (parts::empty("No name matches", "Only names that you may see are searched, and no records.", ""))
+                (parts::empty("No name matches", "Only names that you may see are searched. Records, deleted subjects and finished transactions are not.", ""))
             }
         }
     }))

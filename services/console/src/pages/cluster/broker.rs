@@ -49,7 +49,11 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::text("Value", |it: &Setting| text::name(&it.shown())))
         .column(Column::text("Set by", source).minor())
         .column(Column::text("Changes", |it: &Setting| if it.read_only { "at a start" } else { "at once" }).minor());
-    Ok(page(visit, id, true).content(html! { (listing) (Command::new("config get broker").word(id).flag("all")) }))
+    Ok(page(visit, id, true).content(html! {
+        (listing)
+        small { "“file” also stands for the broker’s environment and command line. A topic’s own setting overrides the broker’s." }
+        (Command::new("config get broker").word(id).flag("all"))
+    }))
 }
 
 fn id(visit: &Visit) -> Result<BrokerId, Problem> {

@@ -15,7 +15,11 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, Problem> {
     let question = HistoryQuestion { subject: Some(Subject::Broker), ..HistoryQuestion::default() };
     let (found, past) = tokio::join!(roster::ask(visit), Past::ask(visit, &question));
     let (brokers, quorum) = found?;
-    let content = html! { (table(visit, &brokers, &past)) @if let Some(quorum) = &quorum { (voters(visit, quorum)) } };
+    let content = html! {
+        (table(visit, &brokers, &past))
+        small { "Leaders and replicas are those of the topics that you may describe, including internal topics." }
+        @if let Some(quorum) = &quorum { (voters(visit, quorum)) }
+    };
     Ok(Page::new("Brokers").remark(brokers.len()).refreshed().content(content))
 }
 

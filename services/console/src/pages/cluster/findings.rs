@@ -17,9 +17,12 @@ pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Markup {
     let stuck = survey.stuck_groups();
     let (tone, verdict) = match problems.len() {
         0 if stuck > 0 => (Tone::Warning, figures::counted(stuck, "stuck consumer group")),
-        0 if !sees_cluster => (Tone::Good, "All is well with your topics and groups".to_owned()),
+        0 if !sees_cluster => (Tone::Good, "No problem was found in your topics".to_owned()),
         0 if unanswered > 0 => (Tone::Plain, "No problem was found".to_owned()),
-        0 => (Tone::Good, "All is well".to_owned()),
+        0 if !notes.is_empty() => {
+            (Tone::Good, format!("The cluster is well, with {}", figures::counted(notes.len(), "note")))
+        }
+        0 => (Tone::Good, "The cluster is well".to_owned()),
         count => (Tone::Bad, figures::counted(count, "problem")),
     };
     let line = |name: &str, outcome: &Outcome| {

@@ -12,7 +12,7 @@ use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::DescribeClusterResponse;
 use weir_protocol::ordered::Ordered;
 
-use super::rankings::{self, CANDIDATES, ROWS, RankedGroups};
+use super::rankings::{self, CANDIDATES, RankedGroups};
 use super::roster::{self, Broker};
 use super::zones::Picture;
 use super::{findings, scaling};
@@ -25,7 +25,8 @@ use crate::visit::Visit;
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let (admin, sees_cluster) = (visit.admin(), visit.caller.may(Operation::Describe, Resource::Cluster));
     let subject = if sees_cluster { Subject::Broker } else { Subject::Topics };
-    let question = HistoryQuestion { max_topics: CANDIDATES, max_groups: ROWS, ..history::question(visit, subject) };
+    let question =
+        HistoryQuestion { max_topics: CANDIDATES, max_groups: CANDIDATES, ..history::question(visit, subject) };
     let history = async {
         let past = Past::ask(visit, &question).await;
         (RankedGroups::ask(visit, &past).await, past)
@@ -118,7 +119,7 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
             (rate("Out", now.map(|it| (it.rates.bytes_out, it.rates.records_out))))
             @if sees_cluster {
                 (parts::stat("Lag", or_none(now.filter(|_| knows_groups).map(|it| figures::rough(it.lag.records))), "offsets after all groups’ commits"))
-                (parts::stat("On disks", or_none(now.map(|it| figures::bytes(it.stored_bytes as u64))), "all replicas"))
+                (parts::stat("On disks", or_none(now.map(|it| figures::bytes(it.stored_bytes as u64))), "all replicas, without the bucket"))
             }
         }
     }

@@ -19,9 +19,9 @@ use crate::pages::history::Past;
 use crate::ui::{Column, Listing, figures, parts};
 use crate::visit::Visit;
 
-/// The topics that each broker names. A topic that is spread thinly may lead on none of them.
+/// The topics and the groups that each broker names. A topic that is spread thinly may lead on none of them.
 pub(super) const CANDIDATES: usize = 200;
-pub(super) const ROWS: usize = 5;
+const ROWS: usize = 5;
 
 /// The groups with members, and the others that lag most.
 #[derive(Default)]
@@ -35,6 +35,7 @@ pub(super) struct RankedGroups {
 impl RankedGroups {
     pub(super) async fn ask(visit: &Visit, past: &Past) -> Self {
         let mut lagging = Vec::from_iter(past.answers.values().flat_map(|it| &it.groups));
+        lagging.retain(|(name, _)| !name.starts_with(DELIVERY_GROUP_PREFIX));
         lagging.sort_by(|(_, one), (_, other)| other.seconds.total_cmp(&one.seconds));
         let named = lagging.into_iter().take(ROWS).map(|(name, _)| name.clone()).collect();
         let question = Groups { with_members_or: Some(named), ..Groups::default() };
@@ -68,7 +69,11 @@ impl RankedGroups {
             .column(Column::number("Lag", |it: &&GroupRow| cells::lag(&it.group)))
             .column(Column::number("Time lag", |it: &&GroupRow| cells::time_lag(&it.group)).minor())
             .empty(if self.is_complete { none } else { list::unknown_groups() });
-        parts::section_with("Groups with lag", html! { a href=(visit.link("groups")) { "All groups" } }, listing)
+        let aside = html! {
+            @if rows.len() == ROWS { "At most " (ROWS) " are shown. " }
+            a href=(visit.link("groups")) { "All groups" }
+        };
+        parts::section_with("Groups with lag", aside, listing)
     }
 }
 
@@ -83,6 +88,10 @@ pub(super) fn topics(visit: &Visit, past: &Past, metadata: &Metadata) -> Markup 
         .column(Column::number("Records in", |(_, it): &Row| figures::rough(it.records_in) + "/s").minor())
         .column(Column::number("In", |(_, it): &Row| figures::byte_rate(it.bytes_in)))
         .column(Column::number("Out", |(_, it): &Row| figures::byte_rate(it.bytes_out)))
-        .empty(parts::empty("No traffic now", "A topic appears here while clients write or read it.", ""));
+        .empty(parts::empty(
+            "No traffic in the last sample",
+            "A topic appears here while clients write or read it.",
+            "",
+        ));
     parts::section_with("Busiest topics", html! { a href=(visit.link("topics")) { "All topics" } }, listing)
 }

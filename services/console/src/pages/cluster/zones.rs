@@ -62,7 +62,10 @@ impl Picture<'_> {
                 }
                 small {
                     span { "Leads" }
-                    span { (figures::count(broker.leaders)) " of its " (partitions) }
+                    span {
+                        (figures::count(broker.leaders))
+                        @if self.has_links { " of its " (partitions) } @else { " of your " (partitions) " on it" }
+                    }
                 }
                 @if let Some(rates) = rates {
                     small {

@@ -11,8 +11,12 @@ use crate::visit::Visit;
 
 pub(crate) async fn pause(visit: &Visit) -> Result<Reply, Problem> {
     let name = &find(visit).await?.name;
-    let fields =
-        html! { p { "It keeps its position. Retention waits for it, but only for delivery.retention.hold.ms." } };
+    let fields = html! {
+        p {
+            "It keeps its position. Retention waits for it, but only for delivery.retention.hold.ms (one day by default), "
+            "and not on a disk that is nearly full."
+        }
+    };
     let plan = Plan::new((), Command::new("delivery pause").word(name));
     let pause = |()| async { Ok(outcome(&api::pause(visit.client(), name).await?, home(visit))) };
     form(visit, "Pause the delivery", fields).run(visit, Ok(plan), pause).await
@@ -20,7 +24,7 @@ pub(crate) async fn pause(visit: &Visit) -> Result<Reply, Problem> {
 
 pub(crate) async fn resume(visit: &Visit) -> Result<Reply, Problem> {
     let name = &find(visit).await?.name;
-    let fields = html! { p { "It continues from the position where it has stopped." } };
+    let fields = html! { p { "It continues from the position where it has stopped, and skips records that were deleted meanwhile." } };
     let plan = Plan::new((), Command::new("delivery resume").word(name));
     let resume = |()| async { Ok(outcome(&api::resume(visit.client(), name).await?, home(visit))) };
     form(visit, "Resume the delivery", fields).run(visit, Ok(plan), resume).await
@@ -70,7 +74,12 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
     let tables = if delivery.topics.is_some() { "tables" } else { "table" };
     let label = format!("Delete the {tables} too");
     let fields = html! {
-        p { "The topic, the dead letters and the delivered records stay." }
+        p {
+            @if delivery.topics.is_some() { "This also deletes the delivery of each topic of the pattern. " }
+            "The topic and the dead letters stay. So do the delivered records"
+            @if delivery.options.has(Kind::Table.name()) { ", unless you delete the " (tables) " too" }
+            "."
+        }
         @if delivery.options.has(Kind::Table.name()) { (Field::new(visit, "purge", &label).checkbox()) }
     };
     let name = &delivery.name;

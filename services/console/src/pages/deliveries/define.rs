@@ -1,8 +1,9 @@
 //! Creates and alters a delivery.
 
-use maud::html;
+use maud::{Markup, html};
 use weir_delivery::api::{self, Alter, Create};
-use weir_delivery::settings::{self, Kind};
+use weir_delivery::filter::Filter;
+use weir_delivery::settings::{self, Kind, Options};
 
 use super::option_fields::{OptionFields, with_options};
 use super::{find, form, home, labels, outcome};
@@ -56,26 +57,59 @@ fn creation(visit: &Visit, fields: &OptionFields<'_>) -> Result<Plan<Create>, Pr
         return Err(Problem::input(format_args!("Fill in “{}”.", labels::option(fields.kind.name()))));
     }
     let command = with_options(Command::new("delivery create").word(name).options("topic", &topic), &options);
+    check_filters(&options)?;
+    let preview = selection(fields.kind, &options);
     let loss = options.row_loss(&Default::default());
-    let plan = Plan::new(Create { name: name.to_owned(), topic, options }, command);
+    let plan = Plan::new(Create { name: name.to_owned(), topic, options }, command).preview(preview);
     Ok(loss.into_iter().fold(plan, Plan::destroys))
+}
+
+fn check_filters(options: &Options) -> Result<(), Problem> {
+    let Some(patterns) = options.0.get("filter") else { return Ok(()) };
+    Filter::parse(patterns).map(drop).map_err(|cause| Problem::input(format_args!("--filter: {cause}.")))
+}
+
+/// Says which records a new delivery takes.
+fn selection(kind: Kind, options: &Options) -> Markup {
+    let default = if matches!(kind, Kind::Http | Kind::Lambda) { "end" } else { "beginning" };
+    let start = match options.get("from").unwrap_or(default) {
+        "beginning" if kind == Kind::Table => "A new table starts at the oldest record.",
+        "beginning" => "It starts at the oldest record.",
+        "end" => "It starts at the end, so the present records are not delivered.",
+        _ => "Records before “Start at” are not delivered.",
+    };
+    html! {
+        p {
+            (start)
+            @if options.has("filter") {
+                " A record must match at least one filter."
+                @if matches!(kind, Kind::Table | Kind::Topic | Kind::Search) { " Tombstones may pass a rule on the value." }
+                " This form does not try the filters on any record."
+            }
+            @if options.is_mirror() { " The table keeps only the newest row of each key." }
+        }
+    }
 }
 
 pub(crate) async fn alter(visit: &Visit) -> Result<Reply, Problem> {
     let delivery = find(visit).await?;
     let kind = delivery.options.kind().map_err(Problem::input)?;
     let options = OptionFields { visit, kind, present: Some(&delivery.options) };
-    let fields = html! { p { "After a change, the delivery acts with your rights." } (options.show()) };
+    let fields = html! {
+        p { "After a change, the delivery acts with your rights. New filters and masks do not change what is already delivered." }
+        (options.show())
+    };
     let alter = |alter| async { Ok(outcome(&api::alter(visit.client(), alter).await?, home(visit))) };
-    form(visit, "Alter the delivery", fields).run(visit, Ok(alteration(&delivery.name, &options)), alter).await
+    form(visit, "Alter the delivery", fields).run(visit, alteration(&delivery.name, &options), alter).await
 }
 
-fn alteration(name: &str, fields: &OptionFields<'_>) -> Plan<Alter> {
+fn alteration(name: &str, fields: &OptionFields<'_>) -> Result<Plan<Alter>, Problem> {
     let (set, unset) = (fields.set(), fields.unset());
+    check_filters(&set)?;
     let command = with_options(Command::new("delivery alter").word(name), &set).options("unset", &unset);
     let moves = set.has("from").then_some("Move the delivery's position in the topic, which skips or repeats records.");
     let row_loss = fields.present.and_then(|before| set.row_loss(before));
     let losses: Vec<_> = moves.into_iter().chain(row_loss.as_deref()).collect();
     let plan = Plan::new(Alter { name: name.to_owned(), set, unset }, command);
-    if losses.is_empty() { plan } else { plan.destroys(losses.join(" ")) }
+    Ok(if losses.is_empty() { plan } else { plan.destroys(losses.join(" ")) })
 }

@@ -95,9 +95,9 @@ pub(super) fn target(kind: Kind) -> &'static str {
 /// A sentence on what a target does, and on its guarantee.
 pub(super) fn promise(kind: Kind) -> &'static str {
     match kind {
-        Kind::Table => "Writes each record exactly once to an Iceberg table, which SQL engines can query.",
-        Kind::Files => "Writes each record exactly once to files of JSON lines, CSV or Parquet.",
-        Kind::Topic => "Writes each record exactly once to another topic.",
+        Kind::Table => "Writes each selected record exactly once to an Iceberg table, which SQL engines can query.",
+        Kind::Files => "Writes each selected record exactly once to files of JSON lines, CSV or Parquet.",
+        Kind::Topic => "Writes each selected record exactly once to another topic.",
         Kind::Http => "Posts the records to an endpoint in batches, at least once.",
         Kind::Lambda => "Invokes a function with the records in batches, at least once.",
         Kind::Search => "Indexes the records in OpenSearch or Elasticsearch.",

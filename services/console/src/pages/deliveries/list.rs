@@ -11,6 +11,9 @@ use crate::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let deliveries = api::list(visit.client()).await?;
+    for node in deliveries.iter().flat_map(|it| &it.silent_nodes) {
+        visit.note_gap(format!("Broker {node} has not answered, so the state of its partitions is missing."));
+    }
     let name = |it: &Description| parts::named(visit.link("deliveries"), &it.name);
     let topic = |it: &Description| source(visit, it);
     let records = |it: &Description| figures::count(it.counts.records);
@@ -21,7 +24,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::text("Topic", topic).sorted_by(|it| it.topic.clone()).minor())
         .column(Column::text("Target", target).sorted_by(target).minor())
         .column(Column::number("Delivered", records).sorted_by(|it| it.counts.records).minor())
-        .column(Column::number("Dead letters", letters).sorted_by(|it| it.counts.dead_letters).minor())
+        .column(Column::number("Ever failed", letters).sorted_by(|it| it.counts.dead_letters).minor())
         .column(Column::number("Lag", |it: &Description| cells::count(it.lag)).sorted_by(|it| it.lag))
         .filter(|it| [&it.name, &it.topic, target(it), it.status.name()].join(" "))
         .empty(parts::empty(

@@ -103,6 +103,7 @@ impl OptionFields<'_> {
         let is_kept = is_withheld(flag) && self.is_present(flag);
         let usage = match flag.takes {
             _ if is_kept => " Leave it empty to keep the present one.",
+            Takes::Many("JSON") => r#" One on each line, such as {"value": {"status": ["PAID"]}}."#,
             Takes::Many(_) => " One on each line.",
             Takes::File | Takes::Secret => " Paste it here; the command reads it from a file.",
             _ => "",
@@ -155,6 +156,10 @@ fn former_tick(flag: &Flag) -> String {
 
 fn values_in(text: &str, flag: &Flag) -> Vec<String> {
     let values = match flag.takes {
+        // A single document may be indented over several lines.
+        Takes::Many("JSON") if serde_json::from_str::<serde_json::Value>(text).is_ok() => {
+            return vec![text.trim().lines().map(str::trim).collect::<Vec<_>>().join(" ")];
+        }
         Takes::Many(_) => text.lines().map(str::trim).collect(),
         Takes::Secret => vec![text],
         _ => vec![text.trim()],

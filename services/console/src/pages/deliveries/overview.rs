@@ -65,9 +65,16 @@ fn obstacle(Obstacle { halt, since_ms, .. }: &Obstacle) -> Markup {
 
 fn stats(visit: &Visit, delivery: &Description) -> Markup {
     let Description { counts, dead_letter_topic, .. } = delivery;
-    let advanced = html! { @if let Some(ms) = delivery.advanced_ms { "advanced " (figures::ago(ms)) } };
+    let advanced = html! { "offsets" @if let Some(ms) = delivery.advanced_ms { ", advanced " (figures::ago(ms)) } };
+    let filtered = if delivery.options.has("filter") {
+        "by a filter, or as tombstones"
+    } else {
+        "as tombstones, or by a former filter"
+    };
     let letters = html! {
+        "since its creation"
         @if counts.dead_letters > 0 && delivery.topics.is_none() && visit.caller.may(Operation::Read, Resource::Topic(dead_letter_topic)) {
+            " · "
             a href=(visit.link("topics").join(dead_letter_topic).join("dead-letters").with("delivery", &delivery.name)) {
                 @if delivery.letters_to_redrive > 0 { (figures::count(delivery.letters_to_redrive)) " to retry or discard" }
                 @else { "Show them" }
@@ -80,8 +87,8 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
             (parts::stat("Delivered", figures::count(counts.records), figures::bytes(counts.bytes)))
             (parts::stat("Dead letters", figures::count(counts.dead_letters), letters))
             @if let Some(redrive) = &delivery.redrive { (parts::stat("Last redrive", redrive.state.name(), redrive.to_string())) }
-            @if counts.filtered > 0 { (parts::stat("Filtered out", figures::count(counts.filtered), "matched no filter")) }
-            @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), "deleted before delivery")) }
+            @if counts.filtered > 0 { (parts::stat("Filtered out", figures::count(counts.filtered), filtered)) }
+            @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), "offsets deleted before delivery")) }
         }
     }
 }
@@ -108,7 +115,8 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
             (parts::fact("Created", figures::time(delivery.created_ms)))
             @for (name, values) in delivery.options.0.iter().filter(|(_, values)| !values.is_empty()) {
                 @let is_file = settings::flag(name).is_some_and(|flag| flag.takes == Takes::File);
-                @let shown = if is_file { "(given)".to_owned() } else { values.join(", ") };
+                @let separator = if name == "filter" { " or " } else { ", " };
+                @let shown = if is_file { "(given)".to_owned() } else { values.join(separator) };
                 (parts::fact(&labels::option(name), code(&shown)))
             }
             @for name in delivery.options.0.keys().filter(|name| delivery.options.is_switched_on(name)) {
@@ -128,7 +136,7 @@ fn topics(visit: &Visit, topics: &[PatternTopic]) -> Markup {
         .column(Column::text("Delivery", delivery))
         .column(Column::text("State", |it: &Row| badge(it.status)).sorted_by(|it| it.status.name()))
         .column(Column::number("Delivered", |it: &Row| figures::count(it.counts.records)).minor())
-        .column(Column::number("Dead letters", |it: &Row| figures::count(it.counts.dead_letters)).minor())
+        .column(Column::number("Ever failed", |it: &Row| figures::count(it.counts.dead_letters)).minor())
         .column(Column::number("Lag", |it: &Row| cells::count(it.lag)).sorted_by(|it| it.lag))
         .column(
             Column::text("Remarks", |it: &Row| html! { (text::line(it.remarks().as_bytes(), MAX_OPTION_BYTES)) })
@@ -144,7 +152,7 @@ fn partitions(visit: &Visit, delivery: &Description) -> Markup {
     let listing = Listing::new(visit, "partitions", &delivery.partitions)
         .column(Column::text("Partition", index).sorted_by(|it| it.partition))
         .column(Column::number("Broker", |it: &Row| figures::or_none(it.node)).sorted_by(|it| it.node))
-        .column(Column::number("Next offset", |it: &Row| figures::count(it.offset)))
+        .column(Column::number("Next offset", |it: &Row| it.offset))
         .column(Column::number("Lag", |it: &Row| cells::count(it.lag)).sorted_by(|it| it.lag));
     parts::section("Partitions", listing)
 }

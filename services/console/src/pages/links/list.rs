@@ -4,7 +4,7 @@ use maud::Render;
 use weir_admin::links;
 use weir_private::links::LinkDescription;
 
-use super::{promoted, state};
+use super::{lag_in, promoted, state};
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Listing, Page, figures, parts, text};
 use crate::visit::Visit;
@@ -22,7 +22,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::number("Topics", topics).sorted_by(|it| it.topics.len()).minor())
         .column(Column::number("Promoted", |it: &Row| figures::count(promoted(it))).sorted_by(promoted).minor())
         .column(Column::number("Problems", problems).sorted_by(|it| it.problems.len()).minor())
-        .column(Column::number("Lag", |it: &Row| figures::count(it.lag)).sorted_by(|it| it.lag))
+        .column(Column::number("Lag", |it: &Row| lag_in(it, &it.topics)).sorted_by(|it| it.lag))
         .empty(parts::empty(
             "No links yet",
             "A link copies another cluster into this one, with the same records at the same offsets.",

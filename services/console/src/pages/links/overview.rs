@@ -1,13 +1,14 @@
 //! One link, as `weir link describe` shows it.
 
 use std::cmp::Reverse;
+use std::slice;
 
 use maud::{Markup, html};
 use weir_admin::links;
 use weir_private::links::{CopyState, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic, Remark};
 use weir_protocol::error_code::ErrorCode;
 
-use super::{promoted, state};
+use super::{is_source_away, known_lag, lag_in, promoted, state};
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Listing, Page, Tone, figures, parts, text};
 use crate::visit::Visit;
@@ -75,7 +76,7 @@ fn open_transactions(visit: &Visit, link: &LinkDescription) -> Markup {
 fn stats(link: &LinkDescription) -> Markup {
     html! {
         dl.stats {
-            (parts::stat("Lag", figures::count(link.lag), "offsets to be copied"))
+            (parts::stat("Lag", lag_in(link, &link.topics), "offsets to be copied"))
             (parts::stat("Topics", figures::count(link.topics.len()), figures::count(promoted(link)) + " promoted"))
             (parts::stat("Groups", figures::count(link.groups), "with copied offsets"))
             (parts::stat("ACLs", figures::count(link.acls), "copied"))
@@ -98,7 +99,7 @@ fn definition(link: &LinkDescription) -> Markup {
         dl.facts {
             (parts::fact("Source", code(&link.source)))
             (parts::fact("Its cluster id", code(&link.source_cluster_id)))
-            @if link.state == LinkState::Unreachable { (parts::fact("Its last answer", figures::or_none(contact))) }
+            @if is_source_away(link) { (parts::fact("Its last answer", figures::or_none(contact))) }
             @for (name, values) in options.iter().filter(|(_, values)| !values.is_empty()) {
                 (parts::fact(name, code(values)))
             }
@@ -111,7 +112,7 @@ fn topics(visit: &Visit, link: &LinkDescription) -> Markup {
     type Row = LinkedTopic;
     let name = |it: &Row| parts::named(visit.link("topics"), &it.name);
     let partitions = |it: &Row| figures::count(it.partition_count);
-    let lag = |it: &Row| figures::or_none((it.state != CopyState::Promoted).then(|| figures::count(it.lag)));
+    let lag = |it: &Row| figures::or_none((it.state != CopyState::Promoted).then(|| lag_in(link, slice::from_ref(it))));
     let listing = Listing::new(visit, "topics", &link.topics)
         .column(Column::text("Topic", name).sorted_by(|it| it.name.clone()))
         .column(Column::text("State", |it: &Row| copy_state(it.state)).sorted_by(|it| it.state))
@@ -128,12 +129,14 @@ fn partitions(visit: &Visit, link: &LinkDescription) -> Markup {
         link.topics.iter().flat_map(|topic| topic.partitions.iter().map(|it| (topic.name.as_str(), it))).collect();
     rows.sort_by_key(|(_, it)| Reverse((it.state, it.lag)));
     let name = |(topic, it): &Row<'_>| text::name(&format!("{topic}-{}", it.partition));
-    let lag = |(_, it): &Row<'_>| figures::or_none(it.lag.map(figures::count));
+    let is_away = is_source_away(link);
+    let source_end = if is_away { "Last seen at the source" } else { "End at the source" };
+    let lag = |(_, it): &Row<'_>| figures::or_none(it.lag.map(|offsets| known_lag(offsets, !is_away)));
     let listing = Listing::new(visit, "partitions", &rows)
         .column(Column::text("Partition", name).sorted_by(|(topic, it)| (*topic, it.partition)))
         .column(Column::text("State", |(_, it): &Row<'_>| copy_state(it.state)).sorted_by(|(_, it)| it.state))
         .column(Column::number("End here", |(_, it): &Row<'_>| figures::or_none(it.end)).minor())
-        .column(Column::number("End at the source", |(_, it): &Row<'_>| figures::or_none(it.source_end)).minor())
+        .column(Column::number(source_end, |(_, it): &Row<'_>| figures::or_none(it.source_end)).minor())
         .column(Column::number("Lag", lag).sorted_by(|(_, it)| it.lag));
     html! { @if !rows.is_empty() { (parts::section("Partitions", listing)) } }
 }

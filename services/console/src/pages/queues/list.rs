@@ -1,8 +1,9 @@
 //! All queues, with their records in numbers.
 
-use maud::Render;
-use weir_private::groups::Group;
+use maud::html;
+use weir_private::groups::{Group, Groups};
 
+use super::overview::COUNTING;
 use super::{sum, waiting};
 use crate::pages::groups::{cells, list, lookup};
 use crate::problem::Problem;
@@ -10,7 +11,8 @@ use crate::ui::{Column, Command, Listing, Page, figures, parts};
 use crate::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
-    let mut queues = lookup::all(visit, None).await?;
+    let listed = lookup::ask(visit, &Groups::default()).await?;
+    let mut queues = listed.groups;
     queues.retain(Group::is_queue);
     let listing = Listing::new(visit, "queues", &queues)
         .column(Column::text("Queue", |it| cells::name(visit, it)))
@@ -28,7 +30,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
              Only those that you may see appear here.",
             Command::new("queue create").word("jobs"),
         ));
-    Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(listing.render()))
+    let listing = if listed.is_complete { listing } else { listing.empty(list::unknown_groups()) };
+    let content = html! { (listing) @if !queues.is_empty() { small { (COUNTING) } } };
+    Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(content))
 }
 
 fn counts<'a>(title: &'static str, count: fn(&Group) -> Option<u64>) -> Column<'a, Group> {

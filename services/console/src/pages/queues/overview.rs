@@ -25,6 +25,9 @@ use crate::visit::Visit;
 /// Most records whose values are read for the page. The other rows link to theirs.
 const MAX_PREVIEWS: usize = 8;
 const PREVIEW_PATIENCE: Duration = Duration::from_secs(1);
+/// The note below the figures of queues.
+pub(super) const COUNTING: &str = "“Waiting” counts offsets, which may include transaction markers and compacted records. \
+                                   Clients over HTTP are not counted as consumers.";
 
 struct Row<'a> {
     topic: &'a str,
@@ -46,8 +49,14 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         add_previews(visit, &mut rows),
     );
     visit.optional("values of the first records", previews);
-    let dead = visit.optional("dead letters", dead).flatten();
-    let dead_remark = if dead.is_none_or(|it| it.is_exact) { "to retry or discard" } else { "at most" };
+    let dead = visit.optional("dead letters", dead);
+    let dead_remark = match dead {
+        None => "not known",
+        Some(None) => "the queue has no topic for them",
+        Some(Some(count)) if count.is_exact => "to retry or discard",
+        Some(Some(_)) => "at most",
+    };
+    let dead = dead.flatten();
     let members = description.as_ref().map_or(&[][..], |it| &it.members);
     let consume = Command::new("consume").option("queue", &queue.name);
     let no_consumers =
@@ -63,6 +72,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             (parts::stat("Dead letters", cells::count(dead.map(|it| it.letters.unsigned_abs())), dead_remark))
             (parts::stat("Time lag", cells::span(queue.age_ms()), "age of the oldest that is due"))
         }
+        small { (COUNTING) }
         (charts)
         (parts::section_with("Partitions", "each with its first unfinished record", partitions(visit, &rows, members)))
         @if description.is_some() { (parts::section("Consumers", cells::members(visit, members, no_consumers))) }

@@ -39,7 +39,12 @@ async fn form(visit: &Visit, scope: &str, page: Page, back: Link) -> Result<Repl
         options.push((INHERITED.to_owned(), "the registry's default".to_owned()));
     }
     let field = Field::new(visit, "level", "Level").or(word(rules.level));
-    let fields = field.hint("It applies to new versions. The present ones are not checked again.").select(options);
+    let hint = if scope.is_empty() {
+        "It applies to new versions, unless their subject or its context has its own level."
+    } else {
+        "It applies to new versions. The present ones are not checked again."
+    };
+    let fields = field.hint(hint).select(options);
     let form = Form { page, fields, back: back.clone() };
     let change = |level| async move { Ok(subjects(visit).set_level(scope, level).await.map(|()| back)?) };
     form.run(visit, plan(visit, scope, &rules), change).await
@@ -66,7 +71,7 @@ pub(super) fn label(level: Level) -> String {
 }
 
 pub(super) fn meaning(level: Level) -> String {
-    let old = if level.is_transitive() { "every earlier one" } else { "the last one" };
+    let old = if level.is_transitive() { "every live version" } else { "the latest live version" };
     match (level.new_reads_old(), level.old_reads_new()) {
         (true, false) => format!("A new version must read the records of {old}. Upgrade consumers first."),
         (false, true) => format!("The records of a new version must be readable by {old}. Upgrade producers first."),

@@ -19,6 +19,10 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
         Plan::new((), command).destroys(format!("{title} of {name}. Records can still be decoded."))
     };
     let fields = html! {
+        p {
+            "A version cannot be deleted while a live schema refers to it. "
+            "A producer that still uses a deleted version may register it again, or fail if auto.register.schemas is false."
+        }
         (Field::hidden(visit, "version"))
         (Field::new(visit, "permanent", "Permanently").hint("Delete the ids too, unless they are shared.").checkbox())
     };

@@ -49,7 +49,10 @@ pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Markup {
             a.button href=(visit.link("new-schema").with("subject", &subject)) { "Register a schema" }
         }
     };
-    let empty = parts::empty("No schema", &format!("The subject {subject} would describe its values."), next);
+    let explanation = format!(
+        "The subject {subject} would describe its values. Its records may use other subjects, as with RecordNameStrategy."
+    );
+    let empty = parts::empty("No schema under the topic’s name", &explanation, next);
     parts::section("Schemas", listing(visit, &rows).empty(empty))
 }
 
@@ -65,7 +68,7 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Listed]) -> Listing<'a, Listed> {
         .column(Column::text("Subject", name).sorted_by(|it| it.name.clone()))
         .column(Column::text("Type", of_latest(|it| format_label(it.content.format))))
         .column(Column::text("Compatibility", |it: &Listed| or_none(it.level.map(compatibility::label))).minor())
-        .column(Column::number("Versions", |it: &Listed| it.live_versions).sorted_by(|it| it.live_versions))
+        .column(Column::number("Live versions", |it: &Listed| it.live_versions).sorted_by(|it| it.live_versions))
         .column(Column::number("Latest id", of_latest(|it| it.id)).minor())
         .column(changed.sorted_by(|it| it.latest.as_ref().map(|it| it.timestamp_ms)).minor())
 }

@@ -1,13 +1,14 @@
 //! Registers a schema. While the user types, the registry says whether it would take it.
 
-use maud::html;
+use hyper::StatusCode;
+use maud::{Markup, html};
 use weir_admin::schemas::{readable, reference};
 use weir_schema::Format;
 use weir_schema::limits::MAX_IMPORTS;
-use weir_services::registry::{Reference, SchemaRequest};
+use weir_services::registry::{Level, Mode, Reference, SchemaRequest, name_of};
 
 use super::difference::reasons;
-use super::{format_label, link, promptly, subjects};
+use super::{compatibility, format_label, link, promptly, subjects};
 use crate::problem::Problem;
 use crate::ui::{Command, Field, Form, Page, Plan, Reply, Tone, parts};
 use crate::visit::Visit;
@@ -69,13 +70,49 @@ async fn plan(visit: &Visit, subject: &str) -> Result<Plan<Registration>, Proble
     };
     let objections = promptly(subjects(visit).objections(subject, schema.clone())).await?;
     let preview = if objections.is_empty() {
-        parts::notice(Tone::Good, "The schema is valid, and compatible with the subject.", "")
+        acceptance(visit, subject).await?
     } else {
         parts::notice(Tone::Bad, "The schema is not compatible with the subject.", reasons(&objections))
     };
     let command = Command::new("schema register").word(subject).word("-").option("type", format.to_lowercase());
     let command = command.options("reference", &schema.references).input(&schema.schema);
     Ok(Plan::new(Registration { schema, is_compatible: objections.is_empty() }, command).preview(preview))
+}
+
+/// Says what was checked of a schema to which the registry has no objections.
+async fn acceptance(visit: &Visit, subject: &str) -> Result<Markup, Problem> {
+    let (latest, rules) = match promptly(subjects(visit).find(subject, None)).await {
+        Ok(found) => ((!found.chosen.is_deleted).then_some(found.chosen.version), found.rules),
+        Err(problem) if problem.status == StatusCode::NOT_FOUND => {
+            (None, promptly(subjects(visit).rules(subject)).await?)
+        }
+        Err(problem) => return Err(problem),
+    };
+    if rules.mode != Mode::ReadWrite {
+        let mode = name_of(rules.mode).to_lowercase();
+        let finding = format!("The schema is valid, but this form cannot add a version in the mode {mode}.");
+        return Ok(parts::notice(Tone::Warning, &finding, ""));
+    }
+    let Some(latest) = latest else {
+        return Ok(parts::notice(
+            Tone::Good,
+            "The schema is valid. The subject has no live version to compare it with.",
+            "",
+        ));
+    };
+    if rules.level == Level::None {
+        let finding = "The schema is valid. The level is none, so its compatibility is not checked.";
+        return Ok(parts::notice(Tone::Warning, finding, ""));
+    }
+    let finding = format!("The schema is valid, and compatible at the level {}.", compatibility::label(rules.level));
+    let scope = html! {
+        p {
+            "A new schema is compared with "
+            @if rules.level.is_transitive() { "all live versions. " } @else { "version " (latest) " only. " }
+            "A schema that the subject already has is not compared, and keeps its version."
+        }
+    };
+    Ok(parts::notice(Tone::Good, &finding, scope))
 }
 
 fn references(lines: &str) -> Result<Vec<Reference>, &'static str> {

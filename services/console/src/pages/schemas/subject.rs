@@ -107,5 +107,5 @@ fn references(visit: &Visit, Subject { chosen, referrers, .. }: &Subject) -> Mar
         .column(Column::text("Subject", name))
         .column(Column::text("Version", |it: &Related| it.version))
         .column(Column::text("Relation", |it: &Related| text::name(&it.relation)));
-    html! { @if !rows.is_empty() { (parts::section("References", listing)) } }
+    html! { @if !rows.is_empty() { (parts::section_with("References", "of this version only", listing)) } }
 }
