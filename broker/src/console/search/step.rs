@@ -89,6 +89,7 @@ impl Job {
                 break;
             }
         }
+        answer.reports_unstable = true;
         answer.unseen_fields = matcher.unseen_fields();
         Done { body: encoded(&Ok(answer)), read_bytes, sent_bytes, time: began.elapsed() }
     }

@@ -110,6 +110,9 @@ pub struct StepAnswer {
     /// See [`Matcher::unseen_fields`](super::Matcher::unseen_fields).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unseen_fields: Option<Vec<String>>,
+    /// Whether the leader fills in [`Scanned::unstable`]. An earlier release does not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reports_unstable: bool,
 }
 
 /// The work of one step in one partition.

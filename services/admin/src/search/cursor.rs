@@ -37,7 +37,7 @@ pub(super) struct Cursor {
     unreadable: u64,
     undecoded: u64,
     /// The offsets that an open transaction hid when the end was resolved.
-    pub(super) unstable: Range<i64>,
+    unstable: Range<i64>,
     /// If it continues a search that goes newest first: that search's edge, and the offsets that were hidden above it.
     pub(super) hidden_above: Option<(i64, u64)>,
     trouble: Option<Trouble>,
@@ -250,12 +250,12 @@ impl Cursor {
         length(&(start..end.min(edge))).saturating_add(earlier)
     }
 
-    /// The end that its leader has resolved, if a transaction that the leader has not reported may begin there.
-    pub(super) fn doubtful_end(&self, query: &Query) -> Option<i64> {
-        let end = self.unscanned.as_ref()?.end;
-        let is_explained =
-            !self.unstable.is_empty() || self.hidden_above.is_some() || query.until == Some(Bound::Offset(end));
-        (!is_explained).then_some(end)
+    /// Whether `scanned` resolves its end, and a transaction that the leader has not reported may begin there.
+    pub(super) fn doubts_end(&self, query: &Query, scanned: &Scanned) -> bool {
+        self.unscanned.is_none()
+            && self.hidden_above.is_none()
+            && !query.uncommitted
+            && query.until.is_some_and(|until| until != Bound::Offset(scanned.offsets.end))
     }
 }
 

@@ -114,9 +114,6 @@ impl Search {
             }
         }
         search.round(search.merge.unresolved()).await?;
-        if !search.query.uncommitted && search.query.until.is_some() {
-            search.find_unstable().await;
-        }
         search.next_round_at = now + search.totals.throttled;
         Ok(search)
     }
@@ -188,18 +185,26 @@ impl Search {
     }
 
     /// Looks for open transactions, which a leader of an earlier release does not report.
-    async fn find_unstable(&mut self) {
+    async fn find_unstable(&self, outcomes: &mut [(i32, Result<Scanned, Refused>)]) {
         let mut doubtful = BTreeMap::new();
-        for (index, cursor) in &self.merge.cursors {
-            doubtful.extend(cursor.doubtful_end(&self.query).map(|end| (*index, end)));
+        for (index, outcome) in &*outcomes {
+            if let Ok(scanned) = outcome
+                && self.merge.cursors.get(index).is_some_and(|it| it.doubts_end(&self.query, scanned))
+            {
+                doubtful.insert(*index, scanned.offsets.end);
+            }
         }
         // The high watermarks come first, so that records which arrive meanwhile do not seem to be hidden.
-        let mut high_watermarks = self.ends(&doubtful, Isolation::ReadUncommitted).await;
-        high_watermarks.retain(|index, high_watermark| doubtful.get(index).is_some_and(|end| *end < *high_watermark));
-        let stable_ends = self.ends(&high_watermarks, Isolation::ReadCommitted).await;
-        for (index, cursor) in &mut self.merge.cursors {
-            if let Some((start, end)) = stable_ends.get(index).zip(high_watermarks.get(index)) {
-                cursor.unstable = *start..*end;
+        let high_watermarks = self.ends(&doubtful, Isolation::ReadUncommitted).await;
+        doubtful.retain(|index, end| high_watermarks.get(index).is_none_or(|high_watermark| *end < *high_watermark));
+        let stable_ends = if high_watermarks.is_empty() {
+            BTreeMap::new()
+        } else {
+            self.ends(&doubtful, Isolation::ReadCommitted).await
+        };
+        for (index, outcome) in outcomes {
+            if doubtful.contains_key(&*index) {
+                set_unstable(outcome, stable_ends.get(&*index).copied(), high_watermarks.get(&*index).copied());
             }
         }
     }
@@ -257,11 +262,16 @@ impl Search {
         let filter = self.filter();
         let has_query = filter.query.is_some() || filter.decoders.iter().any(Option::is_some);
         self.is_supported |= answers.iter().any(Result::is_ok);
+        let mut of_earlier_release = Vec::<(i32, Result<Scanned, Refused>)>::new();
         for ((leader, spans), answer) in steps.into_iter().zip(answers) {
             match answer {
                 Ok(answer) => {
                     throttle = throttle.max(Duration::from_millis(answer.throttle_time_ms.into()));
-                    outcomes.extend(answer.partitions);
+                    if answer.reports_unstable {
+                        outcomes.extend(answer.partitions);
+                    } else {
+                        of_earlier_release.extend(answer.partitions);
+                    }
                     self.totals.note_unseen(answer.unseen_fields);
                 }
                 Err(Unanswered::Closed) if is_first && has_query => return Err(SearchError::NoQueries(leader)),
@@ -272,6 +282,8 @@ impl Search {
                 }
             }
         }
+        self.find_unstable(&mut of_earlier_release).await;
+        outcomes.extend(of_earlier_release);
         self.note(outcomes);
         self.next_round_at = Instant::now() + self.backoff.last_pause().max(throttle);
         self.totals.throttled += throttle;
@@ -320,6 +332,22 @@ impl Search {
         } else {
             self.backoff.next_pause();
         }
+    }
+}
+
+/// Without both ends, the step counts as failed. It is then repeated, and the coverage names the partition meanwhile.
+pub(super) fn set_unstable(
+    outcome: &mut Result<Scanned, Refused>,
+    stable_end: Option<i64>,
+    high_watermark: Option<i64>,
+) {
+    let Some((start, end)) = stable_end.zip(high_watermark) else {
+        let message = "the check for an open transaction has failed".to_owned();
+        *outcome = Err(Refused { code: ErrorCode::RequestTimedOut, message });
+        return;
+    };
+    if let Ok(scanned) = outcome {
+        scanned.unstable = start..end;
     }
 }
 

@@ -9,6 +9,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::Record;
 
 use super::cursor::Cursor;
+use super::driver::set_unstable;
 use super::merge::{MAX_WAITING_BYTES, Merge};
 use super::*;
 
@@ -128,4 +129,19 @@ fn a_position_is_read_back_and_refused_if_it_is_cut_or_changed() {
             assert!(broken == text || broken.parse::<Position>().is_err(), "{broken}");
         }
     }
+}
+
+#[test]
+fn a_range_is_not_whole_until_the_check_for_an_open_transaction_has_succeeded() {
+    let query = Query { until: Some(Bound::End), uncommitted: false, ..Query::new("t") };
+    let mut cursor = Cursor::new(0, Direction::OldestFirst, Bound::Start, query.until);
+    let states = [(None, None), (None, Some(5)), (Some(3), Some(5))].map(|(stable_end, high_watermark)| {
+        let scanned = Scanned { offsets: 0..3, remaining: 3..3, ..Scanned::default() };
+        assert!(cursor.doubts_end(&query, &scanned));
+        let mut outcome = Ok(scanned);
+        set_unstable(&mut outcome, stable_end, high_watermark);
+        cursor.on_step(outcome, Instant::now(), PATIENCE);
+        (cursor.coverage().failure.is_some(), cursor.needs_step(), cursor.hidden(&query))
+    });
+    assert_eq!(states, [(true, true, 0), (true, true, 0), (false, false, 2)]);
 }
