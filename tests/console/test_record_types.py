@@ -5,6 +5,7 @@ import csv
 import io
 import json
 import struct
+import uuid
 
 import pytest
 from scenes import register
@@ -159,3 +160,30 @@ def test_the_column_of_a_repeated_header_has_its_values_and_marks_a_cut(laptop):
     topic = laptop.topic()
     laptop.produce(topic, [{"value": "v", "headers": [("a", it) for it in "12"] + [("b", it) for it in "12345"]}])
     assert [it.replace(" ", "") for it in cells(laptop, topic, "header.a", "header.b")] == ["1,2", "1,2,3,4,…"]
+
+
+def test_a_time_in_a_union_has_the_unit_of_its_own_branch(laptop):
+    day = {"type": "int", "logicalType": "date"}
+    clock = {"type": "long", "logicalType": "local-timestamp-millis"}
+    schema = record(
+        "Row",
+        all={"type": "map", "values": ["null", clock, day]},
+        event=[record("A", at=day), record("B", at=clock)],
+        mixed=[record("C", at=clock), {"type": "map", "values": day}],
+    )
+    value = {"all": {"a": {"int": 365}, "b": {"long": 365}}, "event": {"B": {"at": 730}}, "mixed": {"C": {"at": 731}}}
+    topic = written(laptop, "AVRO", schema, value)
+    found = ["all.a = 1971-01-01", "all.b = 1970-01-01", "all.b = 365", "1971-01-01", "event.B.at = 1970-01-01", "mixed.at = 1970-01-01"]
+    check(laptop, topic, found, ["all.b = 1971-01-01", "all.a = 1970-01-01", "1972-01-01", "mixed.at > 1971-01-01"])
+    assert cells(laptop, topic, "all.a", "all.b", "mixed.at") == ["1971-01-01", "1970-01-01 00:00:00.365", "1970-01-01 00:00:00.731"]
+
+
+def test_a_uuid_of_fixed_size_is_written_shown_and_found_as_its_text(laptop):
+    text = "f81d4fae-7dec-11d0-a765-00a0c91e6bf6"
+    fixed = {"type": "fixed", "name": "Id", "size": 16, "logicalType": "uuid"}
+    schema = record("Row", id=fixed, all={"type": "map", "values": ["null", "Id"]})
+    topic = written(laptop, "AVRO", schema, {"id": text, "all": {"k": uuid.UUID(text).bytes.decode("latin-1")}})
+    check(laptop, topic, [text, text.upper(), f"id = {text}", f"all.k = {text}", "id contains 7DEC"], [f"id != {text}", text[:-1] + "7"])
+    assert cells(laptop, topic, "id", "all.k") == [text, text]
+    assert text in laptop.visitor().get(f"topics/{topic}/records/0/0")
+    check(laptop, written(laptop, "AVRO", fixed, text), [f"value = {text}"], [])

@@ -7,6 +7,7 @@
 //! | `frame` | the id of a schema in a record, in Confluent's and AWS Glue's wire formats; records without one |
 //! | `shape` | a schema as a tree of types, in the same terms for all formats |
 //! | `logical` | the logical types of Kafka Connect and Debezium |
+//! | `branched` | the JSON of an Avro payload, with the branch of each union |
 //! | `avro`, `protobuf`, `json` | one format each: its text, its rules of compatibility, its payloads |
 //! | `schema` | a schema of any format |
 //! | `references` | the versions that a registered schema refers to, and which of them a name means |
@@ -17,6 +18,7 @@
 //! URL or a file.
 
 mod avro;
+mod branched;
 pub mod frame;
 mod json;
 pub mod limits;
@@ -30,6 +32,7 @@ pub mod shape;
 mod terms;
 mod walker;
 
+pub use branched::Branched;
 pub use logical::Logical;
 pub use references::{References, Target};
 pub use reserved::RESERVED_PROPERTY;

@@ -69,6 +69,8 @@ pub enum JsonStyle {
     Plain,
     /// Like `Plain`, but only one of several records gets a name. Filters and tables rely on each field keeping its path.
     Bare,
+    /// Like `Bare`, but a UUID of fixed size is its text. The console shows this style, and a search reads it.
+    Shown,
     /// Avro's JSON encoding: a union is an object with the name of its branch.
     Tagged,
 }

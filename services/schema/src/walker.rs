@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::branched::Branched;
 use crate::logical::Logical;
 use crate::schema::{Parsed, Schema};
 use crate::shape::{Form, Shape, Sink};
@@ -13,6 +14,8 @@ pub struct Walker {
     schema: Arc<Schema>,
     shapes: Vec<Shape>,
     steps: Steps,
+    /// Whether the JSON that a walk gives may hide the logical type of a value.
+    hides_types: bool,
 }
 
 /// The encoding of each shape.
@@ -39,7 +42,26 @@ impl Walker {
             Parsed::Protobuf(schema) => Steps::Protobuf(protobuf::unfold(schema, message, reading, &mut shapes)?),
             Parsed::Json(schema) => json::unfold(schema, &mut shapes).map(|()| Steps::Json)?,
         };
-        Ok(Self { schema: schema.clone(), shapes, steps })
+        let mut walker = Self { schema: schema.clone(), shapes, steps, hides_types: false };
+        if let Parsed::Avro(schema) = &schema.0 {
+            let has_logical = (0..walker.shapes.len()).any(|shape| walker.logical(shape).is_some());
+            walker.hides_types = schema.has_fixed_uuid() || has_logical && walker.has_untagged_branch();
+        }
+        Ok(walker)
+    }
+
+    fn has_untagged_branch(&self) -> bool {
+        let mut branches = self.shapes.iter().filter(|it| it.form == Form::Union).flat_map(|it| &it.children);
+        branches.any(|branch| !matches!(self.shapes[*branch].form, Form::Null | Form::Record))
+    }
+
+    /// A payload of Avro whose schema has a UUID of fixed size, or both logical types and a union without tags. `None` for
+    /// other schemas, whose shapes and JSON tell all, and if the payload does not fit.
+    pub fn branched(&self, payload: &[u8]) -> Option<Branched> {
+        match &self.schema.0 {
+            Parsed::Avro(schema) if self.hides_types => avro::branched(schema, payload),
+            _ => None,
+        }
     }
 
     /// All shapes, each before those inside it.

@@ -6,15 +6,18 @@
 //! | float, double | a number, or `"NaN"`, `"Infinity"`, `"-Infinity"` |
 //! | bytes, fixed | a string with one character from U+0000 to U+00FF for each byte |
 //! | decimal | plain: a number with all its digits; tagged: its bytes |
+//! | uuid of fixed size | shown: its text; else its bytes |
 //! | other logical types | as their underlying types |
 //! | union | plain: the value, unless it would be encoded as another branch; tagged: `null` or `{"branch":value}` |
 
 use serde::Serialize;
+use uuid::Uuid;
 
 use super::cursor::Cursor;
 use super::fault::{Fault, Problem, deeper};
 use super::types::{Kind, Record, Type, TypeId, Types};
 use super::{AvroSchema, encode};
+use crate::branched::Branched;
 use crate::limits::MAX_JSON_BYTES;
 use crate::terms::JsonStyle;
 
@@ -27,16 +30,17 @@ pub(super) fn decode<'a>(
     style: JsonStyle,
     json: &mut Vec<u8>,
 ) -> Result<(), Fault<'a>> {
-    let max_length = json.len() + MAX_JSON_BYTES;
-    let mut decoder =
-        Decoder { types: &schema.types, style, max_length, steps_left: encode::steps_for(payload.len()), json };
-    if schema.is_raw() {
-        decoder.bytes(&schema.types[schema.root], payload)?;
-        return decoder.check_room(0);
-    }
-    let mut cursor = Cursor::new(payload);
-    decoder.value(schema.root, &mut cursor, 0)?;
-    cursor.finish()
+    Decoder::new(&schema.types, style, encode::steps_for(payload.len()), json).payload(schema, payload)
+}
+
+/// `None` if the payload does not fit.
+pub(crate) fn branched(schema: &AvroSchema, payload: &[u8]) -> Option<Branched> {
+    let mut json = Vec::new();
+    let mut decoder = Decoder::new(&schema.types, JsonStyle::Shown, 0, &mut json);
+    decoder.taken = Some(Vec::new());
+    decoder.payload(schema, payload).ok()?;
+    let branches = decoder.taken?;
+    Some(Branched { json, branches })
 }
 
 /// Whether the bare style writes `name` around a record of some union.
@@ -65,8 +69,7 @@ pub(super) fn part<'a>(
     cursor: &mut Cursor<'a>,
     json: &mut Vec<u8>,
 ) -> Result<(), Fault<'a>> {
-    Decoder { types, style: JsonStyle::Bare, max_length: json.len() + MAX_JSON_BYTES, steps_left: 0, json }
-        .value(id, cursor, 0)
+    Decoder::new(types, JsonStyle::Bare, 0, json).value(id, cursor, 0)
 }
 
 struct Decoder<'a, 'j> {
@@ -76,9 +79,26 @@ struct Decoder<'a, 'j> {
     max_length: usize,
     /// The work that is left for trying plain values on the encoder. Without it, a value in doubt gets its branch's name.
     steps_left: usize,
+    /// The branches for a [`Branched`], if the caller wants them.
+    taken: Option<Vec<(usize, usize)>>,
 }
 
-impl<'a> Decoder<'a, '_> {
+impl<'a, 'j> Decoder<'a, 'j> {
+    fn new(types: &'a Types, style: JsonStyle, steps_left: usize, json: &'j mut Vec<u8>) -> Self {
+        let max_length = json.len() + MAX_JSON_BYTES;
+        Self { types, style, json, max_length, steps_left, taken: None }
+    }
+
+    fn payload(&mut self, schema: &'a AvroSchema, payload: &'a [u8]) -> Result<(), Fault<'a>> {
+        if schema.is_raw() {
+            self.bytes(&schema.types[schema.root], payload)?;
+            return self.check_room(0);
+        }
+        let mut cursor = Cursor::new(payload);
+        self.value(schema.root, &mut cursor, 0)?;
+        cursor.finish()
+    }
+
     fn value(&mut self, id: TypeId, cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
         let node = &self.types[id];
         match &node.kind {
@@ -101,7 +121,8 @@ impl<'a> Decoder<'a, '_> {
     }
 
     fn branch(&mut self, branches: &'a [TypeId], cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
-        let id = *cursor.one_of(branches)?;
+        let chosen = cursor.one_of(branches)?;
+        let id = *chosen;
         let node = &self.types[id];
         let start = self.json.len();
         if matches!(node.kind, Kind::Null) {
@@ -111,8 +132,13 @@ impl<'a> Decoder<'a, '_> {
             self.open_tag(node);
             self.value(id, cursor, depth)?;
         } else {
+            if let Some(taken) = &mut self.taken {
+                // A search for `id` would cost each value the length of its union.
+                let index = (std::ptr::from_ref(chosen).addr() - branches.as_ptr().addr()) / size_of::<TypeId>();
+                taken.push((start, index));
+            }
             self.value(id, cursor, depth)?;
-            if self.style == JsonStyle::Bare || self.keeps_branch(branches, id, start) {
+            if self.style != JsonStyle::Plain || self.keeps_branch(branches, id, start) {
                 return Ok(());
             }
             let value = self.json.split_off(start);
@@ -190,6 +216,13 @@ impl<'a> Decoder<'a, '_> {
     }
 
     fn bytes(&mut self, node: &Type, bytes: &[u8]) -> Result<(), Fault<'a>> {
+        if self.style == JsonStyle::Shown
+            && node.is_fixed_uuid()
+            && let Ok(uuid) = Uuid::from_slice(bytes)
+        {
+            self.write(format_args!("{uuid}"));
+            return Ok(());
+        }
         if self.style != JsonStyle::Tagged
             && let Some(number) = node.decimal.and_then(|decimal| decimal.to_number(bytes))
         {

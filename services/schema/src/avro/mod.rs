@@ -40,6 +40,7 @@ mod unfold;
 mod validate;
 mod walk;
 
+pub(crate) use self::decode::branched;
 use self::literal::Literal;
 use self::parse::Parser;
 use self::print::Form;
@@ -125,6 +126,10 @@ impl AvroSchema {
             return Ok(());
         }
         Ok(validate::validate(&self.types, self.root, payload)?)
+    }
+
+    pub(crate) fn has_fixed_uuid(&self) -> bool {
+        self.types.has_fixed_uuid()
     }
 
     pub(crate) fn decode(&self, payload: &[u8], style: JsonStyle, json: &mut Vec<u8>) -> Result<(), BadPayload> {

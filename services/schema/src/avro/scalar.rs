@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use uuid::Uuid;
+
 use super::fault::{Fault, Problem};
 use super::literal::Literal;
 use super::types::{Kind, Type};
@@ -39,6 +41,12 @@ pub(super) fn write<'a>(node: &'a Type, value: &Literal<'_>, out: &mut Vec<u8>) 
 
 /// The content of a value of bytes or of a fixed type.
 pub(super) fn bytes<'a>(node: &Type, value: &Literal<'_>) -> Result<Vec<u8>, Fault<'a>> {
+    if let Literal::String(text) = value
+        && node.is_fixed_uuid()
+        && let Ok(uuid) = Uuid::try_parse_ascii(text.as_bytes())
+    {
+        return Ok(uuid.as_bytes().to_vec());
+    }
     let bytes = match (value, node.decimal) {
         (Literal::Number(number), Some(decimal)) => {
             decimal.to_bytes(number, if let Kind::Fixed(size) = node.kind { size } else { 0 })

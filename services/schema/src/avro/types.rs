@@ -117,6 +117,10 @@ impl Types {
         self.0.iter().filter_map(|it| if let Kind::Union(branches) = &it.kind { Some(&**branches) } else { None })
     }
 
+    pub(super) fn has_fixed_uuid(&self) -> bool {
+        self.0.iter().any(Type::is_fixed_uuid)
+    }
+
     /// The type `first` and all that were added after it.
     pub(super) fn since(&self, first: TypeId) -> &[Type] {
         &self.0[first.0..]
@@ -175,6 +179,14 @@ impl Type {
     /// A type without a name or attributes.
     pub(super) fn bare(kind: Kind) -> Self {
         Self { kind, named: None, attributes: Vec::new(), decimal: None }
+    }
+
+    /// Whether it is a UUID that is stored as 16 bytes.
+    pub(super) fn is_fixed_uuid(&self) -> bool {
+        matches!(self.kind, Kind::Fixed(16))
+            && self.attributes.iter().any(|(key, value)| {
+                key == "logicalType" && matches!(value, Json::String(name) if name.as_str() == "uuid")
+            })
     }
 
     /// Whether `Display` prints `tag`.

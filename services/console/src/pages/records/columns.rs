@@ -5,7 +5,7 @@ use weir_admin::records::payload::Part;
 use weir_delivery::filter::query::{FieldPath, Outline, Typed};
 use weir_json::Json;
 use weir_protocol::records::Record;
-use weir_schema::{Format, Walker};
+use weir_schema::{Branched, Format, Walker};
 
 use super::content::{Content, Kind};
 use super::selection::carried_to;
@@ -98,11 +98,16 @@ impl Column {
 
 /// The values of a field; `None` if the record has none.
 fn field(record: &Record, part: Part, content: &Content, names: &[String]) -> Option<Markup> {
-    let (walker, declared) = types(record, part, content).unzip();
-    // Protobuf's JSON leaves defaults out, so the declared fields may have more values.
-    let documents = declared.as_deref().into_iter().chain([&content.bytes[..]]);
-    let values =
-        documents.filter_map(|it| Some(Typed::parse(it, walker.as_ref())?.values(names))).max_by_key(Vec::len)?;
+    let types = types(record, part, content);
+    let documents = match &types {
+        Some(Types { walker, branched: Some(branched), .. }) => [None, Typed::of_branched(branched, walker)],
+        // Protobuf's JSON leaves defaults out, so the declared fields may have more values.
+        Some(Types { walker, declared, .. }) => {
+            [Typed::parse(declared, Some(walker)), Typed::parse(&content.bytes, Some(walker))]
+        }
+        None => [None, Typed::parse(&content.bytes, None)],
+    };
+    let values = documents.into_iter().flatten().map(|it| it.values(names)).max_by_key(Vec::len)?;
     if let [value] = values[..]
         && let Some(time_ms) = value.meaning().and_then(|it| it.timestamp_ms())
     {
@@ -117,15 +122,24 @@ fn unquoted(json: Json<'_>) -> String {
     json.as_str().map_or_else(|| json.text().to_owned(), String::from)
 }
 
-/// The shapes of a part with a schema. For Protobuf, also its JSON with all declared fields.
-fn types(record: &Record, part: Part, content: &Content) -> Option<(Walker, Vec<u8>)> {
+/// The types of a part with a schema.
+struct Types {
+    walker: Walker,
+    /// For Protobuf, its JSON with all declared fields.
+    declared: Vec<u8>,
+    branched: Option<Branched>,
+}
+
+fn types(record: &Record, part: Part, content: &Content) -> Option<Types> {
     let schema = content.schema().filter(|it| it.format() != Format::Json)?;
     let read = |message: &[u32], payload: &[u8]| {
         let mut declared = Vec::new();
         if schema.format() == Format::Protobuf {
             schema.decode_fields(message, payload, &mut declared).ok()?;
         }
-        Some((Walker::new(schema, message, Walker::reading(schema, message, payload)).ok()?, declared))
+        let walker = Walker::new(schema, message, Walker::reading(schema, message, payload)).ok()?;
+        let branched = walker.branched(payload);
+        Some(Types { walker, declared, branched })
     };
     if let Kind::Bare(_, message) = &content.kind {
         return read(message, part.of(record)?);

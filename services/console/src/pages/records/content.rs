@@ -78,7 +78,7 @@ impl Content {
         if decoder != Decoder::Auto {
             return Some(content);
         }
-        let misfit = match schemas.decode_bare(record, part, JsonStyle::Bare) {
+        let misfit = match schemas.decode_bare(record, part, JsonStyle::Shown) {
             Some(Ok((version, bytes))) => {
                 let remark = format!("Decoded by version {} of the topic's schema.{part}.subject", version.number);
                 let kind = Kind::Bare(version.schema.clone(), schemas.bare_message(part, version));
@@ -86,7 +86,7 @@ impl Content {
             }
             undecoded => undecoded.and_then(Result::err),
         };
-        Some(match schemas.decode(record, part, JsonStyle::Bare) {
+        Some(match schemas.decode(record, part, JsonStyle::Shown) {
             Some(Ok((registered, bytes))) => Self { kind: Kind::Schema(registered.clone()), bytes, remark: None },
             undecoded => Self { remark: misfit.or(undecoded.and_then(Result::err)), ..content },
         })

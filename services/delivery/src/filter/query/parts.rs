@@ -103,7 +103,7 @@ impl PartReader {
     ) -> Option<Typed<'a>> {
         let is_decoded = self.json(record, source).is_some();
         if is_decoded && self.hits(record, fields, source).is_some() {
-            return Typed::parse(&self.json, self.probes.walker());
+            return self.probes.typed(&self.json);
         }
         let document = if is_decoded { &self.json[..] } else { self.stored(record)? };
         if may_be_wrapper(document) { Typed::parse(document, None) } else { None }
@@ -144,7 +144,7 @@ impl PartReader {
             }
             return Decoding::Json;
         }
-        if self.versions(record, source).is_some_and(|it| it.decode(data, JsonStyle::Bare, &mut self.json).is_ok()) {
+        if self.versions(record, source).is_some_and(|it| it.decode(data, JsonStyle::Shown, &mut self.json).is_ok()) {
             return Decoding::Json;
         }
         self.json.clear();
@@ -152,7 +152,7 @@ impl PartReader {
             return if source.has_subject(self.part) { Decoding::Failed } else { Decoding::Plain };
         };
         let schema = source.schema(self.part, frame);
-        let is_decoded = schema.is_some_and(|schema| frame.decode(schema, JsonStyle::Bare, &mut self.json).is_ok());
+        let is_decoded = schema.is_some_and(|schema| frame.decode(schema, JsonStyle::Shown, &mut self.json).is_ok());
         if is_decoded { Decoding::Json } else { Decoding::Failed }
     }
 

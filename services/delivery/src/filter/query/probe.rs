@@ -2,6 +2,7 @@
 //!
 //! A path is followed through records and lists. At any other shape, or at an index, the walk gives that shape as JSON, and
 //! [`Typed`] follows the rest of the path. A field of Protobuf has its declared name and that of its JSON, and its default.
+//! If that JSON would hide a logical type, all of the payload is decoded instead, as a [`Branched`].
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use memchr::memmem;
 use weir_admin::records::payload::Part;
 use weir_json::Json;
 use weir_schema::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
-use weir_schema::{BadPayload, Format, Schema, Walker};
+use weir_schema::{BadPayload, Branched, Format, Schema, Walker};
 
 use super::condition::Field;
 use super::typed::{Typed, child_named};
@@ -46,6 +47,8 @@ pub(super) struct Probes {
     prepared: Vec<Prepared>,
     /// The index of the probe that has judged the latest payload.
     latest: usize,
+    /// That payload, if it was decoded as a whole.
+    branched: Option<Branched>,
     /// Memory for the text of an integer.
     digits: Vec<u8>,
 }
@@ -85,16 +88,35 @@ impl Probes {
             self.prepared.len() - 1
         });
         let (walker, stops) = self.prepared[self.latest].probe.as_mut()?;
+        self.branched = walker.branched(payload);
+        if let Some(branched) = &self.branched {
+            return Some(judge_whole(Typed::of_branched(branched, walker)?, fields, part));
+        }
         let mut probe = Probe { walker, fields, stops, digits: &mut self.digits, hits: Hits::default() };
         let outcome = walker.walk(payload, &mut probe);
         probe.settle(ROOT);
         outcome.ok().map(|()| probe.hits)
     }
 
-    /// The walker of the latest payload that was judged.
-    pub(super) fn walker(&self) -> Option<&Walker> {
-        self.prepared.get(self.latest)?.probe.as_ref().map(|(walker, _)| walker)
+    /// The latest payload that was judged, with its type. `json` is its JSON.
+    pub(super) fn typed<'a>(&'a self, json: &'a [u8]) -> Option<Typed<'a>> {
+        let (walker, _) = self.prepared.get(self.latest)?.probe.as_ref()?;
+        match &self.branched {
+            Some(branched) => Typed::of_branched(branched, walker),
+            None => Typed::parse(json, Some(walker)),
+        }
     }
+}
+
+fn judge_whole(whole: Typed<'_>, fields: &[Field], part: Part) -> Hits {
+    let mut hits = Hits::default();
+    for (index, field) in fields.iter().enumerate() {
+        if field.part == part && is_probed(field) && whole.meets(&field.names, &field.demand.presence) {
+            hits.present |= 1 << index;
+            hits.met |= u64::from(whole.meets(&field.names, &field.demand.rule)) << index;
+        }
+    }
+    hits
 }
 
 /// The work at one shape.
@@ -127,31 +149,16 @@ fn stops(walker: &Walker, fields: &[Field], part: Part) -> Vec<Stop> {
         // Another field may need a shape on the way as JSON already.
         let last = route.iter().position(|(shape, _)| ends.contains(shape)).expect("its own end is among them");
         let (end, rest) = route[last];
-        let own = [end];
-        let judged = if needs_branch(walker, end) { &shapes[end].children[..] } else { &own[..] };
         for (shape, _) in &route[..=last] {
             stops[*shape].wanted = Wanted::Typed;
-            stops[*shape].tested.extend_from_slice(judged);
+            stops[*shape].tested.push(end);
         }
-        for &end in judged {
-            stops[end].tests.push(Test { field, rest: rest.to_vec() });
-            // Avro's UUID of fixed size has the form of a string, but bytes in JSON.
-            let is_text = shapes[end].form == Form::String && walker.format() == Format::Protobuf;
-            let is_integer = matches!(shapes[end].form, Form::Int | Form::Long) && shapes[end].logical.is_none();
-            stops[end].wanted = if is_text || is_integer { Wanted::Typed } else { Wanted::Json };
-        }
+        stops[end].tests.push(Test { field, rest: rest.to_vec() });
+        let is_plain =
+            matches!(shapes[end].form, Form::String | Form::Int | Form::Long) && shapes[end].logical.is_none();
+        stops[end].wanted = if is_plain { Wanted::Typed } else { Wanted::Json };
     }
     stops
-}
-
-/// Whether a shape is a union of scalars whose JSON may not tell a time from another number.
-fn needs_branch(walker: &Walker, shape: usize) -> bool {
-    let shapes = walker.shapes();
-    let Shape { form, children, .. } = &shapes[shape];
-    walker.format() == Format::Avro
-        && *form == Form::Union
-        && children.iter().any(|it| walker.logical(*it).is_some())
-        && children.iter().all(|it| !matches!(shapes[*it].form, Form::Record | Form::List | Form::Map | Form::Json))
 }
 
 /// Whether a probe can judge the field.

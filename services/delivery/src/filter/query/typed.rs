@@ -3,7 +3,7 @@
 
 use weir_json::{Json, Kind};
 use weir_schema::shape::{Form, ROOT, Shape};
-use weir_schema::{Format, Logical, Walker};
+use weir_schema::{Branched, Format, Logical, Walker};
 use weir_table::connect::Wrapper;
 use weir_table::entry::without_mark;
 use weir_table::rows::Encoding;
@@ -22,6 +22,8 @@ pub struct Typed<'a> {
     json: Json<'a>,
     declared: Type<'a>,
     depth: usize,
+    /// The document that `json` is a slice of, if the branches of its unions are known.
+    branched: Option<&'a Branched>,
 }
 
 #[derive(Clone, Copy)]
@@ -41,12 +43,34 @@ impl<'a> Typed<'a> {
         let json = Json::parse(without_mark(document))?;
         Some(match walker.filter(|it| it.format() != Format::Json) {
             Some(walker) => Self::of_shape(json, walker, ROOT),
-            None => Self { json, declared: Wrapper::of(json).map_or(Type::Unknown, Type::Wrapper), depth: 0 },
+            None => Self {
+                json,
+                declared: Wrapper::of(json).map_or(Type::Unknown, Type::Wrapper),
+                depth: 0,
+                branched: None,
+            },
+        })
+    }
+
+    /// A whole key or value from [`Walker::branched`].
+    pub fn of_branched(document: &'a Branched, walker: &'a Walker) -> Option<Self> {
+        let json = Json::parse(document.json())?;
+        let branched = Some(document);
+        Some(Self {
+            json,
+            declared: Type::Shape(walker, resolved(walker.shapes(), ROOT, json, branched)),
+            depth: 0,
+            branched,
         })
     }
 
     pub(super) fn of_shape(json: Json<'a>, walker: &'a Walker, shape: usize) -> Self {
-        Self { json, declared: Type::Shape(walker, resolved(walker.shapes(), shape, json)), depth: 0 }
+        Self {
+            json,
+            declared: Type::Shape(walker, resolved(walker.shapes(), shape, json, None)),
+            depth: 0,
+            branched: None,
+        }
     }
 
     /// Its JSON.
@@ -180,9 +204,9 @@ impl<'a> Typed<'a> {
 
     fn inner(self, json: Json<'a>, mut declared: Type<'a>) -> Self {
         if let Type::Shape(walker, index) = &mut declared {
-            *index = resolved(walker.shapes(), *index, json);
+            *index = resolved(walker.shapes(), *index, json, self.branched);
         }
-        Self { json, declared, depth: self.depth + 1 }
+        Self { json, declared, depth: self.depth + 1, branched: self.branched }
     }
 }
 
@@ -199,12 +223,16 @@ pub(super) fn child_named(shapes: &[Shape], parent: usize, name: &str) -> Option
     declared.or_else(|| children.find(|child| shapes[*child].aliases.iter().any(|alias| alias == name)))
 }
 
-/// The shape that describes `json`: the start of a recursion, or the only branch of a union that fits.
-fn resolved(shapes: &[Shape], index: usize, json: Json<'_>) -> usize {
+/// The shape that describes `json`: the start of a recursion, or the branch of a union that is known or alone fits.
+fn resolved(shapes: &[Shape], index: usize, json: Json<'_>, branched: Option<&Branched>) -> usize {
     let original = |index: usize| shapes[index].repeats.unwrap_or(index);
     let index = original(index);
     if shapes[index].form != Form::Union {
         return index;
+    }
+    if let Some(branched) = branched {
+        let branch = branched.branch_of(json.text()).and_then(|place| shapes[index].children.get(place));
+        return branch.copied().map_or(index, original);
     }
     let kind_of = |branch: usize| match shapes[branch].form {
         Form::Null => Kind::Null,
@@ -214,14 +242,6 @@ fn resolved(shapes: &[Shape], index: usize, json: Json<'_>) -> usize {
         Form::List => Kind::Array,
         _ => Kind::Number,
     };
-    // A real is always written with a point or an exponent.
-    let holds = |branch: usize| match shapes[branch].form {
-        Form::Int | Form::Date => json.text().parse::<i32>().is_ok(),
-        Form::Long | Form::Time | Form::Timestamp | Form::LocalTimestamp => json.text().parse::<i64>().is_ok(),
-        Form::Float | Form::Double => json.text().contains(['.', 'e', 'E']),
-        _ => true,
-    };
-    let mut fitting =
-        shapes[index].children.iter().copied().map(original).filter(|it| kind_of(*it) == json.kind() && holds(*it));
+    let mut fitting = shapes[index].children.iter().copied().map(original).filter(|it| kind_of(*it) == json.kind());
     if let (Some(only), None) = (fitting.next(), fitting.next()) { only } else { index }
 }
