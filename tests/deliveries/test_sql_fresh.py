@@ -455,3 +455,19 @@ def test_a_view_that_has_failed_has_no_columns(laptop):
 def test_a_name_with_a_dash_gets_a_hint(laptop):
     assert "needs double quotes" in failure(laptop, "from page-views")
     assert "needs double quotes" not in failure(laptop, "select a-b from absent")
+
+
+def test_true_answers_take_the_latest_row_from_a_recreated_topic(laptop):
+    feed = Feed(laptop, partitions=1)
+    laptop.produce(feed.topic, [{"key": "a", "value": json.dumps({"n": n})} for n in (1, 2, 3)])
+    feed.create()
+    eventually(lambda: feed.total() == 3)
+    assert sql(laptop, query := f"select n from {feed.name}_latest") == ([(3,)], "")
+    laptop.weir("topic", "delete", feed.topic, "--yes")
+    laptop.weir("topic", "create", feed.topic, "--partitions", 1)
+    laptop.produce(feed.topic, [{"key": "a", "value": json.dumps({"n": 4})}])
+    feed.shows('"stopped"')
+    feed.command("alter", "--from", "beginning")
+    eventually(lambda: feed.total() == 4)
+    rows, remarks = sql(laptop, query)
+    assert rows == [(4,)] and "chooses rows by timestamp" in remarks

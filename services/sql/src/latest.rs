@@ -1,7 +1,7 @@
 //! The query of the view NAME_latest over a table that appends. It applies tombstones, and Debezium's deletes and truncates.
 //!
 //! Within a partition, the newest row of a key has the highest offset. Between partitions, the later timestamp decides.
-//! So the view is wrong for a table whose topic was created again, because offsets then repeat.
+//! It decides within a partition too if offsets repeat, because the topic was recreated or truncated.
 
 use weir_table::debezium::{Notice, Outline};
 use weir_table::types::names::{KEY, OFFSET, OURS, PARTITION, REST, TIMESTAMP, TOMBSTONE};
@@ -10,7 +10,7 @@ use weir_table::types::{Field, Type};
 use crate::key;
 use crate::syntax::identifier;
 
-pub(crate) fn newest_rows(view: &str, columns: &[Field]) -> String {
+pub(crate) fn newest_rows(view: &str, columns: &[Field], repeats_offsets: bool) -> String {
     let key = key::comparable();
     let field = |path: &[&str]| column(columns, path).or_else(|| column(columns, &[&["payload"], path].concat()));
     let op = field(&["op"]).filter(|_| is_envelope(columns));
@@ -19,10 +19,11 @@ pub(crate) fn newest_rows(view: &str, columns: &[Field]) -> String {
         marks.filter_map(|(column, mark)| Some(format!(" AND {}::VARCHAR IS DISTINCT FROM '{mark}'", column?)));
     let no_notice =
         String::from_iter(notices(columns, &field).iter().map(|is_notice| format!(" AND ({is_notice}) IS NOT TRUE")));
+    let by_time = if repeats_offsets { format!("{TIMESTAMP} DESC NULLS LAST, ") } else { String::new() };
     // The names have spaces, which no column of a field has.
     let newest = format!(
         "SELECT * EXCLUDE (\"the key\") FROM (SELECT *, {key} AS \"the key\" FROM {view} WHERE {KEY} IS NOT NULL{no_notice} \
-         QUALIFY row_number() OVER (PARTITION BY \"the key\", {PARTITION} ORDER BY {OFFSET} DESC) = 1) \
+         QUALIFY row_number() OVER (PARTITION BY \"the key\", {PARTITION} ORDER BY {by_time}{OFFSET} DESC) = 1) \
          QUALIFY row_number() OVER (PARTITION BY \"the key\" ORDER BY {TIMESTAMP} DESC NULLS LAST, {PARTITION} DESC) = 1 \
          AND {TOMBSTONE} IS NOT TRUE{}",
         String::from_iter(is_live)
@@ -39,7 +40,7 @@ pub(crate) fn newest_rows(view: &str, columns: &[Field]) -> String {
     let table = ["db", "schema", "table"].map(|name| field(&["source", name]).unwrap_or_else(|| "NULL".to_owned()));
     let table = format!("concat_ws('.', {})", table.join(", "));
     format!(
-        r#"FROM ({newest}) ANTI JOIN (SELECT {PARTITION} AS "t p", {OFFSET} AS "t o", {stamp} AS "t s", {table} AS "t t" FROM {view} WHERE {op}::VARCHAR = 't') ON {table} = "t t" AND CASE WHEN {PARTITION} = "t p" THEN {OFFSET} <= "t o" ELSE {stamp} < "t s" END"#
+        r#"FROM ({newest}) ANTI JOIN (SELECT {PARTITION} AS "t p", {OFFSET} AS "t o", {stamp} AS "t s", {table} AS "t t" FROM {view} WHERE {op}::VARCHAR = 't') ON {table} = "t t" AND CASE WHEN {PARTITION} = "t p" AND NOT {repeats_offsets} THEN {OFFSET} <= "t o" ELSE {stamp} < "t s" END"#
     )
 }
 

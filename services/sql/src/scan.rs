@@ -158,6 +158,7 @@ mod tests {
                 endpoint: None,
                 region: None,
                 skipped: 0,
+                repeats_offsets: false,
                 uncommitted: Default::default(),
             },
             None,

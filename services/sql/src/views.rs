@@ -50,6 +50,7 @@ impl Views {
             let columns = version.as_ref().map_or(&[][..], |version| &version.schema.fields[..]);
             let mut gaps = Gaps::of(name, if scan.is_ok() { columns } else { &[] }, words);
             self.remarks.append(&mut gaps.warnings);
+            let latest = format!("{name}{LATEST}");
             let (all, newest) = match scan {
                 Ok((Scan { query, secret }, version)) => {
                     self.script.extend(secret.map(|it| format!("CREATE OR REPLACE SECRET weir_{index} ({it});\n")));
@@ -65,9 +66,19 @@ impl Views {
                         ));
                         self.lacks_records = true;
                     }
+                    if version.repeats_offsets && !version.is_mirror && words.is_none_or(|it| it.names(&latest)) {
+                        self.remarks.push(format!(
+                            "{latest} chooses rows by timestamp: offsets repeat, because the topic was recreated or truncated"
+                        ));
+                    }
                     // The guards come last, so that a row that was replaced does not fail the newest rows.
                     let rows = if gaps.is_empty() { sql_name(namespace, name) } else { format!("({query})") };
-                    (query, if version.is_mirror { format!("FROM {rows}") } else { newest_rows(&rows, columns) })
+                    let newest = if version.is_mirror {
+                        format!("FROM {rows}")
+                    } else {
+                        newest_rows(&rows, columns, version.repeats_offsets)
+                    };
+                    (query, newest)
                 }
                 Err(cause) => {
                     let failure = self.fail(format!("cannot read table {name}: {cause}"));
@@ -78,7 +89,6 @@ impl Views {
                 self.add_schema(namespace);
             }
             self.add_table_view(namespace, name, all, &gaps);
-            let latest = format!("{name}{LATEST}");
             if count(&latest) == 0 {
                 self.add_table_view(namespace, &latest, newest, &gaps);
             }

@@ -42,6 +42,9 @@ pub struct TableVersion {
     /// A lower bound of the offsets that were deleted before they were delivered.
     #[serde(default)]
     pub skipped: u64,
+    /// Whether it has rows from before and after its topic was recreated or truncated.
+    #[serde(default)]
+    pub repeats_offsets: bool,
     /// The records after its last commit. Only [`table`](super::table) tells them.
     #[serde(default)]
     pub uncommitted: Uncommitted,

@@ -45,6 +45,10 @@ pub(super) struct Ledger {
     /// passes to the next delivery. It is a lower bound, because an earlier release drops this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) skipped: Option<u64>,
+    /// Whether a new start has taken `positions` back, so that a newer row can have a lower offset. An earlier release
+    /// drops this field.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) repeats_offsets: bool,
     /// The sequence numbers of our snapshots from which and to which the table was last rolled back. That may have undone
     /// a redrive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,6 +91,7 @@ impl Ledger {
             erased: None,
             totals: None,
             skipped: None,
+            repeats_offsets: false,
             rollback: None,
             knows_glue: true,
             is_rewound: false,
@@ -190,6 +195,8 @@ impl Ledger {
         } else if self.topic_id == definition.topic_id || Some(self.topic_id) == definition.former_topic_id {
             next.positions = definition.start_after(&self.positions);
         }
+        let goes_back = self.positions.iter().any(|(&at, it)| next.position(at).offset < it.offset);
+        next.repeats_offsets = self.repeats_offsets || goes_back && self.sequence > 0;
         *self = next;
     }
 

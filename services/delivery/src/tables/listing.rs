@@ -195,6 +195,7 @@ async fn version(
     let is_mirror = table_of(&settings).is_mirror;
     let has_deletes = is_mirror && lists_files && files.is_none();
     let files_with_deletes = if has_deletes { files_with_deletes(&store, &loaded.metadata).await? } else { None };
+    let ledger = Ledger::of(&loaded.metadata).unwrap_or_default();
     let version = TableVersion {
         metadata_url: loaded.url.clone(),
         schema: loaded.metadata.schema().clone(),
@@ -203,7 +204,8 @@ async fn version(
         is_mirror,
         endpoint,
         region,
-        skipped: Ledger::of(&loaded.metadata).ok().and_then(|it| it.skipped).unwrap_or(0),
+        skipped: ledger.skipped.unwrap_or(0),
+        repeats_offsets: ledger.repeats_offsets,
         uncommitted: Uncommitted::default(),
     };
     Ok(Some((loaded, version)))
