@@ -187,3 +187,29 @@ def test_a_uuid_of_fixed_size_is_written_shown_and_found_as_its_text(laptop):
     assert cells(laptop, topic, "id", "all.k") == [text, text]
     assert text in laptop.visitor().get(f"topics/{topic}/records/0/0")
     check(laptop, written(laptop, "AVRO", fixed, text), [f"value = {text}"], [])
+
+
+def test_a_timestamp_that_was_written_in_seconds_is_compared_as_it_is_shown(laptop):
+    topic = laptop.topic(settings={"retention.ms": -1})
+    laptop.produce(topic, [{"value": "v", "timestamp": 1_700_000_000}])
+    check(laptop, topic, ["@time = 1970-01-20", "@time = 1700000000", "@time exists"], ["@time > 2020-01-01"])
+
+
+def test_a_greek_word_is_found_in_any_case(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, ["ΟΔΟΣ λογος"])
+    check(laptop, topic, ["οδος", "ΛΟΓΟΣ"], [])
+
+
+def test_a_column_does_not_call_the_field_of_a_large_record_absent(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, [json.dumps({"padding": "x" * 70_000, "id": 7})])
+    assert cells(laptop, topic, "id") == ["record too large"]
+
+
+def test_the_link_to_a_key_with_a_schema_finds_its_record(laptop):
+    topic = laptop.topic()
+    register(laptop, f"{topic}-key", {"type": "int"}, "AVRO")
+    laptop.weir("produce", topic, "--key-schema", "latest", "--key", "10000", "--value", "v")
+    link = laptop.visitor().get(f"topics/{topic}/records/0/0").link("With this key")
+    assert len(offsets(laptop.visitor().get(link))) == 1

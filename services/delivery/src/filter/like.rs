@@ -57,7 +57,7 @@ fn after_first<'a>(text: &'a str, piece: &[String]) -> Option<&'a str> {
 }
 
 /// The text in lower case. Greek has a second sigma for the end of a word, which a piece of a word would get too.
-fn folded(text: &str) -> String {
+pub(super) fn folded(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::records::payload::Part;
+use weir_admin::search::Found;
 use weir_delivery::filter::query::{FieldPath, Outline, Typed};
 use weir_json::Json;
 use weir_protocol::records::Record;
@@ -67,9 +68,10 @@ impl Column {
     }
 
     /// `contents` are those of the record's key and value.
-    pub(super) fn cell(&self, record: &Record, contents: [Option<&Content>; 2]) -> Markup {
+    pub(super) fn cell(&self, found: &Found, contents: [Option<&Content>; 2]) -> Markup {
+        let record = &found.record;
         let shown = match &self.path {
-            FieldPath::Time => Some(figures::time(record.timestamp)),
+            FieldPath::Time => (record.timestamp >= 0).then(|| figures::time(record.timestamp)),
             FieldPath::Header(wanted) => {
                 let values =
                     record.headers.iter().filter(|(name, _)| name == wanted.as_str()).filter_map(|it| it.1.clone());
@@ -84,11 +86,20 @@ impl Column {
             }
             FieldPath::Field(part, names) => contents[*part as usize].and_then(|it| field(record, *part, it, names)),
         };
+        let may_be_cut_off = match &self.path {
+            FieldPath::Time => false,
+            FieldPath::Header(_) => found.is_cut,
+            FieldPath::Field(part, _) => {
+                let size_bytes = if *part == Part::Key { found.key_bytes } else { found.value_bytes };
+                part.of(record).is_some_and(|it| it.len() < size_bytes)
+            }
+        };
         html! {
             td.column data-name=(text::plain(&self.name)) {
                 @match shown {
                     Some(shown) if self.is_matched => mark { (shown) },
                     Some(shown) => (shown),
+                    None if may_be_cut_off => i.muted { "record too large" },
                     None => span.muted { (figures::NONE) },
                 }
             }

@@ -172,7 +172,7 @@ fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Markup {
         parts::empty("Nothing before the open transaction", "The records from its start on were not read.", "")
     } else if let Bound::Offset(offset @ MIN_TIME_MS..) = query.from {
         parts::empty("Nothing from this offset on", &format!("For a time in milliseconds, write @{offset}."), "")
-    } else if progress.has_gaps() && !query.filter.is_empty() {
+    } else if progress.has_gaps() && (is_all || !query.filter.is_empty()) {
         parts::empty("Nothing found", "Some records were skipped or not decoded, and one of those may match.", "")
     } else if outline.is_text {
         let rules =

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::records::decoder::{Decoder, guess};
+use weir_admin::records::hex;
 use weir_admin::records::payload::Part;
 use weir_admin::search::{Bound, Direction, Found, Query};
 use weir_protocol::records::Header;
@@ -74,8 +75,8 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
         page = page.remark(parts::badge(Tone::Warning, "aborted, or blocked by an open transaction"));
     }
     let _charge = visit.memory.charge(3 * MAX_DECODED_BYTES as usize)?;
-    let facts = facts(visit, &found);
     let schemas = Schemas::for_page(visit, topic, vec![&found.record]).await;
+    let facts = facts(visit, &found, &schemas);
     let sheet = Sheet { found, view, schemas, here: here.clone(), subjects: visit.link("schemas") };
     let views = [("Decoded", Decoder::Auto), ("Text", Decoder::Text), ("Hex", Decoder::Hex)].map(|(label, decoder)| {
         (label, here.clone().with("as", decoder.chosen().unwrap_or_default()), view.0 == [decoder; 2])
@@ -94,7 +95,7 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
     }))
 }
 
-fn facts(visit: &Visit, Found { record, is_log_append_time, .. }: &Found) -> Markup {
+fn facts(visit: &Visit, Found { record, is_log_append_time, .. }: &Found, schemas: &Schemas) -> Markup {
     let clock = if *is_log_append_time { "broker" } else { "producer" };
     let time = html! {
         (rows::time(record))
@@ -102,7 +103,12 @@ fn facts(visit: &Visit, Found { record, is_log_append_time, .. }: &Found) -> Mar
     };
     let key = record.key.as_deref().and_then(|key| str::from_utf8(key).ok());
     let key = key.filter(|key| !key.is_empty() && text::plain(key) == *key).map(str::to_owned);
-    let key = key.or_else(|| Some(guess(record.key.as_deref()?)?.1));
+    let key = key.or_else(|| {
+        let bytes = record.key.as_deref()?;
+        let (_, guessed) = guess(bytes)?;
+        // A search does not take a key with a schema for an integer or a UUID.
+        Some(if schemas.may_describe(record, Part::Key) { hex::pairs(bytes) } else { guessed })
+    });
     let query = key.and_then(|key| serde_json::to_string(&key).ok()).map(|quoted| format!("key = {quoted}"));
     let records = topic_page(visit, "records");
     let onward = records.clone().with("partition", visit.name("partition")).with("from", record.offset);

@@ -87,7 +87,7 @@ impl Table {
                         None => span.muted { (figures::NONE) },
                     }
                 }
-                @for column in &self.columns { (column.cell(record, [key.as_ref(), value.as_ref()])) }
+                @for column in &self.columns { (column.cell(found, [key.as_ref(), value.as_ref()])) }
                 td.value { (value_line(value.map(|it| it.around(&self.texts, VALUE_BYTES)))) }
                 td.number.size.muted { (figures::bytes((key_bytes + value_bytes) as u64)) }
             }

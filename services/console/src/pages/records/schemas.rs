@@ -70,6 +70,12 @@ impl Schemas {
         Ok(())
     }
 
+    /// Whether a loaded schema may decode a part.
+    pub(super) fn may_describe(&self, record: &Record, part: Part) -> bool {
+        self.bare[part as usize].is_some()
+            || id_in(record, part).and_then(|id| self.known.get(&(part, id))).is_some_and(Result::is_ok)
+    }
+
     /// The usual subject of a part, in the topic's context.
     pub(super) fn subject(&self, part: Part) -> String {
         self.registry.naming(&self.topic, part).subject(&self.topic, None)

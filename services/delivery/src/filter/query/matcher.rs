@@ -19,6 +19,7 @@ use super::text::Text;
 use super::typed::{Typed, may_be_wrapper};
 use crate::filter::comparison::{Comparison, Scalar};
 use crate::filter::content::Content;
+use crate::filter::order::MILLISECOND_NS;
 use crate::filter::pattern::Rule;
 
 /// The largest batch that is looked at as a whole. The look may copy it, and each step within the batch repeats it.
@@ -119,8 +120,7 @@ impl Reader {
                     demand.as_ref().is_none_or(|it| value.is_some_and(|value| meets_plainly(it, value, Decoder::Auto)))
                 })
             }
-            Condition::Time(Rule::Present) => timestamp_ms >= 0,
-            Condition::Time(rule) => rule.accepts(Some(&Scalar::Word(timestamp_ms.to_string().into()))),
+            Condition::Time(rule) => timestamp_ms >= 0 && meets_as_time(rule, timestamp_ms),
             Condition::Field(index) => self.meets_field(*index, record),
         }
     }
@@ -214,6 +214,14 @@ impl Reader {
         }
         Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(&field.presence) == Some(true)
     }
+}
+
+/// Judges the timestamp of a record. It counts milliseconds, however small it is.
+fn meets_as_time(rule: &Rule, timestamp_ms: i64) -> bool {
+    let Rule::OneOf(all) = rule else { return matches!(rule, Rule::Present) };
+    let time = Meaning::Timestamp(i128::from(timestamp_ms) * MILLISECOND_NS);
+    let stored = Scalar::Word(timestamp_ms.to_string().into());
+    all.iter().any(|it| time.meets(it, Some(&stored)))
 }
 
 /// Judges all of a key, a value or a header by its bytes: as text, or as the hex, integer or UUID that they are shown as.

@@ -12,6 +12,7 @@ use weir_admin::records::decoder::{self, Decoder};
 use weir_admin::records::hex;
 
 use super::meaning::Meaning;
+use crate::filter::like;
 use crate::filter::order::Bound;
 
 /// The printable characters of ASCII that some encoder escapes.
@@ -49,7 +50,7 @@ impl Text {
         let case = if text.is_ascii() { Case::IgnoredInAscii } else { Case::Ignored };
         let may_be_meant = Meaning::may_contain(text.as_bytes()) && text.contains(|it: char| it.is_ascii_digit());
         let spelt = Some(Bound::of(text)).filter(|it| may_be_meant || matches!(it, Bound::Time { .. }));
-        Self { spelt, ..Self::new(&lower_case(text), case) }
+        Self { spelt, ..Self::new(&like::folded(text), case) }
     }
 
     fn new(text: &str, case: Case) -> Self {
@@ -120,16 +121,11 @@ impl Text {
         scratch.clear();
         match self.case {
             Case::Exact => return bytes,
-            Case::Ignored if !bytes.is_ascii() => scratch.extend(lower_case(&String::from_utf8_lossy(bytes)).bytes()),
+            Case::Ignored if !bytes.is_ascii() => scratch.extend(like::folded(&String::from_utf8_lossy(bytes)).bytes()),
             Case::Ignored | Case::IgnoredInAscii => scratch.extend(bytes.iter().map(u8::to_ascii_lowercase)),
         }
         scratch
     }
-}
-
-/// Letter by letter, so that a part of a word is lowered as in the whole word.
-fn lower_case(text: &str) -> String {
-    text.chars().flat_map(char::to_lowercase).collect()
 }
 
 fn without_blanks(bytes: &[u8]) -> Vec<u8> {
