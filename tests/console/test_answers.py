@@ -17,6 +17,12 @@ def test_a_topic_shows_the_wildcards_and_prefixes_that_cover_it(secured):
         assert set(readers) <= principals(page) and other not in principals(page)
 
 
+def test_the_acls_of_a_missing_topic_say_that_it_is_missing(secured):
+    admin = secured.visitor()
+    assert "does not exist" in admin.get(f"topics/{unique()}/acls")
+    assert "does not exist" not in admin.get(f"topics/{secured.topic()}/acls")
+
+
 def test_an_empty_list_does_not_deny_what_the_user_may_not_see(secured):
     secured.commit(unique("group"), [TopicPartition(secured.topic(), 0, 0)])
     visitor = secured.visitor(secured.user())

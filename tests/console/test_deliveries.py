@@ -32,7 +32,7 @@ def test_a_table_is_created_from_its_topic_shows_its_letters_and_is_purged(clust
 
     path = f"deliveries/{topic}"
     eventually(lambda: {"Lag": "0", "Delivered": "1", "Dead letters": "1"}.items() <= visitor.get(path).facts.items())
-    letters = visitor.get(path).link("1 to retry or discard")
+    letters = visitor.get(path).link("up to 1 to retry or discard")
     eventually(lambda: "total" in visitor.get(letters))
     eventually(lambda: visitor.get(f"topics/{topic}").select(f"#groups a[href$='{path}']"))
     assert visitor.preview(f"{path}/delete", purge="on").commands == [f"weir delivery delete {topic} --purge"]

@@ -34,6 +34,7 @@ def test_a_copy_is_called_read_only_until_its_promotion(cluster):
     with scenes.link(cluster, name):
         page = visitor.wait_for(f"topics/{name}-copy")
         assert f"The link {name} copies" in page and "read-only" in page
+        assert "Nothing can be trimmed: a link copies" in visitor.preview(f"topics/{name}-copy/trim", {"before": "latest"})
         cluster.weir("link", "pause", name)
         visitor.get(page.link("Show the link")).run_command()
         cluster.weir("link", "promote", name, "--quiet-for", "0s")
@@ -53,3 +54,5 @@ def test_each_problem_comes_with_its_next_step(cluster):
     page = eventually(lambda: "does not answer" in (page := visitor.get(f"links/{name}")) and page)
     assert page.texts(".remark") == ["unreachable"] and page.facts["Its last answer"].endswith("ago")
     assert page.facts["Lag"] == "unknown" and {row["Lag"] for row in page.rows("topics")} == {"unknown"}
+    for command in (["list"], ["describe", name], ["describe", name, "--partitions"]):
+        assert "unknown" in cluster.weir("link", *command).split()

@@ -38,7 +38,7 @@ def test_any_two_versions_differ_as_the_command_says(laptop):
     page = visitor.get(f"schemas/{subject}/difference", old=1, new=3)
     assert page.select(".difference")[0].get_text() in page.run_command()
     assert "count" in page.texts("del")[0] and "note" in page.texts("ins")[0]
-    assert "version 3 reads the records of version 1" in page and "version 1 cannot read the records of version 3" in page
+    assert "version 3 reads the records of version 1" in page and "version 1 may fail to read the records of version 3" in page
     path = f"schemas/{subject}/difference"
     assert visitor.get(path).commands == [f"weir schema diff {subject} 2 3"]
     assert "the same" in visitor.get(path, old=3) and "No earlier version" in visitor.get(path, new=1)

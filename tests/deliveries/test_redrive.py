@@ -124,7 +124,7 @@ def test_an_endpoint_gets_no_older_state_of_a_key_and_a_stuck_redrive_can_be_sto
     laptop.weir("delivery", "alter", name, "--unset", "omit")
     assert redrive(laptop, name, "--dry-run")[0] == {"letters": 6, "superseded": 3, "unverifiable": 1}
     assert redrive(laptop, name, "--dry-run", "--include-superseded")[0] == {"letters": 6}
-    assert "give --skip-superseded" in laptop.weir("delivery", "redrive", name, check=False).stderr
+    assert f"`weir delivery redrive {name} --skip-superseded`" in laptop.weir("delivery", "redrive", name, check=False).stderr
 
     endpoint.stop()
     laptop.weir("delivery", "redrive", name, "--skip-superseded", "--wait", "0s")

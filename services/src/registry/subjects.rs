@@ -45,6 +45,8 @@ pub struct Rules {
     pub level: Level,
     /// Whether the level comes from a wider scope or the default.
     pub is_level_inherited: bool,
+    /// Whether a `compatibilityGroup` limits the versions that are compared.
+    pub has_group: bool,
     /// Whether more than a level is set on it.
     pub has_other_keys: bool,
     /// The changes that it accepts.
@@ -57,6 +59,7 @@ impl Rules {
         Self {
             level: state.config(scope).compatibility_level.unwrap_or_default(),
             is_level_inherited: own.compatibility_level.take().is_none(),
+            has_group: state.config(scope).compatibility_group.is_some(),
             has_other_keys: own != Config::default(),
             mode: state.mode(scope),
         }

@@ -214,6 +214,11 @@ impl<'a> Redrive<'a> {
         &self.report
     }
 
+    /// The warning that letters can be sent twice, once the run has begun to send without a claim.
+    pub fn warning(&self) -> Option<String> {
+        self.courier.as_ref()?.warning()
+    }
+
     /// Sends the next letters, and calls `remark` for each that it skips, and with warnings. After an error, the run is over.
     pub async fn send_portion(&mut self, mut remark: impl FnMut(String)) -> Result<(), LetterError> {
         let Some((partition, mut offsets)) = self.unread.pop_first() else { return Ok(()) };

@@ -32,8 +32,11 @@ pub(crate) fn counted(integer: impl Display, noun: &str) -> String {
     format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
 }
 
-/// `12.3k`.
+/// `12.3k`, or `<0.1` for a positive number that would round to 0.
 pub(crate) fn rough(number: f64) -> String {
+    if number > 0.0 && number < 0.05 {
+        return "<0.1".to_owned();
+    }
     scaled(number, ["", "k", "M", "G", "T", "P"])
 }
 
@@ -95,7 +98,7 @@ mod tests {
     fn counts_are_exact_and_sizes_have_three_digits() {
         assert_eq!([0, -999, 1000, i64::MAX].map(count), ["0", "-999", "1,000", "9,223,372,036,854,775,807"]);
         assert_eq!([0, 999, 12_345, 999_600].map(bytes), ["0 B", "999 B", "12.3 kB", "1 MB"]);
-        assert_eq!([-0.0, 0.25, 123_456.0].map(rough), ["0", "0.3", "123k"]);
+        assert_eq!([-0.0, 0.049, 0.05, 0.25, 123_456.0].map(rough), ["0", "<0.1", "0.1", "0.3", "123k"]);
         assert_eq!(
             [-0.0, -0.00125, 1234.567, 7e6, 1e300].map(decimal),
             ["0", "-0.00125", "1,234.57", "7,000,000", "1.000e300"]

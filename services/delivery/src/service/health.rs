@@ -40,7 +40,10 @@ pub(super) fn of_state(definition: &Definition, progress: &Progress, now_ms: i64
         facts: Facts::default(),
         severity: Severity::Problem,
         what: format!("delivery {name} has skipped records that were deleted before it read them"),
-        effect: format!("The target has a gap. Skipped offsets in all: {}.", progress.counts.skipped),
+        effect: format!(
+            "The target has a gap. Skipped offsets, including any skipped again after a table rollback: {}.",
+            progress.counts.skipped
+        ),
         next: format!("raise the retention of the topic {topic}, or delivery.retention.hold.ms"),
     });
     [stop, gap].into_iter().flatten()

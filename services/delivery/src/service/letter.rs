@@ -4,7 +4,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use weir_admin::queues::redrive::single::{Correction, LetterState};
+use weir_admin::queues::redrive::single::{Correction, LetterState, Place};
 use weir_private::Refused;
 use weir_protocol::acl::Operation;
 use weir_protocol::clock::now_ms;
@@ -98,7 +98,7 @@ impl Session {
             new.ranges = [(place.partition, place.offset..place.offset + 1)].into();
             new.partitions = [letter.partition].into();
             self.check_erasures(&definition, &mut new, contents.erasure_ms, false)?;
-            self.check_retry(&definition, &settings, &letter, retry, &mut new).await?;
+            self.check_retry(&definition, &settings, &letter, *place, retry, &mut new).await?;
             if let Some(offset) = self.correct(&definition, (stamp, letter), retry, place.partition).await? {
                 new.ranges = [(place.partition, offset..offset + 1)].into();
             }
@@ -127,6 +127,7 @@ impl Session {
         definition: &Definition,
         settings: &Settings,
         letter: &Restored,
+        place: Place,
         retry: &RetryOrder,
         new: &mut Redrive,
     ) -> Result<(), Refused> {
@@ -151,8 +152,11 @@ impl Session {
             // After a check that took too long, the job makes it again.
             _ => return Ok(()),
         };
-        let other =
-            if keeps_state.is_some() { "" } else { ", or give --include-superseded if the target needs every event" };
+        let command = format!("weir dead-letter retry {place} --delivery {name} --include-superseded");
+        let other = match keeps_state {
+            Some(_) => String::new(),
+            None => format!(", or add an option if the target needs every event, as in `{command}`"),
+        };
         Err(invalid(format!("{cause}: discard the letter{other}")))
     }
 

@@ -14,10 +14,6 @@ use crate::settings::{Settings, Target};
 use crate::source::{self, ErasedLetters};
 use crate::tables::Contents;
 
-const UNDECIDED: &str = "some dead letters have, or may have, a later record of their key, and Weir cannot tell what the \
-                         endpoint does with keys: give --skip-superseded if it keeps the newest state of each key, or \
-                         --include-superseded if it needs every event";
-
 /// The redrive that a command leads to, with the letters of a new one and the warnings about it.
 struct Plan {
     redrive: Redrive,
@@ -25,6 +21,14 @@ struct Plan {
     notes: Vec<String>,
     /// The target, if the plan has loaded it.
     contents: Option<Contents>,
+}
+
+fn undecided(name: &str) -> String {
+    format!(
+        "some dead letters have, or may have, a later record of their key, and Weir cannot tell what the endpoint does \
+         with keys: run `weir delivery redrive {name} --skip-superseded` if it keeps the newest state of each key, or \
+         `weir delivery redrive {name} --include-superseded` if it needs every event"
+    )
 }
 
 impl Session {
@@ -46,7 +50,7 @@ impl Session {
         }
         if choice.is_some() && definition.settings(&*self.node.host)?.target.keeps_state_by_key().is_some() {
             let cause = "only a topic, an endpoint or a function takes --include-superseded or --skip-superseded";
-            return Err(invalid(format!("{cause}: leave it out")));
+            return Err(invalid(format!("{cause}: run `weir delivery redrive {name}` without it")));
         }
         if options.from_topic_ms.is_some() && !definition.appends_rows() {
             let cause = "only an appending table can tell which records it lacks, as --from-topic needs";
@@ -121,18 +125,18 @@ impl Session {
         if action == RedriveAction::DryRun || skips.is_none() {
             source::preview(&self.node, definition, &settings, &*self.caller, &redrive, &mut found).await?;
         }
+        let name = &definition.name;
         let is_undecided = skips.is_none() && (found.superseded, found.unverifiable) != (Some(0), Some(0));
         if is_undecided && action == RedriveAction::Start {
-            return Err(invalid(UNDECIDED.to_owned()));
+            return Err(invalid(undecided(name)));
         }
         let note = match &settings.target {
             _ if redrive.partitions.is_empty() => None,
-            _ if is_undecided => Some(format!("The redrive needs an option, because {UNDECIDED}.")),
-            Target::Topic(_) if choice.is_none() && skips == Some(false) => Some(
-                "Neither topic is compacted, so a record follows any later records of its key, unless you give \
-                 --skip-superseded."
-                    .to_owned(),
-            ),
+            _ if is_undecided => Some(format!("The redrive needs an option, because {}.", undecided(name))),
+            Target::Topic(_) if choice.is_none() && skips == Some(false) => Some(format!(
+                "Neither topic is compacted, so a record follows any later records of its key, except with \
+                 `weir delivery redrive {name} --skip-superseded`."
+            )),
             Target::Table(table) if action == RedriveAction::DryRun => {
                 let has_erased = !ErasedLetters::load(&self.node.state, definition)?.is_empty();
                 let note = "This count includes records that the redrive skips: those that the table has, those of erased \
@@ -163,8 +167,9 @@ impl Session {
         };
         if !is_allowed {
             return Err(invalid(format!(
-                "the redrive may deliver erased keys again, because {cause}: give --despite-erasure, and repeat {erasures} \
-                 afterwards"
+                "the redrive may deliver erased keys again, because {cause}: give --despite-erasure to \
+                 `weir delivery redrive {}`, and repeat {erasures} afterwards",
+                definition.name
             )));
         }
         redrive.despite_erasure_ms = started_ms;

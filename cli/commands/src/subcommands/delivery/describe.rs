@@ -48,7 +48,7 @@ fn head(delivery: &Description) -> String {
     }
     if delivery.letters_to_redrive > 0 {
         let letters = counted(delivery.letters_to_redrive as usize, "dead letter");
-        lines.push(format!("`weir delivery redrive {name}` retries {letters}, unless retention deletes them first"));
+        lines.push(format!("`weir delivery redrive {name}` retries {letters}, except any that retention has deleted"));
     }
     lines.extend(delivery.matching.overruled_partitions());
     lines.extend(delivery.misfits.iter().map(|misfit| format!("field {misfit}")));

@@ -107,8 +107,14 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
         Action::Resume(Named { name }) => define::set_paused(&cluster, &name, false).await,
         Action::Promote(promote) => promote::run(&cluster.connect().await?, promote, format).await,
         Action::List => {
-            let links = links::list(&cluster.connect().await?).await.map_err(failed("list links"))?;
-            if format == Format::Json { output::print_json(&links) } else { output::print(&shown::list(&links)) }
+            let client = cluster.connect().await?;
+            let links = links::list(&client).await.map_err(failed("list links"))?;
+            if format == Format::Json {
+                output::print_json(&links)
+            } else {
+                let links = links::with_partitions(&client, links).await;
+                output::print(&shown::list(&links))
+            }
         }
         Action::Describe { link: Named { name }, partitions } => {
             let doing = format!("describe link {name}");

@@ -1,8 +1,10 @@
 //! Links and promotions as text.
 
+use std::slice;
 use std::time::Duration;
 
 use weir_admin::finding::counted;
+use weir_admin::links::{Lag, is_source_away};
 use weir_admin::text::quantity::rough_duration;
 use weir_private::links::{CopyState, LinkDescription, LinkState, OpenTransactions, Promotion, Remark};
 
@@ -22,7 +24,7 @@ pub(super) fn list(links: &[LinkDescription]) -> String {
             link.state.name().to_owned(),
             topics,
             promoted,
-            link.lag.to_string(),
+            lag_text(Lag::of_topics(link, &link.topics)),
             problems,
             link.source.clone(),
         ]
@@ -33,7 +35,7 @@ pub(super) fn list(links: &[LinkDescription]) -> String {
 
 pub(super) fn link(link: &LinkDescription, with_partitions: bool) -> String {
     let settings = &link.settings;
-    let contact = link.last_contact_ms.filter(|_| link.state == LinkState::Unreachable).map(Duration::from_millis);
+    let contact = link.last_contact_ms.filter(|_| is_source_away(link)).map(Duration::from_millis);
     let contact = contact.map(|age| format!(", last answer {} ago", rough_duration(age))).unwrap_or_default();
     let without = Vec::from_iter(settings.without.iter().map(|extra| extra.name()));
     let facts = [
@@ -41,7 +43,7 @@ pub(super) fn link(link: &LinkDescription, with_partitions: bool) -> String {
         ("source", format!("{}, cluster {}", link.source, link.source_cluster_id)),
         ("state", format!("{}{contact}", link.state.name())),
         ("stale", staleness(link)),
-        ("lag", link.lag.to_string()),
+        ("lag", lag_text(Lag::of_topics(link, &link.topics))),
         ("copied", contents(link)),
         ("topics", settings.topics.join(", ")),
         ("excluded", settings.exclude_topics.join(", ")),
@@ -139,9 +141,14 @@ fn contents(link: &LinkDescription) -> String {
     counts.join(", ")
 }
 
+fn lag_text(lag: Lag) -> String {
+    lag.words(|offsets| offsets.to_string())
+}
+
 fn topics(link: &LinkDescription) -> String {
     let rows = link.topics.iter().map(|it| {
-        let lag = or_dash(Some(it.lag).filter(|_| it.state != CopyState::Promoted));
+        let lag =
+            or_dash((it.state != CopyState::Promoted).then(|| lag_text(Lag::of_topics(link, slice::from_ref(it)))));
         [it.name.clone(), it.state.name().to_owned(), it.partition_count.to_string(), lag]
     });
     table([words("TOPIC"), words("STATE"), numbers("PARTITIONS"), numbers("LAG")], rows)
@@ -151,7 +158,8 @@ fn partitions(link: &LinkDescription) -> String {
     let rows = link.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|it| {
             let (index, state) = (it.partition.to_string(), it.state.name().to_owned());
-            [topic.name.clone(), index, state, or_dash(it.end), or_dash(it.source_end), or_dash(it.lag)]
+            let lag = Lag::of_partition(link, it).map(lag_text);
+            [topic.name.clone(), index, state, or_dash(it.end), or_dash(it.source_end), or_dash(lag)]
         })
     });
     table(

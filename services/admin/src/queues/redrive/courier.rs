@@ -192,11 +192,7 @@ impl<'a> Courier<'a> {
                 return Err(LetterError::Busy(partition.clone()));
             }
         } else if !std::mem::replace(&mut self.is_warned, true) {
-            warn(format!(
-                "if this redrive or the previous one is interrupted, or if two overlap, letters can be sent twice; to \
-                 prevent that on these brokers, each user needs Read on the groups with the prefix {}",
-                self.group
-            ));
+            warn(self.risk());
         }
         let written = writer::write(self.admin, None, began_ms, &letters).await?;
         let (sent, unsent): (Vec<_>, Vec<_>) = letters.iter().partition(|it| written.letters.contains(&it.offset));
@@ -207,6 +203,19 @@ impl<'a> Courier<'a> {
         }
         self.move_to(partition, next.offset).await?;
         Err(failed.into())
+    }
+
+    /// The warning that [`Self::send_claimed`] has given, if any.
+    pub(super) fn warning(&self) -> Option<String> {
+        self.is_warned.then(|| self.risk())
+    }
+
+    fn risk(&self) -> String {
+        format!(
+            "if this redrive or the previous one is interrupted, or if two overlap, letters can be sent twice; to \
+             prevent that on these brokers, each user needs Read on the groups with the prefix {}",
+            self.group
+        )
     }
 
     /// Drops the `letters` that the bookmark has passed. Fails if others are claimed, unless the user has decided.

@@ -124,8 +124,16 @@ pub enum SingleError {
     #[error("{0}")]
     Unsendable(String),
     /// It could take its key back in time.
-    #[error("its key has a later record, or retention hides whether it has; discard it, or give --include-superseded")]
-    Superseded,
+    #[error(
+        "its key has a later record, or retention hides whether it has; discard it, or add an option, as in \
+         `weir dead-letter retry {place} --topic {topic} --include-superseded`"
+    )]
+    Superseded {
+        /// The dead-letter topic.
+        topic: String,
+        /// The letter's place there.
+        place: Place,
+    },
     /// The record is written, and the mark is missing.
     #[error("the record was written, and the next redrive or retry will mark its letter: {0}")]
     Unmarked(LetterError),
@@ -184,7 +192,7 @@ impl<'a> Single<'a> {
         if let Some(screen) = redrive.screen.as_mut().filter(|_| !retry.includes_superseded)
             && screen.standing(&self.partition(), &self.record, self.place.offset + 1).await? != Standing::Current
         {
-            return Err(SingleError::Superseded);
+            return Err(SingleError::Superseded { topic: self.topic.to_owned(), place: self.place });
         }
         if let Some(correction) = &retry.correction {
             correction.apply(&mut record);

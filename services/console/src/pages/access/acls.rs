@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use weir_admin::access::acls::{Selection, is_topic_name};
 use weir_admin::text::acl_words::{operation_word, resources, sentence};
+use weir_admin::topics::lookup;
 use weir_client::host::Resource;
 use weir_protocol::acl::{Acl, AclFilter, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
 use weir_protocol::error_code::ErrorCode;
@@ -55,7 +56,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 pub(crate) async fn of_topic(visit: &Visit) -> Result<Page, Problem> {
     let topic = visit.name("topic");
     let page = topics::page(visit, "acls");
-    let Some(mut acls) = all(visit).await? else { return Ok(page.content(without_authoriser())) };
+    let found = lookup::find(&visit.admin(), topic).await;
+    let is_absent = matches!(visit.optional("state of the topic", found), Some(None));
+    let absence = html! { @if is_absent { (parts::notice(Tone::Warning, "This topic does not exist.", "")) } };
+    let Some(mut acls) = all(visit).await? else { return Ok(page.content(html! { (absence) (without_authoriser()) })) };
     acls.retain(|acl| applies_to(acl, topic));
     let none = parts::empty(
         "No ACL applies to this topic",
@@ -65,6 +69,7 @@ pub(crate) async fn of_topic(visit: &Visit) -> Result<Page, Problem> {
     let form = visit.link("new-acl").with("topic", topic);
     let add = html! { @if can_change(visit) { a.button.small href=(form) { "Add ACLs" } } };
     Ok(page.refreshed().content(html! {
+        (absence)
         (parts::section_with("ACLs that apply", add, listing(visit, &acls).empty(none)))
         p.muted { "A deny outranks an allow. No ACL binds a super user, and a consumer also needs the right to its group." }
         (Command::new("acl list").option("topic", topic))

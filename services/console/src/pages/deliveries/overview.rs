@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use weir_client::host::Resource;
 use weir_delivery::api::{Description, MatchCount, Obstacle, PartitionProgress, PatternTopic, Status};
-use weir_delivery::settings::{self, Takes};
+use weir_delivery::settings::{self, Kind, Takes};
 use weir_protocol::acl::Operation;
 
 use super::{badge, can_change, find, home, labels, source, status, target};
@@ -71,12 +71,17 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
     } else {
         "as tombstones, or by a former filter"
     };
+    let missed = if delivery.options.has(Kind::Table.name()) {
+        "offsets deleted before delivery; a table rollback can count them again"
+    } else {
+        "offsets deleted before delivery"
+    };
     let letters = html! {
         "since its creation"
         @if counts.dead_letters > 0 && delivery.topics.is_none() && visit.caller.may(Operation::Read, Resource::Topic(dead_letter_topic)) {
             " · "
             a href=(visit.link("topics").join(dead_letter_topic).join("dead-letters").with("delivery", &delivery.name)) {
-                @if delivery.letters_to_redrive > 0 { (figures::count(delivery.letters_to_redrive)) " to retry or discard" }
+                @if delivery.letters_to_redrive > 0 { "up to " (figures::count(delivery.letters_to_redrive)) " to retry or discard" }
                 @else { "Show them" }
             }
         }
@@ -88,7 +93,7 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
             (parts::stat("Dead letters", figures::count(counts.dead_letters), letters))
             @if let Some(redrive) = &delivery.redrive { (parts::stat("Last redrive", redrive.state.name(), redrive.to_string())) }
             @if counts.filtered > 0 { (parts::stat("Filtered out", figures::count(counts.filtered), filtered)) }
-            @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), "offsets deleted before delivery")) }
+            @if counts.skipped > 0 { (parts::stat("Missed", figures::count(counts.skipped), missed)) }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! All links, as they were last seen.
+//! All links, as `weir link list` shows them.
 
 use maud::Render;
 use weir_admin::links;
@@ -11,7 +11,7 @@ use crate::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     type Row = LinkDescription;
-    let links = links::list(visit.client()).await?;
+    let links = links::with_partitions(visit.client(), links::list(visit.client()).await?).await;
     let name = |it: &Row| parts::named(visit.link("links"), &it.name);
     let problems = |it: &Row| figures::count(it.problems.len());
     let topics = |it: &Row| figures::count(it.topics.len());

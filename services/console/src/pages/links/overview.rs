@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::slice;
 
 use maud::{Markup, html};
-use weir_admin::links;
+use weir_admin::links::{self, Lag, is_source_away};
 use weir_private::links::{CopyState, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic, Remark};
 use weir_protocol::error_code::ErrorCode;
 
-use super::{is_source_away, known_lag, lag_in, promoted, state};
+use super::{lag_in, promoted, state};
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Listing, Page, Tone, figures, parts, text};
 use crate::visit::Visit;
@@ -129,9 +129,8 @@ fn partitions(visit: &Visit, link: &LinkDescription) -> Markup {
         link.topics.iter().flat_map(|topic| topic.partitions.iter().map(|it| (topic.name.as_str(), it))).collect();
     rows.sort_by_key(|(_, it)| Reverse((it.state, it.lag)));
     let name = |(topic, it): &Row<'_>| text::name(&format!("{topic}-{}", it.partition));
-    let is_away = is_source_away(link);
-    let source_end = if is_away { "Last seen at the source" } else { "End at the source" };
-    let lag = |(_, it): &Row<'_>| figures::or_none(it.lag.map(|offsets| known_lag(offsets, !is_away)));
+    let source_end = if is_source_away(link) { "Last seen at the source" } else { "End at the source" };
+    let lag = |(_, it): &Row<'_>| figures::or_none(Lag::of_partition(link, it).map(|lag| lag.words(figures::count)));
     let listing = Listing::new(visit, "partitions", &rows)
         .column(Column::text("Partition", name).sorted_by(|(topic, it)| (*topic, it.partition)))
         .column(Column::text("State", |(_, it): &Row<'_>| copy_state(it.state)).sorted_by(|(_, it)| it.state))

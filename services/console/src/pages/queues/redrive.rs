@@ -130,9 +130,13 @@ async fn send(visit: &Visit, order: Order<'_>, page: Page, back: Link) -> Result
         let sent = redrive.send_portion(|remark| remarks.extend((remarks.len() < MAX_REMARKS).then_some(remark))).await;
         if let Err(problem) = sent.map_err(Problem::from) {
             let count = figures::counted(redrive.report().sent, "dead letter");
-            return Err(Problem::new(problem.status, format_args!("Stopped after {count}: {problem}")));
+            let warning = redrive.warning().map(|it| format!(" (warning: {it})")).unwrap_or_default();
+            return Err(Problem::new(problem.status, format_args!("Stopped after {count}: {problem}{warning}")));
         }
     }
+    // Skipped letters may have filled the remarks before the warning came.
+    let warning = redrive.warning().filter(|it| !remarks.contains(it));
+    remarks.extend(warning);
     let report = redrive.report();
     let sent = format!("Redrove {}.", figures::counted(report.sent, "dead letter"));
     Ok(page.content(html! {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use maud::{Markup, html};
 use weir_admin::schemas::{Difference, Side};
+use weir_schema::Format;
 use weir_services::registry::{Entry, Subject};
 use weir_services::threads::compute;
 
@@ -51,6 +52,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
                 (verdict("Backward", &new, &old, &difference.breaks_backward))
                 (verdict("Forward", &old, &new, &difference.breaks_forward))
             }
+            @if old.content.format == Format::Json && new.content.format == Format::Json {
+                p.muted { "This comparison uses the strict policy, even if the subject’s compatibilityPolicy is LENIENT." }
+            }
             @if !difference.warnings.is_empty() {
                 (parts::notice(Tone::Warning, "Compatibility does not cover this.", reasons(&difference.warnings)))
             }
@@ -92,7 +96,7 @@ fn lines(all: &[String]) -> Markup {
 }
 
 fn verdict(direction: &str, reader: &Entry, writer: &Entry, faults: &[String]) -> Markup {
-    let (tone, verb) = if faults.is_empty() { (Tone::Good, "reads") } else { (Tone::Warning, "cannot read") };
+    let (tone, verb) = if faults.is_empty() { (Tone::Good, "reads") } else { (Tone::Warning, "may fail to read") };
     let finding = format!("{direction}: version {} {verb} the records of version {}.", reader.version, writer.version);
     parts::notice(tone, &finding, reasons(faults))
 }

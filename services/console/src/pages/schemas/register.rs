@@ -108,7 +108,14 @@ async fn acceptance(visit: &Visit, subject: &str) -> Result<Markup, Problem> {
     let scope = html! {
         p {
             "A new schema is compared with "
-            @if rules.level.is_transitive() { "all live versions. " } @else { "version " (latest) " only. " }
+            @if rules.has_group {
+                @if rules.level.is_transitive() { "all live versions" } @else { "the latest live version" }
+                " of its own compatibilityGroup only, which may have none. "
+            } @else if rules.level.is_transitive() {
+                "all live versions. "
+            } @else {
+                "version " (latest) " only. "
+            }
             "A schema that the subject already has is not compared, and keeps its version."
         }
     };

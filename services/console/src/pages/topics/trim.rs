@@ -9,6 +9,7 @@ use weir_client::TopicMetadata;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
+use super::survey::Survey;
 use super::{find, form_page, is_only_compacted, link, storage};
 use crate::link::Link;
 use crate::problem::Problem;
@@ -18,6 +19,7 @@ use crate::visit::Visit;
 /// The most partitions in the preview.
 const MAX_SHOWN: usize = 12;
 const ONLY_COMPACTED: &str = "the topic is only compacted; add delete to its cleanup.policy";
+const COPIED: &str = "a link copies the topic; trim it at the source";
 const INTERNAL: &str = "the cluster needs all records of an internal topic";
 
 pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
@@ -47,6 +49,9 @@ async fn plan(visit: &Visit, topic: &TopicMetadata) -> Result<Plan<Trim>, Proble
             None,
             format_args!("The partition {offline} has no leader. Choose another, or wait."),
         ));
+    }
+    if Survey::take(visit).await?.topic.link.is_some() {
+        return Err(Problem::input(format_args!("Nothing can be trimmed: {COPIED}.")));
     }
     // Without the right to the settings, the user learns this from the brokers' answer.
     let settings = storage::settings(visit).await.unwrap_or_default();
@@ -86,7 +91,7 @@ async fn trim(visit: &Visit, trim: Trim) -> Result<Link, Problem> {
     let cause = match error.code() {
         Some(ErrorCode::PolicyViolation) => ONLY_COMPACTED.to_owned(),
         Some(ErrorCode::InvalidTopicException) => INTERNAL.to_owned(),
-        Some(ErrorCode::InvalidRequest) => "a link copies the topic; trim it at the source".to_owned(),
+        Some(ErrorCode::InvalidRequest) => COPIED.to_owned(),
         _ => reason(error),
     };
     let done = outcomes.iter().filter(|(_, outcome)| outcome.is_ok()).count();

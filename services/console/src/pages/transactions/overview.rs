@@ -73,6 +73,7 @@ async fn placed(visit: &Visit, mut groups: Vec<Group>, barriers: &Barriers) -> V
 
 fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
     let effect = |reader: &Reader| match reader.standing {
+        Some(Standing::Waiting) if reader.group.members == 0 => parts::badge(Tone::Plain, "Reached, no members"),
         Some(Standing::Waiting) => parts::badge(Tone::Warning, "Blocked"),
         Some(Standing::Before) => parts::badge(Tone::Plain, "Not reached yet"),
         Some(Standing::Beyond) => parts::badge(Tone::Plain, "Reads uncommitted records"),
