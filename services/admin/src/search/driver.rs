@@ -114,6 +114,9 @@ impl Search {
             }
         }
         search.round(search.merge.unresolved()).await?;
+        if search.merge.cursors.values().any(Cursor::repeats_step) {
+            search.round(search.merge.unresolved()).await?;
+        }
         search.next_round_at = now + search.totals.throttled;
         Ok(search)
     }
@@ -283,6 +286,10 @@ impl Search {
             }
         }
         self.find_unstable(&mut of_earlier_release).await;
+        of_earlier_release.retain_mut(|(index, outcome)| match (self.merge.cursors.get_mut(&*index), outcome) {
+            (Some(cursor), Ok(scanned)) => cursor.accepts(scanned),
+            _ => true,
+        });
         outcomes.extend(of_earlier_release);
         self.note(outcomes);
         self.next_round_at = Instant::now() + self.backoff.last_pause().max(throttle);

@@ -145,3 +145,19 @@ fn a_range_is_not_whole_until_the_check_for_an_open_transaction_has_succeeded() 
     });
     assert_eq!(states, [(true, true, 0), (true, true, 0), (false, false, 2)]);
 }
+
+#[test]
+fn a_step_is_repeated_once_if_a_transaction_may_have_ended_before_the_check() {
+    let query = Query { until: Some(Bound::End), uncommitted: false, ..Query::new("t") };
+    let step = |end: i64| Scanned { offsets: 0..end, remaining: 0..end, ..Scanned::default() };
+    // A second transaction begins at 6, and may end before the second step.
+    for (end, hidden) in [(6, 2), (9, 0)] {
+        let mut cursor = Cursor::new(0, Direction::OldestFirst, Bound::Start, query.until);
+        assert!(!cursor.accepts(&mut Scanned { unstable: 6..8, ..step(3) }));
+        let mut second = step(end);
+        assert!(!cursor.doubts_end(&query, &second));
+        assert!(cursor.accepts(&mut second));
+        cursor.on_step(Ok(second), Instant::now(), PATIENCE);
+        assert_eq!((cursor.coverage().remaining, cursor.hidden(&query)), (0..end, hidden));
+    }
+}
