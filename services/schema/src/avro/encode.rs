@@ -241,6 +241,10 @@ fn rank(branch: &Type, value: &Literal<'_>) -> Option<Rank> {
         (Kind::Record(record), Literal::Object(members)) if record.fields.len() == members.len() => Rank::Natural,
         (_, Literal::Number(_)) if branch.decimal.is_some() => Rank::Converted,
         (Kind::Float | Kind::Double, Literal::String(_)) | (Kind::Map(_), Literal::Object(_)) => Rank::Converted,
+        // The text of a UUID may also be the content of another branch, as Avro's JSON encoding reads it.
+        (Kind::Fixed(size), Literal::String(text)) if branch.is_fixed_uuid() && text.chars().nth(*size).is_some() => {
+            Rank::Lossy
+        }
         (Kind::Bytes | Kind::Fixed(_), Literal::String(_))
         | (Kind::Double, Literal::Number(_))
         | (Kind::Record(_), Literal::Object(_)) => Rank::Loose,

@@ -51,6 +51,14 @@ fn a_plain_value_takes_the_branch_that_keeps_it() {
 }
 
 #[test]
+fn bytes_that_spell_a_uuid_keep_their_branch() {
+    let digits = "a".repeat(32);
+    let (plain, tagged) = (format!("'{digits}'"), format!("{{'bytes':'{digits}'}}"));
+    let payload = [&b"\x02\x40"[..], digits.as_bytes()].concat();
+    check("[{'type':'fixed','name':'Id','size':16,'logicalType':'uuid'},'bytes']", &payload, &plain, &tagged);
+}
+
+#[test]
 fn a_plain_value_names_its_branch_if_it_would_be_encoded_as_another() {
     let (map, one_int) = ("{'type':'map','values':'int'}", record("R", &[("n", "'int'")]));
     for (text, payload, json, bare) in [
