@@ -107,7 +107,7 @@ def test_a_throttled_client_names_the_limit_of_a_serverless_cluster(new_cluster)
     cluster = new_cluster(settings={"serverless.enable": "true", "serverless.brokers.max": 1, limit: 10_000})
     producer = cluster.producer({"client.id": "greedy"})
     write(producer, cluster.topic(), value=bytes(900_000))
-    assert f"it has reached {limit}" in cluster.visitor().get("clients/ANONYMOUS/greedy")
+    assert f"lately been throttled by {limit}" in cluster.visitor().get("clients/ANONYMOUS/greedy")
 
 
 def test_a_user_sees_only_own_clients_and_no_name_of_a_closed_topic(secured):

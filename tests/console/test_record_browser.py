@@ -5,7 +5,9 @@ import json
 import chromium
 import pytest
 from playwright.sync_api import expect
+from scenes import register
 from test_browser import flaws, go
+from test_pitfalls import avro_record
 from test_record_queries import orders
 
 ROWS = "#records tr[data-time]"
@@ -101,3 +103,30 @@ def test_the_way_back_from_a_record_leads_to_the_loaded_rows(tab, laptop):
     tab.go_back()
     expect(tab.locator(ROWS)).to_have_count(150)
     expect(tab.get_by_role("link", name="160", exact=True)).to_be_in_viewport()
+
+
+def test_blanks_stay_and_escapes_are_not_copied(tab, laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, [{"key": "a   b\r", "value": "\nsecond line"}])
+    tab.goto(f"topics/{topic}/records")
+    assert tab.locator(f"{ROWS} .key code").inner_text() == r"a   b\r"
+    tab.goto(f"topics/{topic}/records/0/0")
+    assert tab.locator("#value pre").text_content() == "\nsecond line"
+    expect(tab.locator("#value [data-copy]")).to_have_count(1)
+    expect(tab.locator("#key [data-copy]")).to_have_count(0)
+
+
+def test_a_copy_without_a_clipboard_selects_folded_parts_too(tab, laptop):
+    tab.goto(f"topics/{orders(laptop, 'AVRO')}/records/0/0")
+    tab.evaluate("void Object.defineProperty(navigator, 'clipboard', { value: undefined })")
+    tab.locator("#value .fold").first.click()
+    tab.locator("#value [data-copy]").click()
+    assert "customer" in json.loads(tab.evaluate("getSelection().toString()"))
+
+
+def test_the_last_nanosecond_of_a_year_stays_in_it(tab, laptop):
+    topic = laptop.topic()
+    register(laptop, f"{topic}-value", avro_record("Tick", at={"type": "long", "logicalType": "timestamp-nanos"}))
+    laptop.visitor().act(f"topics/{topic}/write", value='{"at":1767225599999999999}')
+    tab.goto(f"topics/{topic}/records/0/0")
+    expect(tab.locator("#value [data-time]")).to_have_attribute("data-time", "2025-12-31 23:59:59.999 UTC")

@@ -248,7 +248,7 @@ type Found = (Level, String, Option<u64>);
 fn unmoved(name: &str, it: &PartitionProgress, patience_ms: Option<u64>) -> Found {
     let place = match it.offset {
         Some(offset) => format!("at offset {offset} of {name}"),
-        None => format!("in {name}, where it has never committed,"),
+        None => format!("in {name}, where it has no committed offset,"),
     };
     let waited = span(it.waited_ms);
     let is_overdue = it.waited_ms >= LONG_MS
@@ -274,8 +274,7 @@ fn uncommitted(name: &str, it: &PartitionProgress, has_members: bool) -> Option<
     if !has_members {
         return Some((Level::Unknown, format!("{fact} A consumer that starts there follows auto.offset.reset."), None));
     }
-    let reason =
-        format!("{fact} Its member is stuck at the first record, or began at the end and has not committed yet.");
+    let reason = format!("{fact} Its member is stuck at the first record, began at the end, or has not committed yet.");
     (age_ms >= LONG_MS).then_some((Level::MaybeStuck, reason, None))
 }
 

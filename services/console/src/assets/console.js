@@ -38,7 +38,8 @@ document.addEventListener("click", async ({ target }) => {
     target.textContent = "Copied";
     setTimeout(() => (target.textContent = "Copy"), COPIED_MS);
   } catch {
-    // Without TLS, only localhost has a clipboard.
+    // Without TLS, only localhost has a clipboard. A selection would leave out folded parts.
+    for (const fold of target.previousElementSibling.querySelectorAll("button")) if (fold.ariaExpanded === "false") fold.click();
     getSelection()?.selectAllChildren(target.previousElementSibling);
   }
 });

@@ -27,7 +27,10 @@ export function element(tag, className, ...content) {
 
 /** @param {string} digits @param {[number, boolean]} unit @returns {string} Empty if the number is beyond the calendar. */
 function timeOf(digits, [nanos, isUtc]) {
-  const timeMs = Math.floor(Number(digits) * (nanos / 1e6));
+  if (!/^-?\d+$/.test(digits)) return "";
+  // A double rounds nanoseconds, which can move a time to another day.
+  const timeNanos = BigInt(digits) * BigInt(nanos);
+  const timeMs = Number(timeNanos / 1_000_000n) - (timeNanos % 1_000_000n < 0n ? 1 : 0);
   if (!(timeMs > -6e13 && timeMs < 25e13)) return "";
   if (nanos === DAY_NANOS) return wallClock(timeMs, 0).split(" ")[0];
   return isUtc ? `${wallClock(timeMs, offsetMs(timeMs))} ${zoneName(offsetMs(timeMs))}` : wallClock(timeMs, 0);

@@ -49,7 +49,9 @@ function bringIntoView(first) {
   const before = document.createRange();
   before.setStart(code, 0);
   before.setEndBefore(first);
-  const lead = before.toString().slice(-LEAD_LETTERS);
+  const letters = [...before.toString()];
+  if (letters.length <= LEAD_LETTERS) return;
+  const lead = letters.slice(-LEAD_LETTERS).join("");
   before.deleteContents();
   code.prepend(element("span", "muted", `…${lead}`));
 }
@@ -83,8 +85,8 @@ function prepare(sheet) {
       addFolds(code);
     }
     mark(code, texts);
-    // A copy of its start would be taken for the whole.
-    if (part.matches("[data-cut], .digits")) continue;
+    // A copy of its start would be taken for the whole, and escapes for its letters.
+    if (part.matches("[data-cut], [data-escaped], .digits")) continue;
     const copy = Object.assign(element("button", "small", "Copy"), { type: "button" });
     copy.toggleAttribute("data-copy");
     part.append(copy);

@@ -87,7 +87,13 @@ pub(crate) fn time(timestamp_ms: i64) -> Markup {
 /// `2h 3m ago`, with the time under the pointer.
 pub(crate) fn ago(timestamp_ms: i64) -> Markup {
     let (exact, age_ms) = (timestamp::format(timestamp_ms), clock::now_ms().saturating_sub(timestamp_ms));
-    html! { time datetime=(exact) title=(exact) { @if age_ms < 1000 { "now" } @else { (span(age_ms)) " ago" } } }
+    let words = match age_ms {
+        // The clocks of two machines differ a little.
+        -60_000..1000 => "now".to_owned(),
+        1000.. => format!("{} ago", span(age_ms)),
+        _ => format!("in {}", span(age_ms.saturating_neg())),
+    };
+    html! { time datetime=(exact) title=(exact) { (words) } }
 }
 
 #[cfg(test)]

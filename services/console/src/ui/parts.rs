@@ -99,5 +99,6 @@ pub(crate) fn command(line: &str) -> Markup {
 
 /// A document, such as a record's value or a schema, that is cut after `max_bytes`.
 pub(crate) fn document(bytes: &[u8], max_bytes: usize) -> Markup {
-    html! { pre.document tabindex="0" { (text::lines(bytes, max_bytes)) } }
+    // A browser drops the first line break of a `pre`.
+    html! { pre.document tabindex="0" { @if bytes.starts_with(b"\n") { "\n" } (text::lines(bytes, max_bytes)) } }
 }

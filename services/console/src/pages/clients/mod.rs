@@ -27,10 +27,14 @@ fn page(visit: &Visit, tab: &str) -> Page {
     tabs.into_iter().fold(Page::new("Clients").refreshed(), |page, (label, link)| page.tab(label, link, label == tab))
 }
 
-/// The title of an empty list. It claims nothing about clients that the user may not see.
+/// The title of an empty list. It claims nothing about clients that the user may not see, or that have been idle.
 fn none_connected(all: &Clients, kind: &str) -> String {
-    format!("No {kind}{} is connected", if all.is_own_only { " of your user" } else { "" })
+    format!("No {kind}{} was found", if all.is_own_only { " of your user" } else { "" })
 }
+
+/// Explains the column of that name.
+const RECORDS_NOTE: &str = "“Records” counts over open and lately closed connections. For a reader, it counts all that \
+    were sent, even if it skipped them or got them twice.";
 
 /// Says which clients a list lacks.
 fn omissions(all: &Clients) -> Markup {

@@ -11,7 +11,7 @@ use weir_protocol::ids::BrokerId;
 use weir_protocol::ordered::Ordered;
 use weir_protocol::quota::QuotaKey;
 
-use super::{cells, list, omissions, refusals};
+use super::{RECORDS_NOTE, cells, list, omissions, refusals};
 use crate::pages::cluster::roster;
 use crate::problem::Problem;
 use crate::ui::figures::{self, or_none};
@@ -34,7 +34,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let mut refused = refusals_of_cluster(refused?.into_values()).refusals;
     refused.retain(|it| it.user == question.user && it.client_id.as_deref().unwrap_or_default() == id);
     if all.clients.is_empty() && refused.is_empty() {
-        return Err(Problem::not_found("No such client is connected, or it is another user's and you may not see it."));
+        return Err(Problem::not_found("No broker that answers has such a client, or you may not see it."));
     }
     let limits = all.clients.iter().flat_map(|it| &it.throttled_by).into_set();
     let quota = visit.link("new-quota").with("for-user", user_text(user)).with("for-client-id", id);
@@ -47,6 +47,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         (list::stats(&all.clients, all.other_connections))
         (topics(visit, "Writes", "writes", all.clients.iter().map(|it| &it.writes)))
         (topics(visit, "Reads", "reads", all.clients.iter().map(|it| &it.reads)))
+        @if all.clients.iter().any(|it| !it.writes.is_empty() || !it.reads.is_empty()) { p.muted { (RECORDS_NOTE) } }
         (parts::section("Connections", connections(visit, &at_brokers)))
         @if !refused.is_empty() { (parts::section("Refusals", refusals::listing(visit, &refused))) }
         (omissions(&all))
@@ -61,7 +62,7 @@ fn throttle(visit: &Visit, limit: &str) -> Markup {
             a href=(visit.link("quotas").with("q", limit)) { "Show the quotas" }
         }
     };
-    parts::notice(Tone::Warning, &format!("This client is throttled, because it has reached {limit}."), next)
+    parts::notice(Tone::Warning, &format!("This client has lately been throttled by {limit}."), next)
 }
 
 fn topics<'a>(visit: &Visit, title: &str, name: &'static str, of_clients: impl Iterator<Item = &'a Flows>) -> Markup {

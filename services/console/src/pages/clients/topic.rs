@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use weir_admin::clients::clients_of_cluster;
 use weir_private::clients::ListClients;
 
-use super::{cells, none_connected, omissions};
+use super::{RECORDS_NOTE, cells, none_connected, omissions};
 use crate::ui::{Column, Command, parts};
 use crate::visit::Visit;
 
@@ -27,5 +27,6 @@ pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Markup {
         "A consumer appears here with its first fetch, whether or not it has a group.",
         Command::new("consume").word(topic).option("from", "earliest"),
     ));
-    html! { (parts::section("Writers", writers)) (parts::section("Readers", html! { (readers) (omissions(&all)) })) }
+    let notes = html! { @if !all.clients.is_empty() { p.muted { (RECORDS_NOTE) } } (omissions(&all)) };
+    html! { (parts::section("Writers", writers)) (parts::section("Readers", html! { (readers) (notes) })) }
 }

@@ -126,7 +126,7 @@ impl Details<'_> {
 fn next_record(visit: &Visit, Place { topic, partition, offset }: &Place) -> Link {
     match offset {
         Some(offset) if *offset > 0 => visit.record_link(topic, *partition, offset - 1).with("go", "newer"),
-        Some(_) => visit.record_link(topic, *partition, 0),
+        Some(_) => visit.record_link(topic, *partition, 0).with("go", "first"),
         None => visit.link("topics").join(topic).join("records").with("partition", *partition),
     }
 }

@@ -82,7 +82,7 @@ fn facts(visit: &Visit, single: &Single<'_>) -> Markup {
     html! {
         dl.facts {
             (parts::fact("Cause", text::line(letter.cause().unwrap_or(figures::NONE.as_bytes()), MAX_TEXT_BYTES)))
-            (parts::fact("Failed", figures::ago(single.record.timestamp)))
+            (parts::fact("Timestamp", figures::ago(single.record.timestamp)))
             @if let Some(count) = letter.deliveries() { (parts::fact("Attempts", figures::count(count))) }
             (parts::fact("Original record", cells::origin(visit, Some(&letter))))
             @if let Some(key) = key { (parts::fact("Key", html! { code { (key) } })) }

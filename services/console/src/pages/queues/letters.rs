@@ -98,7 +98,7 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
         }
         div.buttons { @for keeper in keepers.into_iter().take(MAX_BUTTONS) { (button(visit, topic, keeper)) } }
     };
-    let none = if search.is_done() && position.is_none() {
+    let none = if search.is_done() && position.is_none() && search.coverage().gaps().is_empty() {
         "No dead letters"
     } else {
         "No dead letters in this part of the topic"
@@ -132,11 +132,12 @@ fn listing<'a, 'r>(visit: &'a Visit, topic: &'a str, rows: &'a [Row<'r>]) -> Lis
     let time = move |row: &Row<'r>| {
         html! { a href=(cells::link(visit, topic, row.place())) { (figures::ago(row.found.record.timestamp)) } }
     };
+    // Kafka Connect gives a letter the timestamp of its record, not that of the failure.
     Listing::new(visit, "letters", rows)
-        .column(Column::text("Failed", time))
+        .column(Column::text("Timestamp", time))
         .column(Column::text("Cause", Row::cause))
         .column(Column::text("From", move |row: &Row<'r>| cells::origin(visit, row.letter.as_ref())).minor())
-        .column(Column::text("Value", |row: &Row<'r>| row.preview.clone()))
+        .column(Column::text("Value", Row::value))
         .column(Column::text("State", |row: &Row<'r>| cells::state(row.standing.and_then(|it| it.state))))
         .column(Column::text("", move |row: &Row<'r>| row.actions(visit, topic)))
 }
@@ -144,6 +145,13 @@ fn listing<'a, 'r>(visit: &'a Visit, topic: &'a str, rows: &'a [Row<'r>]) -> Lis
 impl Row<'_> {
     fn place(&self) -> Place {
         Place { partition: self.found.partition, offset: self.found.record.offset }
+    }
+
+    fn value(&self) -> Markup {
+        if self.letter.as_ref().is_some_and(|it| !it.has_copy()) {
+            return html! { span.muted { "no copy" } };
+        }
+        self.preview.clone()
     }
 
     fn cause(&self) -> Markup {

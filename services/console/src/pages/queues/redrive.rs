@@ -96,7 +96,7 @@ async fn plan<'a>(
     let preview = html! {
         p {
             "This writes the records of up to " (figures::counted(count, "dead letter")) " to their partitions again. "
-            "Every group that reads there gets them. No dead letter is deleted, and a later run redrives only new ones."
+            "Every group that reads there gets them. No dead letter is deleted, and a later run skips those that are redriven."
         }
         @if warning.is_some() && matches!(owner, Owner::Topic(_)) {
             p {

@@ -154,6 +154,10 @@ impl Draft {
         &self.text
     }
 
+    pub(super) fn is_hex(&self) -> bool {
+        self.encoding == Encoding::Hex
+    }
+
     pub(super) fn is_edited(&self) -> bool {
         self.unedited.is_none()
     }

@@ -12,7 +12,8 @@ const MAX_HEADERS: usize = 1000;
 /// Each header as `weir produce --header` takes it; `None` if one has no such form.
 pub(super) fn words(headers: &[Header]) -> Option<Vec<String>> {
     let word = |(name, value): &Header| {
-        let name = str::from_utf8(name).ok().filter(|name| !name.trim().is_empty() && !name.contains(['=', '[']))?;
+        let name =
+            str::from_utf8(name).ok().filter(|name| !name.trim().is_empty() && !name.contains(['=', '[', '{']))?;
         let word = match value {
             Some(value) => format!("{name}={}", str::from_utf8(value).ok()?),
             None => name.to_owned(),
@@ -35,6 +36,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Header>, String> {
     };
     let headers = if text.trim_start().starts_with('[') {
         import::headers(text)
+    } else if text.trim_start().starts_with('{') {
+        Err("write a line NAME=VALUE for each, not an object of JSON".to_owned())
     } else {
         text.lines().filter(|line| !line.trim().is_empty()).take(MAX_HEADERS + 1).map(header).collect()
     }?;
@@ -60,7 +63,7 @@ mod tests {
 
     #[test]
     fn any_header_comes_back_from_its_field() {
-        for name in ["a", "", " ", "a=b", " [", "\u{202e}"] {
+        for name in ["a", "", " ", "a=b", " [", "{", "\u{202e}"] {
             for value in [None, Some(&b""[..]), Some(b" x=y "), Some(b"a\r\n"), Some(b"\xff\0")] {
                 let headers = vec![(Bytes::from(name), value.map(Bytes::from)); 2];
                 assert!(!text(&headers).replace('\n', "").contains(is_hidden));

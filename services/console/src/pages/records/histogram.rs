@@ -74,10 +74,10 @@ impl Histogram {
         let counted = if lateness_ms > 0 { timeout(PATIENCE, count(visit, query)).await.ok().flatten() } else { None };
         let width_ms = estimate.iter().map(|bar| bar.until_ms - bar.from_ms).max();
         if counted.is_none() && width_ms.is_some_and(|width_ms| lateness_ms > width_ms) {
-            return html! { p.muted { "There is no histogram: the timestamps are out of order, and too many to count." } };
+            return html! { p.muted { "There is no histogram: the timestamps are out of order, and not all records could be counted." } };
         }
         let records = carried_to(visit, "records");
-        draw(counted.as_ref().unwrap_or(&estimate), &records, !query.filter.is_empty(), counted.is_none())
+        draw(counted.as_ref().unwrap_or(&estimate), &records, query, counted.is_none())
     }
 }
 
@@ -173,9 +173,12 @@ fn edges(first_ms: i64, last_ms: i64, max_bars: usize) -> Vec<i64> {
     (first_ms / width_ms..=(last_ms / width_ms).saturating_add(1)).map(|index| index.saturating_mul(width_ms)).collect()
 }
 
-fn draw(bars: &[Bar], records: &Link, is_filtered: bool, is_estimate: bool) -> Markup {
+fn draw(bars: &[Bar], records: &Link, query: &Query, is_estimate: bool) -> Markup {
     let [first, second, .., last] = bars else { return html! {} };
     let highest = bars.iter().map(|bar| bar.offsets).fold(1, u64::max);
+    let is_filtered = !query.filter.is_empty();
+    let has_same_range = matches!(query.from, Bound::Start | Bound::Time(_))
+        && matches!(query.until, None | Some(Bound::End | Bound::Time(_)));
     html! {
         figure.histogram.card.filtered[is_filtered] {
             // The fields of the search do the same for a keyboard, without a stop at each bar.
@@ -196,11 +199,12 @@ fn draw(bars: &[Bar], records: &Link, is_filtered: bool, is_estimate: bool) -> M
                 span.minor {
                     @let width = figures::span(second.until_ms - second.from_ms);
                     @if is_filtered {
-                        "Grey: all records. Blue: the matches that are listed below."
+                        "Grey: offsets, without the filter. Blue: the matches that are listed below, on a scale of their own."
                     } @else {
                         "A bar is " (width) "; the highest has " (figures::counted(highest, "offset")) "."
                     }
                     @if is_estimate { " A late record counts at the newest time before it." }
+                    @if !has_same_range { " The bars ignore a range of offsets." }
                     " Click a bar to zoom in."
                 }
                 span { (figures::time(last.until_ms)) }

@@ -90,7 +90,8 @@ impl Placement {
         let promise = if places.is_empty() {
             fixed.is_none().then(|| "It goes to the partition that Java's hash gives its key.".to_owned())
         } else {
-            Some(format!("In a compacted topic, this deletes the records of its key in {places}."))
+            let extra = if targets.contains(&None) { " One more tombstone follows Java's hash." } else { "" };
+            Some(format!("In a compacted topic, this deletes the records of its key in {places}.{extra}"))
         };
         Self { targets, reason: None, deletion: Some(Vec::from_iter(warning.into_iter().chain(promise)).join(" ")) }
     }

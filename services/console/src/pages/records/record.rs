@@ -53,7 +53,8 @@ async fn neighbour(visit: &Visit, address: Address<'_>, side: &str) -> Result<Op
     let (direction, from, until) = match side {
         "older" => (Direction::NewestFirst, Bound::Start, Bound::Offset(address.offset)),
         "newer" => (Direction::OldestFirst, Bound::Offset(address.offset + 1), Bound::End),
-        _ => return Err(Problem::input("The field “go” is older or newer.")),
+        "first" => (Direction::OldestFirst, Bound::Start, Bound::End),
+        _ => return Err(Problem::input("The field “go” is older, newer or first.")),
     };
     first(visit, Query { direction, from, until: Some(until), ..address.query(0) }).await
 }
@@ -61,10 +62,11 @@ async fn neighbour(visit: &Visit, address: Address<'_>, side: &str) -> Result<Op
 async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
     let Address { topic, partition, offset } = address;
     let (here, view) = (visit.record_link(topic, partition, offset), View::of(visit)?);
+    let records = with_view(visit, topic_page(visit, "records"));
     let mut page = Page::new(&format!("Offset {offset}"))
         .below("Topics", visit.link("topics"))
-        .below(topic, topic_page(visit, "records"))
-        .below(&format!("Partition {partition}"), topic_page(visit, "records").with("partition", partition))
+        .below(topic, records.clone())
+        .below(&format!("Partition {partition}"), records.with("partition", partition))
         .button(true, "Older", with_view(visit, here.clone()).with("go", "older"))
         .button(true, "Newer", with_view(visit, here.clone()).with("go", "newer"));
     let Some(found) = first(visit, address.query(MAX_DECODED_BYTES)).await? else {
@@ -111,7 +113,8 @@ fn facts(visit: &Visit, Found { record, is_log_append_time, .. }: &Found, schema
     });
     let query = key.and_then(|key| serde_json::to_string(&key).ok()).map(|quoted| format!("key = {quoted}"));
     let records = topic_page(visit, "records");
-    let onward = records.clone().with("partition", visit.name("partition")).with("from", record.offset);
+    let onward =
+        with_view(visit, records.clone()).with("partition", visit.name("partition")).with("from", record.offset);
     let related = html! {
         a href=(onward) { "From here on" }
         @if let Some(query) = query { " · " a href=(records.with("where", query)) { "With this key" } }
@@ -134,29 +137,43 @@ impl Sheet {
         let null = |title, sentence| parts::section(title, html! { p.muted { (sentence) } });
         let key = self.part("Key", Part::Key, *key_bytes, KEY_BYTES);
         let value = self.part("Value", Part::Value, *value_bytes, VALUE_BYTES);
+        let no_value = if record.key.is_some() {
+            "Null: a tombstone. In a compacted topic it deletes its key's earlier records in this partition."
+        } else {
+            "Null."
+        };
         html! {
             (key.unwrap_or_else(|| null("Key", "Null.")))
-            (value.unwrap_or_else(|| null("Value", "Null: a tombstone. In a compacted topic it deletes its key.")))
+            (value.unwrap_or_else(|| null("Value", no_value)))
             @if !record.headers.is_empty() { (self.headers(&record.headers)) }
         }
     }
 
     fn part(&self, title: &str, part: Part, size_bytes: usize, max_bytes: usize) -> Option<Markup> {
         let content = Content::of(&self.found.record, part, size_bytes, self.view.0[part as usize], &self.schemas)?;
+        let stored = part.of(&self.found.record)?;
+        let is_plain_json = matches!(content.kind, Kind::Json);
+        // A key with other blanks is another key.
+        let lines = if is_plain_json && part == Part::Key { stored.clone() } else { content.lines(max_bytes) };
+        let is_reformatted = is_plain_json && lines != *stored;
         let aside = html! {
-            span { (self.kind(&content.kind, part)) " · " (figures::bytes(size_bytes as u64)) }
+            span {
+                (self.kind(&content.kind, part)) " · " (figures::bytes(size_bytes as u64))
+                @if is_reformatted { " · reformatted" }
+            }
             a.button.small href=(self.here.clone().with("download", part)) { "Download the " (part) }
         };
-        let lines = content.lines(max_bytes);
         let times = Times::of(&content).map(|times| times.json());
         let document = fitted(max_bytes, |max_bytes| {
             let shown = text::lines(&lines, max_bytes);
+            let is_escaped = shown.len() <= max_bytes && shown != lines;
             html! {
                 div id=(part.to_string()) .digits[content.is_digits()] .json[content.is_json()]
-                    data-cut[shown.len() > max_bytes] data-times=[&times] {
+                    data-cut[shown.len() > max_bytes] data-escaped[is_escaped] data-times=[&times] {
                     (parts::document(shown.as_bytes(), usize::MAX))
                 }
                 @if shown.len() > max_bytes { p.muted { "Only its start is shown. The download has all its bytes." } }
+                @if is_escaped { p.muted { "Invisible letters and broken UTF-8 are shown as escapes. The download has the bytes." } }
             }
         });
         let body = html! {

@@ -30,6 +30,7 @@ impl ValueEditor {
         html! {
             @if self.draft.text().is_empty() { p.muted { "It is null, empty, or too large for this page." } }
             @else { (parts::document(self.draft.text().as_bytes(), usize::MAX)) }
+            @if self.draft.is_hex() { p.muted { "These are its bytes in hex." } }
         }
     }
 

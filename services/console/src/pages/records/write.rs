@@ -107,7 +107,8 @@ impl Editor {
     }
 
     fn fields(&self, visit: &Visit) -> Markup {
-        let hint = "A line NAME=VALUE for each, or the list of JSON that an export has.";
+        let hint =
+            "A line NAME=VALUE for each, or the list of JSON that an export has. A line without = has a null value.";
         html! {
             (self.key.fields(visit))
             (self.value.fields(visit))
@@ -158,11 +159,15 @@ impl Editor {
             record.partition = named;
         }
         let Placement { targets, reason, deletion } = Box::pin(Placement::of(visit, topic, &record)).await?;
+        // `--tombstone` searches for the key, but `--records` does not.
+        let is_command_partial =
+            targets.len() > 1 && (original.is_some() || editor.options(produce(topic, None)).is_none());
         let preview = html! {
             p.muted {
                 @if original.is_some() { "Unedited: the same bytes and headers, with the present time." }
                 @else { "Key and value take " (size) "." }
                 @if let Some(reason) = &reason { " " (text::sentence(reason)) }
+                @if is_command_partial { " The command writes only one tombstone: run it with --partition for each partition." }
             }
         };
         let only = if let [only] = targets[..] { only } else { None };
