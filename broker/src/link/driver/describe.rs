@@ -370,12 +370,14 @@ pub(super) fn trouble(link: &LinkDescription, view: &View) -> Option<Trouble> {
             };
             (Severity::Problem, what, effect)
         }
-        LinkState::Paused => {
-            (Severity::Note, format!("is paused, {lag} offsets behind its source"), "Nothing is copied.")
-        }
+        LinkState::Paused => (
+            Severity::Note,
+            format!("is paused, {lag} offsets behind its source, as far as is known"),
+            "Nothing is copied.",
+        ),
         LinkState::Copying if is_lasting => (
             Severity::Note,
-            format!("is {lag} offsets behind its source"),
+            format!("is at least {lag} offsets behind its source"),
             "A loss of the source would lose those records.",
         ),
         LinkState::Copying if view.copies.values().any(|copy| copy.standing.earlier_start.is_some()) => (

@@ -86,6 +86,9 @@ pub(crate) fn time(timestamp_ms: i64) -> Markup {
 
 /// `2h 3m ago`, with the time under the pointer.
 pub(crate) fn ago(timestamp_ms: i64) -> Markup {
+    if timestamp_ms < 0 {
+        return html! { span.muted { "unknown" } };
+    }
     let (exact, age_ms) = (timestamp::format(timestamp_ms), clock::now_ms().saturating_sub(timestamp_ms));
     let words = match age_ms {
         // The clocks of two machines differ a little.

@@ -34,7 +34,8 @@ fn none_connected(all: &Clients, kind: &str) -> String {
 
 /// Explains the column of that name.
 const RECORDS_NOTE: &str = "“Records” counts over open and lately closed connections. For a reader, it counts all that \
-    were sent, even if it skipped them or got them twice.";
+    were sent, even if it skipped them or got them twice. A broker remembers 256 topics of a connection, and 8 of a \
+    client that has left.";
 
 /// Says which clients a list lacks.
 fn omissions(all: &Clients) -> Markup {
