@@ -71,7 +71,9 @@ fn staleness(link: &LinkDescription) -> String {
 
 /// The outcome of `--dry-run`: first what will not come along.
 pub(super) fn preview(link: &LinkDescription) -> String {
-    let rows = link.topics.iter().map(|it| [it.name.clone(), it.partition_count.to_string(), it.lag.to_string()]);
+    let rows = link.topics.iter().map(|it| {
+        [it.name.clone(), it.partition_count.to_string(), lag_text(Lag::of_topics(link, slice::from_ref(it)))]
+    });
     let rows = table([words("TOPIC"), numbers("PARTITIONS"), numbers("OFFSETS")], rows);
     let last = format!("would copy {} from {}; nothing was created", contents(link), link.source);
     let open = transactions(OPEN, &link.open_transactions);
