@@ -462,7 +462,8 @@ def test_true_answers_take_the_latest_row_from_a_recreated_topic(laptop):
     laptop.produce(feed.topic, [{"key": "a", "value": json.dumps({"n": n})} for n in (1, 2, 3)])
     feed.create()
     eventually(lambda: feed.total() == 3)
-    assert sql(laptop, query := f"select n from {feed.name}_latest") == ([(3,)], "")
+    query = f"select n from {feed.name}_latest"
+    assert sql(laptop, query) == ([(3,)], "")
     laptop.weir("topic", "delete", feed.topic, "--yes")
     laptop.weir("topic", "create", feed.topic, "--partitions", 1)
     laptop.produce(feed.topic, [{"key": "a", "value": json.dumps({"n": 4})}])
