@@ -84,3 +84,23 @@ def test_a_sum_that_lacks_the_past_of_a_restarted_broker_is_a_lower_bound(new_cl
         page = visitor.get(path)
         assert page.select(".chart .incomplete path") and "lower bound" in page
     assert "≥" not in bounds("brokers/1")
+
+
+def test_lag_is_a_lower_bound_while_a_broker_is_down(new_cluster):
+    cluster = new_cluster(nodes=3)
+    topic, group, visitor = cluster.topic(), unique("group"), cluster.visitor()
+    cluster.produce(topic, ["v"] * 5)
+    scenes.commit(cluster, group, topic, [0])
+    eventually(lambda: newest(visitor.get(f"groups/{group}"))["lag"] == "5")
+    cluster.nodes[3].stop()
+    for path in ("", f"groups/{group}"):
+        eventually(lambda path=path: newest(visitor.get(path)).get("lag", "").startswith("≥"))
+
+
+def test_a_group_with_a_hidden_topic_is_not_called_healthy(secured):
+    shown, hidden, group = secured.topic(), secured.topic(), unique("group")
+    secured.produce(hidden, ["v"])
+    secured.commit(group, [TopicPartition(topic, 0, 0) for topic in (shown, hidden)])
+    visitor = secured.visitor(secured.user(f"--group {group} --topic {shown} --operation describe"))
+    eventually(lambda: [(it["Verdict"], it["Lag"]) for it in visitor.get("groups", q=group).rows("groups")] == [("unknown", "≥ 0")])
+    assert "The whole lag is not known" in visitor.get(f"groups/{group}")

@@ -115,3 +115,4 @@ def test_the_preview_of_settings_warns_of_rejections(laptop):
     visitor, path = laptop.visitor(), f"topics/{laptop.topic()}/change"
     assert "Writes without a key will be rejected" in visitor.preview(path, {"cleanup.policy": "compact"})
     assert "lists no setting retention.hours" in visitor.preview(path, settings="retention.hours=4")
+    assert "lists no setting" not in visitor.preview(path, settings="schema.validation.value=payload")

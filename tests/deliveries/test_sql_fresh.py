@@ -472,3 +472,16 @@ def test_true_answers_take_the_latest_row_from_a_recreated_topic(laptop):
     eventually(lambda: feed.total() == 4)
     rows, remarks = sql(laptop, query)
     assert rows == [(4,)] and "chooses rows by timestamp" in remarks
+
+
+def test_a_quiet_period_has_the_columns_of_earlier_records(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, [{"value": '{"total": 1}', "timestamp": int(time.time() - 7200) * 1000}])
+    assert sql(laptop, f'select count(total) from "{topic}"', "--since", "1h")[0] == [(0,)]
+
+
+def test_a_compacted_topic_tells_how_to_keep_the_newest_row_of_a_key(laptop):
+    topic = laptop.topic(settings={"cleanup.policy": "compact"})
+    laptop.produce(topic, [{"key": "k", "value": json.dumps({"n": n})} for n in (1, 2)])
+    _, remarks = sql(laptop, query := f'select n from "{topic}" ')
+    assert sql(laptop, query + remarks.split("`")[1])[0] == [(2,)]

@@ -8,8 +8,11 @@ use std::collections::BTreeMap;
 
 use weir_admin::failure::reason;
 use weir_admin::search::Times;
-use weir_client::{Client, ClientError, Isolation, OffsetSpec, timestamp};
+use weir_admin::setting;
+use weir_admin::topics::lookup;
+use weir_client::{Admin, Client, ClientError, Isolation, OffsetSpec, timestamp};
 use weir_delivery::api::{self, ApiError, Content, Excerpt, ExcerptRequest, ExcerptSummary, OffsetRanges};
+use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::share::dead_letter;
 use weir_table::types::names::{HEADERS, REST};
@@ -28,6 +31,9 @@ const MAX_DROPPED_ROUNDS: usize = 4;
 const MAX_RESTARTS: usize = 8;
 /// The most partitions whose offsets a remark names.
 const MAX_NAMED_PARTITIONS: usize = 8;
+/// The remark on a compacted topic.
+const VERSIONS: &str = "it is compacted, but a key may still have several rows, which sums and joins all count; \
+    `qualify row_number() over (partition by _partition, _key order by _offset desc) = 1` keeps the newest";
 /// The columns that a topic of dead letters has besides the others, with their headers and types.
 const LETTER_COLUMNS: [(&str, &str, &str); 4] = [
     ("_error", dead_letter::MESSAGE, "VARCHAR"),
@@ -90,6 +96,9 @@ pub(crate) async fn view(
     remarks.extend(findings(&read.summary));
     let lacks_records = !unread.is_empty() || withheld.is_some() || findings(&read.summary).next().is_some();
     remarks.extend(namesakes::remarks(&read.schema.fields));
+    if read.summary.rows > 1 && is_compacted(client, topic).await {
+        remarks.push(VERSIONS.to_owned());
+    }
 
     let mut urls = Vec::new();
     for content in read.files {
@@ -98,6 +107,9 @@ pub(crate) async fn view(
         urls.push(url);
     }
     let mut columns = read.schema.fields;
+    if urls.is_empty() && selection.since_ms.is_some() && selection.needs_content {
+        columns = earlier_columns(client, topic, selection).await.unwrap_or(columns);
+    }
     columns.retain(|column| selection.needs_content || POSITION_COLUMNS.contains(&column.name.as_str()));
     let mut query = scan::listed(&urls, &columns, files)?;
     if read.summary.has_letters {
@@ -105,6 +117,20 @@ pub(crate) async fn view(
     }
     let remarks = remarks.iter().map(|remark| format!("topic {topic}: {remark}")).collect();
     Ok(TopicView { query, columns, remarks, lacks_records })
+}
+
+/// False if the user may not read the topic's settings.
+async fn is_compacted(client: &Client, topic: &str) -> bool {
+    let admin = Admin::new(client.clone());
+    lookup::allows(&admin, topic, Operation::DescribeConfigs).await
+        && setting::is_compacted(&admin, topic).await.unwrap_or(false)
+}
+
+/// The columns of the newest records, so that a query over a period without records still finds its names.
+async fn earlier_columns(client: &Client, topic: &str, selection: Selection) -> Option<Vec<Field>> {
+    let (all, request) = open(client, topic, Selection { since_ms: None, ..selection }).await.ok()?;
+    let (read, _) = read_back(client, request, &newest(&all, FIRST_OFFSETS), selection.max_bytes).await.ok()?;
+    Some(read.schema.fields.into_iter().filter(|field| field.name != REST).collect())
 }
 
 /// Returns the offsets of the selection, and a request without ranges.

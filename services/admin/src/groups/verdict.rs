@@ -9,7 +9,7 @@ use serde::Serialize;
 use weir_private::groups::{Group, LONG_MS, PartitionProgress, Pending};
 use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
 
-use super::omitted;
+use super::{hidden, omitted};
 use crate::finding::counted;
 use crate::text::quantity::rough_duration;
 
@@ -203,6 +203,10 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
             left.topic
         );
         return Verdict::new(Level::Behind, reason);
+    }
+    if hidden::in_group(group) {
+        let reason = "The whole lag is not known: the group has also read topics that you may not describe.";
+        return Verdict::new(Level::Unknown, reason);
     }
     let scope = if omitted::in_group(group) { " where it has committed" } else { "" };
     let reason = match group.age_ms() {

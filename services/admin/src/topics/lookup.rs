@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use weir_client::{Admin, ClientError, TopicMetadata};
+use weir_protocol::acl::Operation;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use weir_protocol::messages::{DescribeTopicPartitionsRequest, StrBytes, TopicName};
@@ -46,6 +47,14 @@ async fn catch_up(admin: &Admin, name: &str) {
     let topic = TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
     // The next attempt reports any lasting failure.
     let _ = admin.client().ask_any(&DescribeTopicPartitionsRequest::default().with_topics(vec![topic])).await;
+}
+
+/// Whether the broker confirms that the user may do this to a topic. Unlike an attempt, the question records no denial of it.
+pub async fn allows(admin: &Admin, name: &str, operation: Operation) -> bool {
+    let topic = TopicRequest::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
+    let request = DescribeTopicPartitionsRequest::default().with_topics(vec![topic]);
+    let Ok(answer) = admin.client().ask_any(&request).await else { return false };
+    answer.topics.first().is_some_and(|it| it.topic_authorized_operations & (1 << operation as i32) != 0)
 }
 
 /// The partitions of a topic that must exist.

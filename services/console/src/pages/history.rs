@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use maud::{Markup, html};
+use weir_admin::brokers;
 use weir_private::history::{Coverage, History, HistoryQuestion, MAX_STEPS, Rates, STRIDES, Sample, Subject, add_up};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::ordered::Ordered;
 
 use super::partition_lines;
+use crate::problem::Problem;
 use crate::ui::{Chart, MAX_LINES, Unit, Zoom, figures, parts, zoom};
 use crate::visit::Visit;
 
@@ -43,8 +45,12 @@ pub(crate) async fn topic_charts(visit: &Visit, topic: &str) -> Markup {
 
 /// A section with the lag of a group or a queue. One broker has all of it.
 pub(crate) async fn group_charts(visit: &Visit, group: &str) -> Markup {
-    let past = Past::ask(visit, &question(visit, Subject::Group(group.to_owned()))).await;
-    let past = Past { offered: vec![Lines::Sum, Lines::Partitions], ..past };
+    let of_group = question(visit, Subject::Group(group.to_owned()));
+    // The samples of a group do not count the brokers in service. Those of topics do.
+    let of_topics = question(visit, Subject::Topics);
+    let (mut past, cluster) = tokio::join!(Past::ask(visit, &of_group), Past::ask(visit, &of_topics));
+    past.offered = vec![Lines::Sum, Lines::Partitions];
+    past.outages.extend(cluster.outages);
     let charts = if past.lines() == Lines::Partitions {
         past.by_partition("Lag in offsets", Unit::Count)
     } else if past.answers.values().any(|it| it.is_withheld) {
@@ -72,7 +78,7 @@ pub(crate) async fn delivery_charts(visit: &Visit, delivery: &str) -> Markup {
     let lag: Figure = |it| it.lag.records;
     let charts = html! {
         (past.chart("Records", Unit::PerSecond, &records))
-        (past.chart("Lag in offsets", Unit::Count, &[("lag", lag)]))
+        (past.level_chart("Lag in offsets", Unit::Count, "lag", lag))
     };
     past.section(visit, "Over time", charts)
 }
@@ -118,20 +124,28 @@ pub(super) struct Past {
     zoom: Zoom,
     /// The times whose sums lack a broker that was in service then. It has restarted or left since, or does not answer.
     incomplete: BTreeSet<i64>,
+    /// Those times, and the ones at which a registered broker may have been out of service.
+    outages: BTreeSet<i64>,
     chosen: Lines,
     offered: Vec<Lines>,
 }
 
 impl Past {
     pub(super) async fn ask(visit: &Visit, question: &HistoryQuestion) -> Self {
-        let past =
-            Self::new(visit, visit.optional("history", visit.ask_all("history", question).await).unwrap_or_default());
+        let asked = brokers::ask_all(visit.client(), question).await.map_err(Problem::from);
+        let registered = asked.as_ref().map_or(0, |all| all.answers.len() + all.missing.len()) as f64;
+        let answers = asked.and_then(|all| visit.note_missing("history", all));
+        let past = Self::new(visit, visit.optional("history", answers).unwrap_or_default());
         let has_step =
             |history: &History, time_ms| history.samples.binary_search_by_key(&time_ms, |it| it.time_ms).is_ok();
         let parts = |time_ms| past.answers.values().filter(|it| has_step(it, time_ms)).count() as f64;
         let incomplete =
             past.samples.iter().filter(|sum| parts(sum.time_ms) < sum.brokers).map(|sum| sum.time_ms).into_set();
-        Self { incomplete, ..past }
+        let lacks_broker = |sum: &&Sample| {
+            parts(sum.time_ms) < registered.max(sum.brokers) || (sum.brokers > 0.0 && sum.brokers < registered)
+        };
+        let outages = past.samples.iter().filter(lacks_broker).map(|sum| sum.time_ms).into_set();
+        Self { incomplete, outages, ..past }
     }
 
     /// The past of these brokers alone.
@@ -140,6 +154,7 @@ impl Past {
             samples: add_up(&Vec::from_iter(answers.values().map(|it| &*it.samples))),
             zoom: Zoom::of(visit),
             incomplete: BTreeSet::new(),
+            outages: BTreeSet::new(),
             chosen: chosen_lines(visit),
             offered: if answers.len() > 1 { vec![Lines::Sum, Lines::Brokers] } else { vec![Lines::Sum] },
             answers,
@@ -185,6 +200,11 @@ impl Past {
         lines.iter().fold(chart, |chart, (label, figure)| chart.line(label, self.points(*figure)))
     }
 
+    /// A chart of a sum that is no rate. A broker that is down has no traffic, but its partitions keep their lag and their size.
+    fn level_chart(&self, title: &'static str, unit: Unit, label: &str, figure: Figure) -> Chart {
+        self.chart(title, unit, &[(label, figure)]).incomplete_at(self.outages.clone())
+    }
+
     /// A chart with a line for each broker.
     fn chart_by_broker(&self, title: &'static str, unit: Unit, figure: Figure) -> Chart {
         self.answers.iter().fold(Chart::new(title, unit).zoomed(self.zoom), |chart, (broker, history)| {
@@ -214,8 +234,8 @@ impl Past {
         let records: Figure = |it| it.lag.records;
         let seconds: Figure = |it| it.lag.seconds;
         html! {
-            (self.chart("Lag in offsets", Unit::Count, &[("lag", records)]))
-            (self.chart("Lag in time", Unit::Seconds, &[("oldest", seconds)]))
+            (self.level_chart("Lag in offsets", Unit::Count, "lag", records))
+            (self.level_chart("Lag in time", Unit::Seconds, "oldest", seconds))
         }
     }
 
@@ -224,7 +244,7 @@ impl Past {
             if self.lines() == Lines::Brokers {
                 self.chart_by_broker(title, unit, figure)
             } else {
-                self.chart(title, unit, &[(label, figure)])
+                self.level_chart(title, unit, label, figure)
             }
         };
         html! {
@@ -260,14 +280,15 @@ impl Past {
             small {
                 "Each point stands for " (figures::span(STRIDES[chosen_period(visit)] * interval_ms))
                 ", so shorter peaks may not show. A broker’s history begins when it starts."
+                " Rates and lag leave out a partition while it has no leader."
             }
             @if self.samples.iter().any(|it| it.coverage == Coverage::Partial) {
                 small { "The lines have gaps, because a broker keeps the past of only its largest topics, groups and deliveries." }
             }
             @if self.lines() == Lines::Partitions {
                 small { "At most " (MAX_LINES) " partitions are drawn: those with the highest peaks." }
-            } @else if self.incomplete.iter().any(|time_ms| self.zoom.contains(*time_ms)) {
-                small { "A dashed line is a lower bound: its sum lacks a broker that has restarted, left or not answered." }
+            } @else if self.outages.iter().any(|time_ms| self.zoom.contains(*time_ms)) {
+                small { "A dashed line is a lower bound: its sum may lack a broker that was not in service, has restarted or has not answered." }
             }
             @for (broker, history) in &self.answers { (self.caveat(*broker, history, interval_ms)) }
         };

@@ -228,7 +228,7 @@ fn strokes(xs: &[i32], values: &[Extremes], axis: &Axis, has_area: bool) -> Mark
             @let path = String::from_iter(run.iter().map(|(x, y)| format!(" {x} {y}")));
             @if has_area { path.area d={ "M" (path) "V" (SIZE) "H" (run[0].0) } {} }
             path d={ "M" (path) "h0" } {}
-            @if points.len() <= MAX_DOTS { path.dots d={ @for (x, y) in run { "M" (x) " " (y) "h0" } } {} }
+            @if points.len() <= MAX_DOTS || run.len() == 1 { path.dots d={ @for (x, y) in run { "M" (x) " " (y) "h0" } } {} }
         }
     }
 }

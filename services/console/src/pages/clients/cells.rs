@@ -31,7 +31,8 @@ pub(super) fn badges(client: &Client) -> Markup {
         Kind::Kafka => None,
         Kind::Http => Some("HTTP"),
         Kind::Console => Some("console"),
-        Kind::Delivery => Some("delivery"),
+        // The service of deliveries also reads topics for queries, under the same client id.
+        Kind::Delivery => Some("delivery or SQL"),
         Kind::Node => Some("node"),
     };
     html! {

@@ -107,6 +107,7 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
     let down = brokers.iter().filter(|broker| broker.is_down).count();
     let state = if down == 0 { "in service".to_owned() } else { format!("in service, {down} down") };
     let now = past.present();
+    let bound = if down > 0 { "≥ " } else { "" };
     let rate = |label, rate: Option<(f64, f64)>| {
         let records = rate.map(|(_, records)| figures::rough(records) + " records/s");
         parts::stat(label, or_none(rate.map(|(bytes, _)| figures::byte_rate(bytes))), records.unwrap_or_default())
@@ -118,8 +119,8 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
             (rate("In", now.map(|it| (it.rates.bytes_in, it.rates.records_in))))
             (rate("Out", now.map(|it| (it.rates.bytes_out, it.rates.records_out))))
             @if sees_cluster {
-                (parts::stat("Lag", or_none(now.filter(|_| knows_groups).map(|it| figures::rough(it.lag.records))), "offsets after all groups’ commits"))
-                (parts::stat("On disks", or_none(now.map(|it| figures::bytes(it.stored_bytes as u64))), "all replicas, without the bucket"))
+                (parts::stat("Lag", or_none(now.filter(|_| knows_groups).map(|it| html! { (bound) (figures::rough(it.lag.records)) })), "offsets after all groups’ commits"))
+                (parts::stat("On disks", or_none(now.map(|it| html! { (bound) (figures::bytes(it.stored_bytes as u64)) })), "all replicas, without the bucket"))
             }
         }
     }

@@ -60,7 +60,7 @@ impl RankedGroups {
         let rows: Vec<&GroupRow> = self.rows.iter().filter(lags).take(ROWS).collect();
         let none = parts::empty(
             "No lag to show",
-            "A group or a queue appears here while its committed offsets are behind.",
+            "A group or a queue appears here while its committed offsets are behind in a topic that you may describe.",
             "",
         );
         let listing = Listing::new(visit, "groups", &rows)

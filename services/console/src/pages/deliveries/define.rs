@@ -86,6 +86,9 @@ fn selection(kind: Kind, options: &Options) -> Markup {
                 @if matches!(kind, Kind::Table | Kind::Topic | Kind::Search) { " Tombstones may pass a rule on the value." }
                 " This form does not try the filters on any record."
             }
+            @if options.has("omit") || options.has("hash") {
+                " This preview does not try the masks. With a wrong path, the field may be delivered unmasked."
+            }
             @if options.is_mirror() { " The table keeps only the newest row of each key." }
         }
     }

@@ -3,8 +3,8 @@
 use maud::{Markup, Render, html};
 use uuid::Uuid;
 use uuid::fmt::Hyphenated;
-use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
+use weir_admin::groups::{hidden, omitted};
 use weir_client::GroupMember;
 use weir_private::groups::Group;
 
@@ -12,6 +12,8 @@ use crate::ui::figures::{self, or_none};
 use crate::ui::{Column, Listing, Tone, parts, text};
 use crate::visit::Visit;
 
+/// The note below the sums of groups. Not every group with hidden topics can be marked.
+pub(crate) const SCOPE: &str = "Figures and verdicts cover only the topics that you may describe.";
 /// Most names in one cell.
 const MAX_NAMES: usize = 2;
 /// The letters of a member's random part that are shown.
@@ -65,7 +67,7 @@ pub(crate) fn bounded_span(ms: Option<u64>, is_lower_bound: bool) -> Markup {
 }
 
 fn at_least() -> Markup {
-    html! { span title="At least: partitions without a committed offset or a leader are not counted." { "≥ " } }
+    html! { span title="At least: partitions without a committed offset or a leader, and hidden topics, are not counted." { "≥ " } }
 }
 
 pub(crate) fn lag(group: &Group) -> Markup {
@@ -87,7 +89,8 @@ pub(crate) fn few(names: impl ExactSizeIterator<Item = Markup>) -> Markup {
 }
 
 pub(crate) fn topics(visit: &Visit, group: &Group) -> Markup {
-    few(group.topics.iter().map(|lag| parts::named(visit.link("topics"), &lag.topic)))
+    let names = hidden::visible_topics(group).iter().map(|lag| parts::named(visit.link("topics"), &lag.topic));
+    html! { (few(names)) @if hidden::in_group(group) { " " small { "and topics that you may not describe" } } }
 }
 
 /// A member's id without most of the UUID that a coordinator adds to the client's name.

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use serde::{Deserialize, Serialize};
 use weir_client::timestamp;
+use weir_protocol::ordered::Ordered;
 
-use super::grid;
+use super::{grid, pauses};
 use crate::problem::Problem;
 use crate::sql::{Answer, ColumnKind};
 use crate::ui::{Chart, Unit, Zoom, figures, parts, text};
@@ -118,7 +119,11 @@ fn lines(answer: &Answer, zoom: Zoom) -> Markup {
     }
     let omitted_rows = answer.rows.len() - series.values().map(BTreeMap::len).sum::<usize>();
     let mut chart = Chart::new("", Unit::Number).zoomed(zoom).with_times_of(&answer.columns[time].type_name);
+    let step_ms = pauses::step_ms(&Vec::from_iter(series.values().flat_map(|rows| rows.keys().copied()).into_set()));
+    let mut has_pauses = false;
     for (label, rows) in &series {
+        let gaps = pauses::middles(&Vec::from_iter(rows.keys().copied()), step_ms);
+        has_pauses |= !gaps.is_empty();
         for &column in &values {
             let name = &answer.columns[column].name;
             let label = match (labels.is_empty(), values.len()) {
@@ -126,11 +131,13 @@ fn lines(answer: &Answer, zoom: Zoom) -> Markup {
                 (_, 1) => label.clone(),
                 _ => format!("{label} · {name}"),
             };
-            chart = chart.line(&label, rows.iter().map(|(time_ms, row)| (*time_ms, number(row[column].as_deref()))));
+            let points = rows.iter().map(|(time_ms, row)| (*time_ms, number(row[column].as_deref())));
+            chart = chart.line(&label, points.chain(gaps.iter().map(|time_ms| (*time_ms, f64::NAN))));
         }
     }
     html! {
         (chart)
+        @if has_pauses { small { "Some times have no row. A line has a gap there, unless the pause is too short to draw." } }
         (omission)
         @if omitted_rows > 0 {
             small.cut {

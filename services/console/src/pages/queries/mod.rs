@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `store` | the topic of saved queries |
 //! | `grid`, `drawing` | an answer as a table or as CSV; as lines, bars or numbers |
+//! | `pauses` | the gaps of a line |
 //! | `editor` | the query page, and the names for its completion |
 //! | `forms` | the forms that save and delete |
 //! | `dashboards` | the list of dashboards and saved queries; one dashboard |
@@ -13,6 +14,7 @@ mod drawing;
 pub(crate) mod editor;
 pub(crate) mod forms;
 mod grid;
+mod pauses;
 pub(super) mod store;
 
 use hyper::StatusCode;

@@ -1,6 +1,7 @@
 //! All queues, with their records in numbers.
 
 use maud::html;
+use weir_admin::groups::hidden;
 use weir_private::groups::{Group, Groups};
 
 use super::overview::COUNTING;
@@ -9,6 +10,9 @@ use crate::pages::groups::{cells, list, lookup};
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Listing, Page, figures, parts};
 use crate::visit::Visit;
+
+const FAILURES: &str =
+    "A reset of offsets restarts the count of failed records. A queue’s page counts its dead letters.";
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let listed = lookup::ask(visit, &Groups::default()).await?;
@@ -21,8 +25,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(counts("Waiting", waiting))
         .column(counts("Held", |queue| sum(queue, |it| it.held)).minor())
         .column(counts("Delayed", |queue| sum(queue, |it| it.delayed)).minor())
-        .column(counts("Ever failed", |queue| sum(queue, |it| it.given_up)).minor())
-        .column(Column::number("Time lag", |it: &Group| cells::span(it.age_ms())).sorted_by(Group::age_ms))
+        .column(counts("Failed since reset", |queue| sum(queue, |it| it.given_up)).minor())
+        .column(
+            Column::number("Time lag", |it: &Group| cells::bounded_span(it.age_ms(), hidden::in_group(it)))
+                .sorted_by(Group::age_ms),
+        )
         .filter(list::words)
         .empty(parts::empty(
             "No queues to show",
@@ -31,10 +38,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             Command::new("queue create").word("jobs"),
         ));
     let listing = if listed.is_complete { listing } else { listing.empty(list::unknown_groups()) };
-    let content = html! { (listing) @if !queues.is_empty() { small { (COUNTING) } } };
+    let content = html! { (listing) @if !queues.is_empty() { small { (COUNTING) " " (FAILURES) " " (cells::SCOPE) } } };
     Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(content))
 }
 
 fn counts<'a>(title: &'static str, count: fn(&Group) -> Option<u64>) -> Column<'a, Group> {
-    Column::number(title, move |queue| cells::count(count(queue))).sorted_by(count)
+    Column::number(title, move |queue: &Group| cells::bounded_count(count(queue), hidden::in_group(queue)))
+        .sorted_by(count)
 }

@@ -180,7 +180,8 @@ fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Markup {
         parts::empty("No record matches", rules, "")
     } else if !query.filter.is_empty() {
         let rules = "With =, all of a key or a field must match, in the same case. With contains, a part in any case is \
-             enough. Binary data may need a decoder, under “Show”.";
+             enough. A header’s name must always match in case. A field that a record lacks does not take a later schema’s \
+             default. Binary data may need a decoder, under “Show”.";
         parts::empty("No record matches", rules, "")
     } else if is_all {
         parts::empty("No records", "The topic has no committed record. This command writes one.", write)

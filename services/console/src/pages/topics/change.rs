@@ -4,7 +4,9 @@ use maud::{Markup, html};
 use weir_admin::setting::{Setting, meanings, meant};
 use weir_admin::text::quantity::readable_value_of_setting;
 use weir_admin::topics::losses::{Changes, inherited, losses};
+use weir_client::host::Resource;
 use weir_client::{ConfigChange, ConfigResource};
+use weir_protocol::acl::Operation;
 use weir_protocol::ordered::Ordered;
 
 use super::setting_fields::{self, MAX_SETTINGS, POLICY};
@@ -25,10 +27,25 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
         html! { (setting_fields::show(visit, &present)) (unset.text()) }
     };
     let form = Form { page: form_page(visit, "Change settings"), fields, back: link(visit).join("settings") };
-    form.run(visit, plan(visit, &present), |changes| change(visit, &present, changes)).await
+    let refusal = refusal_of_unlisted(visit, &present).await;
+    form.run(visit, plan(visit, &present, &refusal), |changes| change(visit, &present, changes)).await
 }
 
-fn plan(visit: &Visit, present: &[Setting]) -> Result<Plan<Changes>, Problem> {
+/// A topic lists some valid settings only once they are set, so the broker checks those in a dry run. Empty if it accepts them.
+async fn refusal_of_unlisted(visit: &Visit, present: &[Setting]) -> String {
+    let name = visit.name("topic");
+    let set = setting_fields::read(visit).unwrap_or_default();
+    let are_listed = set.keys().all(|key| present.iter().any(|it| it.name == *key));
+    if are_listed || !visit.can_change(Operation::AlterConfigs, Resource::Topic(name)) {
+        return String::new();
+    }
+    let changes = Vec::from_iter(set.into_iter().map(|(key, value)| (key, ConfigChange::Set(value))));
+    let topic = ConfigResource::Topic(name.to_owned());
+    let outcome = visit.admin().alter_configs(&topic, &changes, true).await;
+    outcome.err().map(|error| Problem::from(error).message).unwrap_or_default()
+}
+
+fn plan(visit: &Visit, present: &[Setting], refusal: &str) -> Result<Plan<Changes>, Problem> {
     let set = setting_fields::read(visit)?;
     let mut command =
         Command::new("topic alter").word(visit.name("topic")).options("set", setting_fields::arguments(&set));
@@ -45,12 +62,12 @@ fn plan(visit: &Visit, present: &[Setting]) -> Result<Plan<Changes>, Problem> {
     if changes.is_empty() {
         return Err(Problem::input("Write a new value. An empty field changes nothing."));
     }
-    let (preview, losses) = (preview(present, &changes), losses(present, &changes));
+    let (preview, losses) = (preview(present, &changes, refusal), losses(present, &changes));
     let plan = Plan::new(changes, command).preview(preview);
     Ok(if losses.is_empty() { plan } else { plan.destroys(losses.join(" ")) })
 }
 
-fn preview(present: &[Setting], changes: &Changes) -> Markup {
+fn preview(present: &[Setting], changes: &Changes, refusal: &str) -> Markup {
     let row = |key: &str, value: &Option<String>| {
         let setting = present.iter().find(|it| it.name == key);
         let values = [setting.and_then(|it| it.value.clone()), value.clone().or_else(|| inherited(setting?))];
@@ -58,7 +75,8 @@ fn preview(present: &[Setting], changes: &Changes) -> Markup {
         parts::fact(key, html! { (text::name(&old)) " → " strong { (text::name(&new)) } })
     };
     let known = Vec::from_iter(present.iter().map(|it| &*it.name));
-    let unknown = changes.keys().map(String::as_str).filter(|key| !known.contains(key));
+    let doubtful = changes.iter().filter(|(key, value)| value.is_none() || refusal.contains(key.as_str()));
+    let unknown = doubtful.map(|(key, _)| key.as_str()).filter(|key| !known.contains(key));
     let old_policy = present.iter().find(|it| it.name == POLICY);
     let policy = match changes.get(POLICY) {
         Some(value) => value.clone().or_else(|| old_policy.and_then(inherited)),
@@ -68,6 +86,7 @@ fn preview(present: &[Setting], changes: &Changes) -> Markup {
     html! {
         dl.facts { @for (key, value) in changes { (row(key, value)) } }
         (ignored)
+        @if !refusal.is_empty() { (parts::notice(Tone::Warning, &format!("A dry run has failed: {refusal}"), "")) }
         @for key in unknown {
             @let hint = meant([key], &known).map_or(".".to_owned(), |hint| format!("; {hint}"));
             (parts::notice(Tone::Warning, &format!("The topic lists no setting {key}{hint}"), ""))
