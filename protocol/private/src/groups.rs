@@ -67,6 +67,10 @@ pub struct Group {
     /// The time since its last commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_ms: Option<u64>,
+    /// Whether `topics` lacks some that the asker may not describe. It is not set by earlier releases, nor if
+    /// [`Groups::topics`] is given.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_hidden_topics: bool,
 }
 
 /// The lag of a group in a topic.

@@ -30,7 +30,10 @@ async fn list(call: &PrivateCall, question: Groups) -> Outcome<Groups> {
     list.blockers = blockers;
     for (mut group, count) in std::mem::take(&mut list.groups).into_iter().zip(1_usize..) {
         if call.allows(Operation::Describe, Resource::Group(&group.name)) {
+            let topics = group.topics.len();
             group.topics.retain(|lag| is_visible(&lag.topic));
+            // An asker who names topics must not learn that a hidden one exists.
+            group.has_hidden_topics = !needs_topic && group.topics.len() < topics;
             if !(needs_topic && group.topics.is_empty()) {
                 list.groups.push(group);
             }

@@ -76,6 +76,7 @@ pub(super) fn groups(
             topics,
             is_tracked,
             silent_ms: last_commit_ms.map(|ms| u64::try_from(now_ms.saturating_sub(ms)).unwrap_or(0)),
+            has_hidden_topics: false,
         })
     };
     let is_bookmark = |it: &Group| it.is_queue() && it.members == 0 && it.name.ends_with(BOOKMARK_SUFFIX);

@@ -3,11 +3,10 @@
 //! | file | owns |
 //! |---|---|
 //! | `positions`, `markers` | offsets and lag; offsets behind which there are only transaction markers |
-//! | `omitted`, `hidden` | the partitions and the topics that a lag leaves out |
+//! | `omitted` | the partitions that a lag leaves out |
 //! | `tracked`, `verdict` | the progress that coordinators have observed; whether a group is stuck, slow or healthy |
 //! | `target`, `reset` | the place at which a group is to continue; the plan and the commit of a reset |
 
-pub mod hidden;
 mod markers;
 pub mod omitted;
 pub mod positions;

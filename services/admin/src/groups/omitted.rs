@@ -4,8 +4,6 @@
 
 use weir_private::groups::{Group, PartitionProgress, Pending, TopicLag};
 
-use super::hidden;
-
 /// Whether the lag in a topic leaves out a partition that was written to.
 pub fn in_topic(lag: &TopicLag) -> bool {
     lag.progress.iter().any(|it| is_uncommitted(it) || it.pending == Pending::NoLeader)
@@ -14,7 +12,7 @@ pub fn in_topic(lag: &TopicLag) -> bool {
 
 /// The same for any topic of a group, including the hidden ones.
 pub fn in_group(group: &Group) -> bool {
-    hidden::in_group(group) || group.topics.iter().any(in_topic)
+    group.has_hidden_topics || group.topics.iter().any(in_topic)
 }
 
 /// The number of partitions that were written to, and in which the group has no offset.

@@ -10,7 +10,6 @@ use weir_private::groups::{Group, Groups};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::ordered::Ordered;
 
-use super::hidden;
 use crate::brokers;
 
 /// The groups with members and those in `named`, by name. Groups whose coordinator does not answer or is Apache Kafka are missing.
@@ -33,7 +32,5 @@ async fn of_broker(client: &Client, broker: BrokerId, question: &Groups) -> Opti
     if !versions.supported_features.iter().any(|it| it.name.as_str() == WEIR_METADATA_VERSION_FEATURE) {
         return None;
     }
-    let mut groups = brokers::ask(client, broker, question).await.ok()?.groups;
-    hidden::mark(client, broker, &mut groups).await;
-    Some(groups)
+    Some(brokers::ask(client, broker, question).await.ok()?.groups)
 }

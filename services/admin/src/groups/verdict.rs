@@ -9,7 +9,7 @@ use serde::Serialize;
 use weir_private::groups::{Group, LONG_MS, PartitionProgress, Pending};
 use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
 
-use super::{hidden, omitted};
+use super::omitted;
 use crate::finding::counted;
 use crate::text::quantity::rough_duration;
 
@@ -204,7 +204,7 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
         );
         return Verdict::new(Level::Behind, reason);
     }
-    if hidden::in_group(group) {
+    if group.has_hidden_topics {
         let reason = "The whole lag is not known: the group has also read topics that you may not describe.";
         return Verdict::new(Level::Unknown, reason);
     }

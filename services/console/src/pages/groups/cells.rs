@@ -3,8 +3,8 @@
 use maud::{Markup, Render, html};
 use uuid::Uuid;
 use uuid::fmt::Hyphenated;
+use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
-use weir_admin::groups::{hidden, omitted};
 use weir_client::GroupMember;
 use weir_private::groups::Group;
 
@@ -12,8 +12,6 @@ use crate::ui::figures::{self, or_none};
 use crate::ui::{Column, Listing, Tone, parts, text};
 use crate::visit::Visit;
 
-/// The note below the sums of groups. Not every group with hidden topics can be marked.
-pub(crate) const SCOPE: &str = "Figures and verdicts cover only the topics that you may describe.";
 /// Most names in one cell.
 const MAX_NAMES: usize = 2;
 /// The letters of a member's random part that are shown.
@@ -89,8 +87,8 @@ pub(crate) fn few(names: impl ExactSizeIterator<Item = Markup>) -> Markup {
 }
 
 pub(crate) fn topics(visit: &Visit, group: &Group) -> Markup {
-    let names = hidden::visible_topics(group).iter().map(|lag| parts::named(visit.link("topics"), &lag.topic));
-    html! { (few(names)) @if hidden::in_group(group) { " " small { "and topics that you may not describe" } } }
+    let names = group.topics.iter().map(|lag| parts::named(visit.link("topics"), &lag.topic));
+    html! { (few(names)) @if group.has_hidden_topics { " " small { "and topics that you may not describe" } } }
 }
 
 /// A member's id without most of the UUID that a coordinator adds to the client's name.

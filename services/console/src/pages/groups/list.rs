@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use maud::{Markup, html};
+use maud::{Markup, Render, html};
 use weir_admin::groups::verdict::{Level, Verdict};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_private::groups::{Group, Groups};
@@ -70,8 +70,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(Row::words)
         .empty(if is_complete { no_groups() } else { unknown_groups() });
     let count = or_none(is_complete.then(|| figures::count(rows.len())));
-    let content = html! { (listing) @if !rows.is_empty() { small { (cells::SCOPE) } } };
-    Ok(Page::new("Groups").remark(count).refreshed().content(content))
+    Ok(Page::new("Groups").remark(count).refreshed().content(listing.render()))
 }
 
 fn no_groups() -> Markup {

@@ -2,7 +2,6 @@
 
 use futures_util::future::join_all;
 use weir_admin::brokers::{self, Unanswered};
-use weir_admin::groups::hidden;
 use weir_admin::queues::copies;
 use weir_client::{GroupDescription, TransactionDescription};
 use weir_private::groups::{Blocker, Group, Groups};
@@ -27,7 +26,7 @@ pub(crate) struct Found {
 
 /// The groups by name; with `topics`, the readers of those.
 pub(crate) async fn all(visit: &Visit, topics: Option<Vec<String>>) -> Result<Vec<Group>, Problem> {
-    Ok(list(visit, &Groups { topics, ..Groups::default() }, false).await?.groups)
+    Ok(ask(visit, &Groups { topics, ..Groups::default() }).await?.groups)
 }
 
 /// The groups of the brokers that have answered.
@@ -38,23 +37,15 @@ pub(crate) struct Listed {
     pub(crate) is_complete: bool,
 }
 
-/// Groups whose sums are to be shown. Those with hidden topics are marked.
 pub(crate) async fn ask(visit: &Visit, question: &Groups) -> Result<Listed, Problem> {
-    list(visit, question, true).await
-}
-
-async fn list(visit: &Visit, question: &Groups, marks_hidden: bool) -> Result<Listed, Problem> {
     let asked = brokers::ask_all(visit.client(), question).await?;
     // The groups of a broker that is down have another coordinator, or are still being loaded by one.
     let mut is_complete = asked.missing.values().all(|cause| matches!(cause, Unanswered::Down));
     let mut groups = Vec::new();
-    for (broker, mut list) in visit.note_missing("groups", asked)? {
+    for (broker, list) in visit.note_missing("groups", asked)? {
         if list.is_partial {
             is_complete = false;
             visit.note_gap(format!("This page lacks some groups of broker {broker}: it is still reading them."));
-        }
-        if marks_hidden {
-            hidden::mark(visit.client(), broker, &mut list.groups).await;
         }
         groups.extend(list.groups);
     }
@@ -86,12 +77,6 @@ pub(crate) async fn find(visit: &Visit) -> Result<Found, Problem> {
 }
 
 impl Found {
-    /// Marks the group if it has hidden topics, for a page that shows its sums or its verdict.
-    pub(crate) async fn marked(mut self, visit: &Visit) -> Self {
-        hidden::mark(visit.client(), self.coordinator, std::slice::from_mut(&mut self.group)).await;
-        self
-    }
-
     pub(super) async fn timeline(&self, visit: &Visit) -> Result<Timeline, Unanswered> {
         brokers::ask(visit.client(), self.coordinator, &Rebalances { group: self.group.name.clone() }).await
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use maud::{Markup, Render, html};
 use tokio::time::timeout;
+use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
-use weir_admin::groups::{hidden, omitted};
 use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
 use weir_client::{GroupMember, Isolation, TransactionDescription};
@@ -64,7 +64,7 @@ impl<'a> Row<'a> {
 }
 
 pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
-    let found = lookup::find(visit).await?.marked(visit).await;
+    let found = lookup::find(visit).await?;
     let group = &found.group;
     if group.is_queue() {
         return Ok(home(visit, group).into());
@@ -79,7 +79,6 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     let content = html! {
         div #verdict .stack { (details.render(visit)) }
         (stats(&found, &timeline, description.as_ref().map_or("", |it| &it.assignor)))
-        small { (cells::SCOPE) }
         (charts)
         (parts::section("Partitions", partitions(visit, &rows, Verdict::of(group).as_ref())))
         @if let Some(description) = &description {
@@ -186,7 +185,7 @@ fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&Verdict>) -> Mar
 }
 
 fn no_members(group: &Group) -> Markup {
-    let topic = hidden::visible_topics(group).first().map_or("TOPIC", |lag| &lag.topic);
+    let topic = group.topics.first().map_or("TOPIC", |lag| &lag.topic);
     let command = Command::new("consume").word(topic).option("group", &group.name);
     parts::empty(
         "No members",

@@ -10,7 +10,7 @@ use crate::ui::{Column, Listing, Page, Tone, figures, parts, text};
 use crate::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
-    let found = lookup::find(visit).await?.marked(visit).await;
+    let found = lookup::find(visit).await?;
     let timeline = found.timeline(visit).await?;
     let effect = match found.group.kind.as_str() {
         "classic" => "During a rebalance the members stop consuming, unless their assignor is cooperative.",

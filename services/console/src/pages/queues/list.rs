@@ -1,7 +1,6 @@
 //! All queues, with their records in numbers.
 
 use maud::html;
-use weir_admin::groups::hidden;
 use weir_private::groups::{Group, Groups};
 
 use super::overview::COUNTING;
@@ -27,7 +26,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(counts("Delayed", |queue| sum(queue, |it| it.delayed)).minor())
         .column(counts("Failed since reset", |queue| sum(queue, |it| it.given_up)).minor())
         .column(
-            Column::number("Time lag", |it: &Group| cells::bounded_span(it.age_ms(), hidden::in_group(it)))
+            Column::number("Time lag", |it: &Group| cells::bounded_span(it.age_ms(), it.has_hidden_topics))
                 .sorted_by(Group::age_ms),
         )
         .filter(list::words)
@@ -38,11 +37,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             Command::new("queue create").word("jobs"),
         ));
     let listing = if listed.is_complete { listing } else { listing.empty(list::unknown_groups()) };
-    let content = html! { (listing) @if !queues.is_empty() { small { (COUNTING) " " (FAILURES) " " (cells::SCOPE) } } };
+    let content = html! { (listing) @if !queues.is_empty() { small { (COUNTING) " " (FAILURES) } } };
     Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(content))
 }
 
 fn counts<'a>(title: &'static str, count: fn(&Group) -> Option<u64>) -> Column<'a, Group> {
-    Column::number(title, move |queue: &Group| cells::bounded_count(count(queue), hidden::in_group(queue)))
+    Column::number(title, move |queue: &Group| cells::bounded_count(count(queue), queue.has_hidden_topics))
         .sorted_by(count)
 }

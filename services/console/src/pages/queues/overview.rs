@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use maud::{Markup, Render, html};
-use weir_admin::groups::hidden;
 use weir_admin::queues::count::Count;
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::readers::bookmark_owner;
@@ -38,7 +37,7 @@ struct Row<'a> {
 }
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
-    let found = find(visit).await?.marked(visit).await;
+    let found = find(visit).await?;
     if let Some(owner) = bookmark_owner(&visit.admin(), &found.group.name).await {
         return Ok(bookmark(visit, &found.group.name, owner));
     }
@@ -49,7 +48,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         history::group_charts(visit, &queue.name),
         add_previews(visit, &mut rows),
     );
-    if hidden::in_group(queue) {
+    if queue.has_hidden_topics {
         visit.note_gap("This page lacks the queue’s figures in topics that you may not describe.".to_owned());
     }
     visit.optional("values of the first records", previews);
@@ -76,7 +75,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             (parts::stat("Dead letters", cells::count(dead.map(|it| it.letters.unsigned_abs())), dead_remark))
             (parts::stat("Time lag", cells::span(queue.age_ms()), "age of the oldest that is due"))
         }
-        small { (COUNTING) " " (cells::SCOPE) }
+        small { (COUNTING) }
         (charts)
         (parts::section_with("Partitions", "each with its first unfinished record", partitions(visit, &rows, members)))
         @if description.is_some() { (parts::section("Consumers", cells::members(visit, members, no_consumers))) }
