@@ -142,3 +142,12 @@ def test_a_queue_whose_topic_was_deleted_tells_how_it_gets_one(laptop):
     laptop.weir("topic", "delete", topic, "--yes")
     eventually(lambda: remedy in laptop.weir("queue", "describe", queue, check=False).stdout)
     assert f"has no topic, and gets topic {queue};" in laptop.weir("queue", "create", queue, check=False).stderr
+
+
+def test_a_record_that_no_worker_has_reached_is_not_called_due(laptop):
+    queue = queue_with(laptop, ["a"], "--delay", "1h")
+    note = "not due yet counts as waiting"
+    eventually(lambda: note in laptop.weir("queue", "describe", queue))
+    assert note in laptop.weir("queue", "list", queue, check=False).stderr
+    page = laptop.visitor().get(f"queues/{queue}")
+    assert note in page and "that is due" not in page

@@ -198,3 +198,9 @@ def test_no_cell_of_an_export_is_a_formula_whichever_sign_splits_it(laptop):
     export = laptop.visitor().get(f"topics/{topic}/export", format="csv").text
     cells = [cell for sign in ",;\t" for row in csv.reader(io.StringIO(export), delimiter=sign) for cell in row]
     assert "'=1+1" in cells and not [cell for cell in cells if cell.startswith(("=", "+", "@"))]
+
+
+def test_milliseconds_as_the_end_of_a_range_get_a_hint(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, ["a"])
+    assert "write @1767225600000" in laptop.visitor().get(f"topics/{topic}/records", until="1767225600000")

@@ -485,3 +485,19 @@ def test_a_compacted_topic_tells_how_to_keep_the_newest_row_of_a_key(laptop):
     laptop.produce(topic, [{"key": "k", "value": json.dumps({"n": n})} for n in (1, 2)])
     _, remarks = sql(laptop, query := f'select n from "{topic}" ')
     assert sql(laptop, query + remarks.split("`")[1])[0] == [(2,)]
+
+
+def test_empty_values_before_the_first_typed_one_are_not_null(laptop):
+    empty, full = {"items": [], "box": {}}, {"items": [1], "box": {"h": 1}}
+    for records in ([empty, full, empty], [full] + [empty] * 1500):
+        query = f"select count(*) filter(len(items) = 0), count(box) from {topic_with(laptop, records)}"
+        assert sql(laptop, query)[0] == [(len(records) - 1, len(records))]
+
+
+def test_a_table_warns_that_an_empty_list_may_be_null(laptop):
+    feed = Feed(laptop, partitions=1)
+    laptop.produce(feed.topic, ['{"items": []}', '{"items": [1]}'])
+    feed.create()
+    feed.wait()
+    assert "may have NULL for [] or {} in items" in sql(laptop, f"select avg(len(items)) from {feed.name}")[1]
+    assert sql(laptop, f"select max(items[1]) from {feed.name}") == ([(1,)], "")

@@ -10,6 +10,7 @@
 //! | `scan` | the query that reads one table |
 //! | `key`, `latest` | the form in which keys are compared; the query of the newest row of each key |
 //! | `gaps` | the guards of columns that would give a wrong answer |
+//! | `empties` | the lists and structs that may have null for an empty value |
 //! | `namesakes` | the columns of a topic's fields with similar names |
 //! | `topic` | the newest records of a topic, within a budget |
 //! | `views` | the script that defines the views |
@@ -24,6 +25,7 @@
 //! - A view that lacks records has a remark that says so.
 
 pub mod confined;
+mod empties;
 mod files;
 mod gaps;
 mod gather;

@@ -2,7 +2,7 @@
 //!
 //! The size of an offset is unknown until it is read. So reading goes back from the end in rounds, each sized by the
 //! records before it. Each round takes the same fraction of every partition, and a round that exceeds the budget is dropped.
-//! If a round changes the type or the name of a column, reading begins again with the new columns.
+//! If a round changes the type or the name of a column, or adds a list or a struct, reading begins again with the new columns.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ use weir_table::types::{Field, Schema};
 use crate::files::Files;
 use crate::syntax::{identifier, joined, text};
 use crate::words::POSITION_COLUMNS;
-use crate::{namesakes, scan};
+use crate::{empties, namesakes, scan};
 
 /// The offsets of the first round, and the most by which a round exceeds all before it.
 const FIRST_OFFSETS: u64 = 1000;
@@ -224,6 +224,8 @@ async fn read_round(
             read.is_outdated |= wider.is_some();
             schema = wider.unwrap_or(schema);
             read.is_outdated |= namesakes::rename(&mut schema.fields);
+            read.is_outdated |=
+                empties::containers(&schema.fields).len() > empties::containers(&request.schema.fields).len();
         }
         request.schema = schema;
         request.ranges = unread;

@@ -3,6 +3,7 @@
 use weir_delivery::api::TableListing;
 use weir_delivery::settings::NAMESPACE;
 
+use crate::empties;
 use crate::files::Files;
 use crate::gaps::Gaps;
 use crate::latest::newest_rows;
@@ -50,6 +51,7 @@ impl Views {
             let columns = version.as_ref().map_or(&[][..], |version| &version.schema.fields[..]);
             let mut gaps = Gaps::of(name, if scan.is_ok() { columns } else { &[] }, words);
             self.remarks.append(&mut gaps.warnings);
+            self.remarks.extend(words.and_then(|words| empties::warning(name, columns, words)));
             let latest = format!("{name}{LATEST}");
             let (all, newest) = match scan {
                 Ok((Scan { query, secret }, version)) => {

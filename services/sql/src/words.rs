@@ -29,6 +29,9 @@ const AFTER_TABLES: [&str; 10] =
 /// Reserved words, which cannot name a field.
 const RESERVED: [&str; 14] =
     ["select", "from", "where", "group", "order", "having", "limit", "as", "and", "or", "not", "all", "asc", "desc"];
+/// Common functions whose result for an empty list or struct differs from that for null.
+const MEASURES: [&str; 8] =
+    ["len", "length", "array_length", "list_count", "count", "contains", "list_contains", "to_json"];
 /// The characters that DuckDB takes for spaces, although Unicode does not.
 const INVISIBLE: [char; 5] = ['\u{feff}', '\u{200b}', '\u{200c}', '\u{200d}', '\u{2060}'];
 
@@ -185,6 +188,20 @@ impl Words {
                 Token::Text(text) => text.eq_ignore_ascii_case(column),
                 token => *token == Token::Symbol('#') || token.is_any(&["summarize", "columns", "natural"]),
             })
+    }
+
+    /// Whether it measures, counts, compares or groups a list or struct as a whole.
+    pub(crate) fn tells_empty_from_null(&self, column: &str) -> bool {
+        let is_column = |parts: &[String]| parts.last().is_some_and(|last| last.eq_ignore_ascii_case(column));
+        let mut places =
+            (1..self.0.len()).filter(|place| matches!(&self.0[*place], Token::Name(parts, _) if is_column(parts)));
+        places.any(|place| match self.0.get(place + 1) {
+            Some(Token::Symbol('[')) => false,
+            Some(Token::Symbol('=' | '!' | '<' | '>')) => true,
+            Some(next) if next.is_any(&["is"]) => true,
+            _ if self.0[place - 1] == Token::Symbol('(') => self.follows(place - 1, &MEASURES),
+            _ => self.follows(place, &["by", "distinct"]),
+        })
     }
 
     /// Whether it has `SELECT *`, or no `SELECT`. It may then sort or group by a column without naming it.

@@ -11,7 +11,7 @@ use weir_admin::text::shell::quoted;
 use weir_client::{Admin, GroupMember};
 use weir_protocol::ordered::Ordered;
 
-use super::state::{Counts, Dead, Partition, State};
+use super::state::{Counts, Dead, EARLY_COUNT, Partition, State};
 use crate::admin::queue_lookup;
 use crate::connection::candidates;
 use crate::error::CommandError;
@@ -82,6 +82,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             let settings = output::table([words("CONFIG"), words("VALUE")], rows);
             let was_answered = state.failures.is_empty();
             let (head, partitions) = (described.head(was_answered), described.partitions_table(was_answered));
+            let head = if state.may_count_early() { format!("{head}\n{EARLY_COUNT}") } else { head };
             output::print(&[head, partitions, described.consumers_table(), settings].join("\n\n"))?;
         }
     }

@@ -7,7 +7,7 @@ use weir_admin::queues::readers;
 use weir_client::Admin;
 use weir_protocol::error_code::ErrorCode;
 
-use super::state::{Counts, Dead, State};
+use super::state::{Counts, Dead, EARLY_COUNT, State};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
@@ -47,16 +47,23 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             Err(error) => failures.push(CommandError::client(format!("describe queue {name}"), error)),
         }
     }
+    let mut may_count_early = false;
     for queues in queues.chunks(AT_ONCE) {
         let states = join_all(queues.iter().map(|(name, _)| State::ask(admin, name))).await;
         for ((name, consumers), state) in queues.iter().zip(states) {
             listed.push(Listed { name, consumers: *consumers, counts: state.total(), dead: state.dead });
+            may_count_early |= state.may_count_early();
             failures.extend(state.failures);
         }
     }
     match format {
         Format::Json => output::print_json(&listed)?,
-        Format::Table => output::print(&table(&listed))?,
+        Format::Table => {
+            output::print(&table(&listed))?;
+            if may_count_early {
+                output::remark(EARLY_COUNT);
+            }
+        }
     }
     CommandError::all(failures)
 }

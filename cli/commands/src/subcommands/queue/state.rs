@@ -19,7 +19,7 @@ use crate::output;
 /// The unfinished records of a queue or a partition. Null is unknown: Apache Kafka tells only their sum, as `waiting`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub(super) struct Counts {
-    /// Records that a consumer can get now.
+    /// Records that are not known to be held or delayed.
     pub(super) waiting: Option<i64>,
     /// Records that consumers hold.
     pub(super) held: Option<i64>,
@@ -73,7 +73,20 @@ pub(super) struct State {
     pub(super) failures: Vec<CommandError>,
 }
 
+/// The note on the figures of a queue that [may count early](State::may_count_early).
+pub(super) const EARLY_COUNT: &str = "a record that is not due yet counts as waiting until a consumer reaches it";
+
 impl State {
+    /// Whether records wait in a queue that has due times. The broker reads those only when a consumer fetches.
+    pub(super) fn may_count_early(&self) -> bool {
+        let delays = self.settings.iter().any(|it| match (&*it.name, it.value.as_deref()) {
+            ("share.delay.ms", Some(delay_ms)) => delay_ms != "0",
+            ("share.not.before.header", Some(header)) => !header.is_empty(),
+            _ => false,
+        });
+        delays && self.total().waiting > Some(0)
+    }
+
     pub(super) async fn ask(admin: &Admin, name: &str) -> Self {
         let mut state = Self::default();
         match share_offsets(admin, name).await {

@@ -27,7 +27,8 @@ const MAX_PREVIEWS: usize = 8;
 const PREVIEW_PATIENCE: Duration = Duration::from_secs(1);
 /// The note below the figures of queues.
 pub(super) const COUNTING: &str = "“Waiting” counts offsets, which may include transaction markers and compacted records. \
-                                   Clients over HTTP are not counted as consumers.";
+                                   A record that is not due yet counts as waiting, and in the time lag, until a consumer \
+                                   reaches it. Clients over HTTP are not counted as consumers.";
 
 struct Row<'a> {
     topic: &'a str,
@@ -69,11 +70,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             div #verdict { (parts::notice(Tone::Warning, &sentence, "")) }
         }
         dl.stats {
-            (parts::stat("Waiting", cells::count(waiting(queue)), "for a consumer"))
+            (parts::stat("Waiting", cells::count(waiting(queue)), "for a consumer to look at"))
             (parts::stat("Held", cells::count(sum(queue, |it| it.held)), "by consumers"))
-            (parts::stat("Delayed", cells::count(sum(queue, |it| it.delayed)), "for a time or a key"))
+            (parts::stat("Delayed", cells::count(sum(queue, |it| it.delayed)), "so far, for a time or a key"))
             (parts::stat("Dead letters", cells::count(dead.map(|it| it.letters.unsigned_abs())), dead_remark))
-            (parts::stat("Time lag", cells::span(queue.age_ms()), "age of the oldest that is due"))
+            (parts::stat("Time lag", cells::span(queue.age_ms()), "age of the oldest not known to be delayed"))
         }
         small { (COUNTING) }
         (charts)

@@ -16,6 +16,7 @@ pub(super) fn words(headers: &[Header]) -> Option<Vec<String>> {
             str::from_utf8(name).ok().filter(|name| !name.trim().is_empty() && !name.contains(['=', '[', '{']))?;
         let word = match value {
             Some(value) => format!("{name}={}", str::from_utf8(value).ok()?),
+            None if name.contains(": ") => return None,
             None => name.to_owned(),
         };
         Some(word).filter(|word| !word.contains(is_hidden))
@@ -32,6 +33,7 @@ pub(super) fn parse(text: &str) -> Result<Vec<Header>, String> {
     let header = |line: &str| match line.split_once('=') {
         Some(("", _)) => Err("one has no name".to_owned()),
         Some((name, value)) => Ok((own(name), Some(own(value)))),
+        None if line.contains(": ") => Err("write NAME=VALUE, not NAME: VALUE".to_owned()),
         None => Ok((own(line), None)),
     };
     let headers = if text.trim_start().starts_with('[') {
@@ -62,8 +64,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_colon_in_place_of_the_equals_sign_is_rejected() {
+        assert_eq!(parse("a: b"), Err("write NAME=VALUE, not NAME: VALUE".to_owned()));
+    }
+
+    #[test]
     fn any_header_comes_back_from_its_field() {
-        for name in ["a", "", " ", "a=b", " [", "{", "\u{202e}"] {
+        for name in ["a", "", " ", "a=b", "a: b", " [", "{", "\u{202e}"] {
             for value in [None, Some(&b""[..]), Some(b" x=y "), Some(b"a\r\n"), Some(b"\xff\0")] {
                 let headers = vec![(Bytes::from(name), value.map(Bytes::from)); 2];
                 assert!(!text(&headers).replace('\n', "").contains(is_hidden));

@@ -73,7 +73,7 @@ async fn results(visit: &Visit, order: Order) -> Result<Markup, Problem> {
     };
     let table = table.render(visit, found, omission).await;
     Ok(html! {
-        div #doubt { (doubts(visit, order, &outline, &progress)) }
+        div #doubt { (doubts(visit, order, query.until, &outline, &progress)) }
         (histogram)
         (table)
         div #nothing { @if progress.found == 0 { (nothing(&query, &outline, &progress)) } }
@@ -126,7 +126,7 @@ impl Step {
 }
 
 /// The reasons why the result may differ from the user's expectation.
-fn doubts(visit: &Visit, order: Order, outline: &Outline, progress: &Progress) -> Markup {
+fn doubts(visit: &Visit, order: Order, until: Option<Bound>, outline: &Outline, progress: &Progress) -> Markup {
     let assumes_utc = outline.assumes_utc || ["from", "until"].iter().any(|it| visit.field(it).is_some_and(lacks_zone));
     let hidden = format!(
         "An open transaction hides {}: its own records and all later ones. The list and the exports lack them until it ends.",
@@ -134,11 +134,18 @@ fn doubts(visit: &Visit, order: Order, outline: &Outline, progress: &Progress) -
     );
     let remedy =
         html! { a href=(carried_to(visit, "records").with("uncommitted", "on")) { "Include uncommitted records" } };
+    let mistaken_end = match until {
+        Some(Bound::Offset(offset @ MIN_TIME_MS..)) => {
+            Some(format!("“Before” was taken for an offset. For a time in milliseconds, write @{offset}."))
+        }
+        _ => None,
+    };
     // A live view that advances only waits for the next commit.
     let is_held_up = progress.hidden > 0 && (order != Order::Live || progress.step.searched() == 0);
     html! {
         @if let Some(doubt) = progress.step.doubt() { (parts::notice(Tone::Warning, &doubt, "")) }
         @if is_held_up { (parts::notice(Tone::Warning, &hidden, remedy)) }
+        @if let Some(hint) = mistaken_end { (parts::notice(Tone::Warning, &hint, "")) }
         @if assumes_utc {
             p.muted { "A time without a zone is taken as UTC. For local time, write it like 2026-01-02T03:04+01:00." }
         }
@@ -181,7 +188,7 @@ fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Markup {
     } else if !query.filter.is_empty() {
         let rules = "With =, all of a key or a field must match, in the same case. With contains, a part in any case is \
              enough. A header’s name must always match in case. A field that a record lacks does not take a later schema’s \
-             default. Binary data may need a decoder, under “Show”.";
+             default. Binary data may need a decoder, under “Show”. A word after = is a text, never another field.";
         parts::empty("No record matches", rules, "")
     } else if is_all {
         parts::empty("No records", "The topic has no committed record. This command writes one.", write)

@@ -29,6 +29,8 @@ const MAX_DEPTH: usize = 16;
 const OPERATORS: [&str; 13] =
     ["=", "!=", "<", "<=", ">", ">=", "~", "and", "or", "contains", "like", "between", "matches"];
 const COMPARISON: &str = "=, !=, <, <=, >, >=, in, contains, like or exists";
+const WHOLE_VALUE: &str = "a query cannot compare a whole array or object: write a = 1 for an item, a.b = 1 for a field, \
+    or a not exists for an array that is empty or absent";
 
 /// The reason why a query is not understood, and the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -182,13 +184,15 @@ impl Parser<'_> {
         Ok((demand, is_negated))
     }
 
-    /// Takes the value after `<` or `>`. A word such as `$800` or `2026-1-2` is a mistyped number or time, and no text.
+    /// Takes the value after `<` or `>`. A text needs quotes: `$800` is a mistyped number, and `profit` may mean a field.
     fn bound(&mut self) -> Result<Bound, QueryError> {
         if let Some(Token::Word(word)) = self.rest.first()
-            && !word.starts_with(char::is_alphabetic)
             && matches!(Bound::of(word), Bound::Text(_))
         {
-            return self.expected("a number, a time such as 2026-01-02T03:04, or a text in quotes");
+            let hint = if word.starts_with(char::is_alphabetic) { ". To compare two fields, use SQL" } else { "" };
+            return self
+                .expected("a number, a time such as 2026-01-02T03:04, or a text in quotes")
+                .map_err(|cause| QueryError(format!("{cause}{hint}")));
         }
         Ok(Bound::of(&self.value("a number, a time or a text")?))
     }
@@ -199,6 +203,7 @@ impl Parser<'_> {
             Some(token) if token.is("null") => {
                 return Err(QueryError("a list takes no null: write a in (1, 2) or a = null".into()));
             }
+            Some(Token::Word(word)) if word.starts_with(['[', '{']) => return Err(QueryError(WHOLE_VALUE.into())),
             Some(Token::Word(word)) if word.ends_with(';') => return self.expected("a value without a semicolon"),
             Some(token @ Token::Word(word)) if token.is("true") || token.is("false") => Some(word.to_lowercase()),
             Some(Token::Word(word)) => word.strip_prefix('+').filter(|it| it.parse::<f64>().is_ok()).map(str::to_owned),

@@ -125,9 +125,21 @@ fn a_comparison_that_could_never_hold_is_an_error() {
         "t > $800",
         "n in (null, 1)",
         "s = PAID;",
+        "items = []",
+        "items != [1]",
+        "box = {}",
+        "box in (1, {})",
+        "total > profit",
     ] {
         assert!(outline(text).is_err(), "{text}");
     }
+}
+
+#[test]
+fn the_remedies_for_arrays_and_words_find_their_records() {
+    let values = [r#"{"a":[]}"#, "{}", r#"{"a":[1]}"#, r#"{"a":[{"b":1}]}"#];
+    assert_eq!(values.map(|it| finds(&query("a not exists"), it)), [true, true, false, false]);
+    assert!(finds(&query(r#"a = "[]" and b > "m""#), r#"{"a":"[]","b":"n"}"#));
 }
 
 #[test]
