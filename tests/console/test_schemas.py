@@ -137,3 +137,12 @@ def test_subjects_follow_the_rights_on_their_topics(secured):
     assert not visitor.get(f"schemas/{read}").select(".top .button")
     assert visitor.get("new-schema", subject=hidden).texts("[name=schema]") == [""]
     assert visitor.act("new-schema", subject=read, schema=order(NOTE)).status == 403
+
+
+def test_the_filter_finds_a_subject_by_the_id_of_any_version(new_cluster):
+    cluster = new_cluster()
+    versions = [("orders", order()), ("orders", order(NOTE)), ("counts", order(COUNT))]
+    ids = [(subject, register(cluster, subject, schema)) for subject, schema in versions]
+    for subject, number in ids:
+        assert [row["Subject"] for row in cluster.visitor().get("schemas", q=number).rows("subjects")] == [subject]
+    assert "not every column" in cluster.visitor().get("schemas", q="backward")

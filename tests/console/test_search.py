@@ -565,3 +565,12 @@ def test_a_search_follows_a_new_leader_and_names_a_partition_without_one(new_clu
     assert sorted(
         partial.keys + Search(cluster, lone, BACKWARDS, *partial.rest).keys
     ) == list(range(30))
+
+
+def test_a_path_that_is_read_as_escapes_gets_a_remark(laptop):
+    topic, remark = laptop.topic(), "a backslash begins an escape"
+    laptop.produce(topic, [json.dumps({"path": r"C:\temp"})])
+    for path, is_found in [(r'"C:\temp"', False), (r'"\\host"', False), (r'"C:\\temp"', True), (r"C:\temp", True)]:
+        page = laptop.visitor().get(f"topics/{topic}/records", where=f"path = {path}")
+        told = Search(laptop, topic, "--where", f"path = {path} and key = none").told
+        assert [remark in page, remark in told, "No record matches" in page] == [not is_found] * 3, path

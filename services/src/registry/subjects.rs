@@ -23,6 +23,8 @@ pub struct Listed {
     pub live_versions: usize,
     /// `None` unless the caller may read it, like the level.
     pub latest: Option<Arc<Entry>>,
+    /// The schema ids of its versions, the soft-deleted ones too. Empty unless the caller may read it.
+    pub ids: Vec<i32>,
     /// The compatibility level that applies to it.
     pub level: Option<Level>,
 }
@@ -92,6 +94,7 @@ impl<'a> Subjects<'a> {
                 name: latest.subject.clone(),
                 live_versions: live().count(),
                 latest: may(Operation::Read).then(|| latest.clone()),
+                ids: if may(Operation::Read) { versions.iter().map(|it| it.id).collect() } else { Vec::new() },
                 level: state.config(&latest.subject).compatibility_level.filter(|_| may(Operation::DescribeConfigs)),
             })
         };

@@ -216,7 +216,7 @@ impl<R> Render for Listing<'_, R> {
                     @if !rows.is_empty() {
                         (self.table(&rows))
                     } @else if wanted.is_some() {
-                        (parts::empty("Nothing matches", "A row must have each word of the filter.", ""))
+                        (parts::empty("Nothing matches", "Each word must match. The filter searches names, but not every column.", ""))
                     } @else if let Some(empty) = &self.empty {
                         (empty)
                     } @else {

@@ -144,6 +144,9 @@ pub(super) async fn run(
     mut writer: Writer,
 ) -> Result<(), CommandError> {
     arguments.selection().check(client).await?;
+    if let Some(doubt) = query.filter.query.as_deref().and_then(|text| outline(text).ok()?.doubt) {
+        remark(doubt);
+    }
     let topic = query.topic.clone();
     let started = Search::start(client, query, arguments.search.position.as_ref()).await;
     let mut search = started.map_err(|error| failed(&topic, error))?;

@@ -144,6 +144,7 @@ fn doubts(visit: &Visit, order: Order, until: Option<Bound>, outline: &Outline, 
     let is_held_up = progress.hidden > 0 && (order != Order::Live || progress.step.searched() == 0);
     html! {
         @if let Some(doubt) = progress.step.doubt() { (parts::notice(Tone::Warning, &doubt, "")) }
+        @if let Some(doubt) = outline.doubt { (parts::notice(Tone::Warning, doubt, "")) }
         @if is_held_up { (parts::notice(Tone::Warning, &hidden, remedy)) }
         @if let Some(hint) = mistaken_end { (parts::notice(Tone::Warning, &hint, "")) }
         @if assumes_utc {

@@ -19,8 +19,9 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         ("Live", visit.link("schemas"), !shows_deleted),
         ("Deleted", visit.link("schemas").with("show", "deleted"), shows_deleted),
     ];
+    let wanted_id = visit.field("q").and_then(|it| it.trim().parse::<i32>().ok());
     let listing = listing(visit, if shows_deleted { &deleted } else { &live })
-        .filter(|it| it.name.to_string())
+        .filter(|it| words(it, wanted_id))
         .tools(html! { @if !deleted.is_empty() { (parts::choices("Subjects", choices)) } })
         .empty(parts::empty(
             "No schemas to show",
@@ -35,6 +36,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .button(can_configure, "Default compatibility", visit.link("compatibility"))
         .button(!visit.frame.is_read_only, "Register a schema", visit.link("new-schema"))
         .content(listing))
+}
+
+/// The words that find a subject. An id must match whole, so that 1 does not find 21.
+fn words(subject: &Listed, wanted_id: Option<i32>) -> String {
+    let id = wanted_id.filter(|id| subject.ids.contains(id));
+    id.map_or_else(|| subject.name.to_string(), |id| format!("{} {id}", subject.name))
 }
 
 /// A section with the subjects for the keys and values of `topic`.

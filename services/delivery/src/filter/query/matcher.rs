@@ -83,7 +83,7 @@ impl Matcher {
         }
         key.begin();
         value.begin();
-        let is_match = self.reader.meets(&self.condition, record, timestamp_ms);
+        let is_match = self.reader.meets(&self.condition, record, timestamp_ms, false);
         let has_failed = self.reader.parts.iter().any(|part| part.has_failed(record));
         while let Some(seen) = self.unseen.iter().copied().find(|index| self.reader.has_value(*index, record)) {
             let fields = &self.reader.fields;
@@ -108,11 +108,12 @@ impl Matcher {
 }
 
 impl Reader {
-    fn meets(&mut self, condition: &Condition, record: &RecordView<'_>, timestamp_ms: i64) -> bool {
+    /// A comparison of an unreadable field gives `if_unknown`. Each `not` inverts that, so it never causes a match.
+    fn meets(&mut self, condition: &Condition, record: &RecordView<'_>, timestamp_ms: i64, if_unknown: bool) -> bool {
         match condition {
-            Condition::All(all) => all.iter().all(|it| self.meets(it, record, timestamp_ms)),
-            Condition::Any(any) => any.iter().any(|it| self.meets(it, record, timestamp_ms)),
-            Condition::Not(inside) => !self.meets(inside, record, timestamp_ms),
+            Condition::All(all) => all.iter().all(|it| self.meets(it, record, timestamp_ms, if_unknown)),
+            Condition::Any(any) => any.iter().any(|it| self.meets(it, record, timestamp_ms, if_unknown)),
+            Condition::Not(inside) => !self.meets(inside, record, timestamp_ms, !if_unknown),
             Condition::Text(text) => self.has_text(text, record),
             Condition::Header(name, demand) => {
                 let mut values = record.headers().filter(|it| it.0 == name.as_bytes()).map(|(_, value)| value);
@@ -121,8 +122,17 @@ impl Reader {
                 })
             }
             Condition::Time(rule) => timestamp_ms >= 0 && meets_as_time(rule, timestamp_ms),
-            Condition::Field(index) => self.meets_field(*index, record),
+            Condition::Field(index) => {
+                self.meets_field(*index, record) || if_unknown && self.is_unreadable(*index, record)
+            }
         }
+    }
+
+    /// Whether a field that was just compared lies in a key or a value that is neither decoded nor JSON.
+    fn is_unreadable(&self, index: usize, record: &RecordView<'_>) -> bool {
+        let field = &self.fields[index];
+        let part = &self.parts[field.part as usize];
+        !field.names.is_empty() && part.has_failed(record) && part.stored(record).and_then(Json::parse).is_none()
     }
 
     fn has_text(&mut self, text: &Text, record: &RecordView<'_>) -> bool {

@@ -29,6 +29,8 @@ const MAX_DEPTH: usize = 16;
 const OPERATORS: [&str; 13] =
     ["=", "!=", "<", "<=", ">", ">=", "~", "and", "or", "contains", "like", "between", "matches"];
 const COMPARISON: &str = "=, !=, <, <=, >, >=, in, contains, like or exists";
+const ESCAPES: &str =
+    r"In quotes, a backslash begins an escape: \t is a tab, and \n a line break. Write \\ for each backslash.";
 const WHOLE_VALUE: &str = "a query cannot compare a whole array or object: write a = 1 for an item, a.b = 1 for a field, \
     or a not exists for an array that is empty or absent";
 
@@ -50,6 +52,8 @@ pub struct Outline {
     pub has_alternatives: bool,
     /// Whether it has a date or a time without a zone, which is taken as UTC.
     pub assumes_utc: bool,
+    /// A remark if it may have been read otherwise than it was meant.
+    pub doubt: Option<&'static str>,
 }
 
 /// Checks a query.
@@ -256,7 +260,13 @@ impl Parser<'_> {
     fn value(&mut self, wanted: &str) -> Result<String, QueryError> {
         let text = match self.rest.first() {
             Some(token @ Token::Word(word)) if !token.is("and") && !token.is("or") => (*word).to_owned(),
-            Some(Token::Quoted(text)) => text.clone(),
+            Some(Token::Quoted(text)) => {
+                // "C:\temp" and "\\host" are valid escapes, but are probably meant as paths.
+                if text.contains(char::is_control) || text.starts_with('\\') {
+                    self.outline.doubt = Some(ESCAPES);
+                }
+                text.clone()
+            }
             _ => return self.expected(wanted),
         };
         self.rest = &self.rest[1..];

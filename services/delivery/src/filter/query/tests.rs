@@ -198,6 +198,18 @@ fn a_key_that_its_schema_does_not_decode_is_counted_unless_it_may_be_a_number() 
 }
 
 #[test]
+fn an_unreadable_field_meets_neither_a_comparison_nor_its_opposite() {
+    let verdict = |text| judge(&query(text), None, b"k", b"\0\0\0\0\x01\x02x", &[]);
+    for text in ["n = x", "n != x", "not n != x", "n = null", "n not in (x)", "not (n = x or key = z)"] {
+        assert_eq!(verdict(text), Verdict::Undecoded, "{text}");
+    }
+    for text in ["n != x or key = k", "not (n = x and key = z)", "key != z"] {
+        assert_eq!(verdict(text), Verdict::Match, "{text}");
+    }
+    assert!(finds(&query("n != x"), "{}") && finds(&query("n != x"), "plain text"));
+}
+
+#[test]
 fn a_probe_agrees_with_the_whole_json() {
     let avro = r#"{"type": "record", "name": "O", "fields": [{"name": "n", "type": "long"},
         {"name": "note", "type": ["null", "string"]}, {"name": "tags", "type": {"type": "map", "values": "int"}},
