@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 from harness import eventually, unique
-from scenes import commit, register
+from scenes import commit, delivery, register
 from steps import as_a_browser_sends, walk
 
 NEW_YEAR_MS = 1_704_067_200_000
@@ -104,6 +104,8 @@ def test_a_group_whose_offset_lies_outside_the_log_is_told_so(laptop):
     topic, group, visitor = topic_with(laptop, ["v"] * 5), unique(), laptop.visitor()
     commit(laptop, group, topic, [100])
     eventually(lambda: f"offset 100 in {topic}-0, which ends at 5" in visitor.get(f"groups/{group}"))
+    assert "is up to date" not in visitor.get(f"groups/{group}")
+    assert f"beyond the last known end of {topic}-0" in laptop.weir("group", "describe", group)
     commit(laptop, group, topic, [1])
     visitor.act(f"topics/{topic}/trim", before=3, sure=True)
     eventually(lambda: f"offset 1 in {topic}-0, whose records before 3 are deleted" in visitor.get(f"groups/{group}"))
@@ -116,3 +118,16 @@ def test_a_group_is_not_up_to_date_in_a_partition_without_a_commit(laptop):
         consumer.subscribe([topic])
         eventually(lambda: consumer.poll(0.1))
         eventually(lambda: f"no offset in {topic}-1" in laptop.visitor().get(f"groups/{group}"))
+
+
+def test_a_queue_and_a_paused_delivery_show_what_a_trim_has_taken(new_cluster):
+    cluster, name = new_cluster(), unique()
+    cluster.weir("queue", "create", name)
+    delivery(cluster, name, name)
+    cluster.weir("delivery", "pause", name)
+    cluster.produce(name, ["v"] * 10)
+    visitor = cluster.visitor()
+    visitor.act(f"topics/{name}/trim", before=8, sure=True)
+    eventually(lambda: visitor.get(f"queues/{name}").facts.get("Missed") == "8")
+    facts = visitor.get(f"deliveries/{name}").facts
+    assert (facts["Lag"], facts["Missed"]) == ("2", "8")

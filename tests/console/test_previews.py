@@ -59,3 +59,17 @@ def test_a_new_allow_names_the_deny_that_outranks_it(secured):
 def test_a_quota_says_where_it_counts(laptop):
     page = laptop.visitor().preview("new-quota", {"for-client-id": "*"}, quota="producer_byte_rate", value="1MiB")
     assert "unless a more specific quota applies. Bytes written a second, at each broker." in page
+
+
+def test_a_quota_for_a_name_with_a_star_is_no_pattern(laptop):
+    names, visitor = [{"for-client-id": "app-*"}, {"for-user": "app-*"}, {"for-client-id": "*"}], laptop.visitor()
+    pages = [visitor.preview("new-quota", it, quota="producer_byte_rate", value="1MiB") for it in names]
+    assert ["applies only to the exact name" in page for page in pages] == [True, True, False]
+
+
+def test_a_reset_says_that_it_leaves_out_partitions_without_an_offset(laptop):
+    topic, group, visitor = laptop.topic(partitions=3), unique(), laptop.visitor()
+    commit(laptop, group, topic, [0])
+    remark = f"an offset in only 1 of 3 partitions of {topic}"
+    eventually(lambda: remark in visitor.preview(f"groups/{group}/reset", to="earliest"))
+    assert remark not in visitor.preview(f"groups/{group}/reset", to="earliest", topic=topic)

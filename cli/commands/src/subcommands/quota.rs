@@ -108,6 +108,9 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::List { owner } => list(&connect().await?, owner, format).await,
         Action::Set { owner, quotas } => {
             let entity = owner.owning(quotas.iter().map(|(key, _)| *key))?;
+            if let Some(warning) = quotas::pattern_warning(&entity) {
+                output::remark(&warning);
+            }
             let changes = quotas.iter().map(|(key, value)| (key.name(), Some(*value))).into_map();
             change(&connect().await?, &entity, changes, "set", format).await
         }

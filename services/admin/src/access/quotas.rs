@@ -97,3 +97,9 @@ pub fn in_words(entity: &QuotaEntity) -> String {
     let parts = [(USER, "user"), (CLIENT_ID, "client id"), (IP, "address")];
     parts.into_iter().filter_map(part).collect::<Vec<_>>().join(" with ")
 }
+
+/// A warning if a name looks like a pattern. It is no fault, because a client may have such a name.
+pub fn pattern_warning(entity: &QuotaEntity) -> Option<String> {
+    let name = entity.parts().filter_map(|(_, name)| name).find(|name| name.contains('*'))?;
+    Some(format!("the star is no pattern: this quota applies only to the exact name {name}"))
+}

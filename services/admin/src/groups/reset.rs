@@ -18,7 +18,7 @@ pub struct Reset {
     pub committed: CommittedOffsets,
     /// The offsets from which the group is to continue.
     pub offsets: CommittedOffsets,
-    /// A sentence for each partition that is not reset as asked.
+    /// A sentence for each partition or topic that is not reset as asked.
     pub remarks: Vec<String>,
 }
 
@@ -94,5 +94,14 @@ async fn committed_and_existing(
     let exists = |it: &TopicPartition| metadata.partition(&it.topic, it.partition).is_some();
     let (existing, deleted): (Vec<_>, Vec<_>) = committed.keys().cloned().partition(exists);
     remarks.extend(deleted.iter().map(|partition| format!("{partition} is deleted: its offset stays")));
+    for topic in topics {
+        let all = metadata.topics.get(topic).map_or(0, |it| it.partitions.len());
+        let reset = existing.iter().filter(|it| &*it.topic == topic).count();
+        if reset < all {
+            remarks.push(format!(
+                "the group has an offset in only {reset} of {all} partitions of {topic}: name the topic to reset them all"
+            ));
+        }
+    }
     Ok(existing)
 }

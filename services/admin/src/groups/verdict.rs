@@ -208,6 +208,10 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
         let reason = "The whole lag is not known: the group has also read topics that you may not describe.";
         return Verdict::new(Level::Unknown, reason);
     }
+    if let Some(name) = beyond_the_end(group) {
+        let reason = format!("The lag is not known: the group's offset is beyond the last known end of {name}.");
+        return Verdict::new(Level::Unknown, reason);
+    }
     let scope = if omitted::in_group(group) { " where it has committed" } else { "" };
     let reason = match group.age_ms() {
         _ if records == 0 => format!("The group is up to date{scope}."),
@@ -218,6 +222,17 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
         None => format!("The group keeps up, with {}.", lag_in_words(group, records)),
     };
     Verdict::new(Level::Healthy, reason)
+}
+
+/// A partition whose lag of 0 proves nothing. A member may rightly be ahead of the last end that a leader has told.
+fn beyond_the_end(group: &Group) -> Option<String> {
+    if group.members > 0 {
+        return None;
+    }
+    group.topics.iter().find_map(|lag| {
+        let beyond = lag.partitions.iter().find(|it| it.end.is_some_and(|end| it.offset > end))?;
+        Some(format!("{}-{}", lag.topic, beyond.partition))
+    })
 }
 
 /// The verdict if the group had only this partition; `None` if that would be healthy.

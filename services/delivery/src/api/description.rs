@@ -151,7 +151,8 @@ pub struct PartitionProgress {
     pub node: Option<i32>,
     /// The first offset that is not delivered.
     pub offset: i64,
-    /// The offsets from there to the last stable offset, if the leader has answered.
+    /// The offsets from there to the last stable offset, if the leader has answered. For a paused or stopped delivery,
+    /// deleted offsets count as skipped instead.
     pub lag: Option<u64>,
 }
 

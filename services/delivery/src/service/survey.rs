@@ -66,14 +66,23 @@ async fn describe_one(
     let found = topic::find(client, &definition.topic).await?.filter(|topic| topic.id == Some(definition.topic_id));
     let indexes = Vec::from_iter(0..found.map_or(0, |topic| topic.partitions.len() as i32));
     let ends = topic::ends(client, &definition.topic, &indexes).await;
+    // A job counts deleted offsets itself, and may still have their records in memory.
+    let has_job = !definition.is_paused && definition.stop.is_none();
+    let resting: Vec<i32> = if has_job { Vec::new() } else { ends.keys().copied().collect() };
+    let starts = topic::starts(client, &definition.topic, &resting).await;
     let progress = Progress::load(&node.state, &definition)?;
+    let mut counts = progress.counts;
+    for (&partition, &start) in &starts {
+        counts.skipped += topic::lag(progress.position(partition).offset, start);
+    }
     let redrive = Redrive::load(&node.state, &definition)?;
     let fates = Fates::load(&node.state, &definition)?;
     let letters_to_redrive = fates.awaiting(&redrive, &definition, progress.counts);
     let unsigned_letters = fates.unusable(&definition, progress.counts);
     let progress_in = |partition| {
         let offset = progress.position(partition).offset;
-        let lag = ends.get(&partition).map(|&end| topic::lag(offset, end));
+        let next = starts.get(&partition).map_or(offset, |&start| start.max(offset));
+        let lag = ends.get(&partition).map(|&end| topic::lag(next, end));
         PartitionProgress { partition, node: None, offset, lag }
     };
     let mut partitions: Vec<_> = indexes.into_iter().map(progress_in).collect();
@@ -110,7 +119,7 @@ async fn describe_one(
         status,
         obstacles: Obstacle::joined(obstacles),
         lag: lag.filter(|_| !partitions.is_empty()),
-        counts: progress.counts,
+        counts,
         advanced_ms: progress.advanced_ms,
         partitions,
         silent_nodes: reports.missing.keys().map(|broker| broker.0).collect(),

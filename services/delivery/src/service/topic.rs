@@ -25,11 +25,20 @@ pub(super) async fn find(client: &Client, topic: &str) -> Result<Option<TopicMet
 
 /// The last stable offsets, after [`find`]. A leader that does not answer leaves out only its own partitions.
 pub(super) async fn ends(client: &Client, topic: &str, partitions: &[i32]) -> BTreeMap<i32, i64> {
+    offsets(client, topic, partitions, OffsetSpec::Latest).await
+}
+
+/// The log start offsets, asked in the same way as the [`ends`].
+pub(super) async fn starts(client: &Client, topic: &str, partitions: &[i32]) -> BTreeMap<i32, i64> {
+    offsets(client, topic, partitions, OffsetSpec::Earliest).await
+}
+
+async fn offsets(client: &Client, topic: &str, partitions: &[i32], spec: OffsetSpec) -> BTreeMap<i32, i64> {
     let (metadata, mut by_leader) = (client.metadata(), BTreeMap::<_, Vec<_>>::new());
     for &index in partitions {
         let partition = TopicPartition::new(topic, index);
         if let Some(leader) = metadata.partition(topic, partition.partition).and_then(|known| known.leader) {
-            by_leader.entry(leader).or_default().push((partition, OffsetSpec::Latest));
+            by_leader.entry(leader).or_default().push((partition, spec));
         }
     }
     let ask = |wanted| tokio::time::timeout(QUICK_TIMEOUT, client.list_offsets(wanted, Isolation::ReadCommitted));

@@ -9,7 +9,7 @@ use super::known_names::KnownNames;
 use super::quotas::{meaning, owner_fields};
 use crate::link::Link;
 use crate::problem::Problem;
-use crate::ui::{Command, Field, Plan, Reply, text};
+use crate::ui::{Command, Field, Plan, Reply, Tone, parts, text};
 use crate::visit::Visit;
 
 const OWNER_FIELDS: [&str; 3] = ["for-user", "for-client-id", "for-ip"];
@@ -86,11 +86,14 @@ async fn plan_setting(visit: &Visit) -> Result<Plan<Change>, Problem> {
         readable(name, value),
         meaning(change.key)
     );
+    let preview = html! {
+        p { (text::sentence(&effect)) }
+        @if let Some(warning) = quotas::pattern_warning(&change.entity) { (parts::notice(Tone::Warning, &warning, "")) }
+        (remark)
+    };
     let command =
         Command::new("quota set").word(format_args!("{name}={}", visit.field("value").unwrap_or_default().trim()));
-    Ok(Change { value: Some(value), ..change }
-        .plan(command)
-        .preview(html! { p { (text::sentence(&effect)) } (remark) }))
+    Ok(Change { value: Some(value), ..change }.plan(command).preview(preview))
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {

@@ -7,6 +7,7 @@ use maud::{Markup, Render, html};
 use weir_admin::queues::count::Count;
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::readers::bookmark_owner;
+use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::search::{Bound, MAX_MEMORY_BYTES, Query, Search};
 use weir_client::GroupMember;
 use weir_client::host::Resource;
@@ -43,9 +44,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         return Ok(bookmark(visit, &found.group.name, owner));
     }
     let (queue, mut rows) = (&found.group, rows(&found));
-    let (description, dead, charts, previews) = tokio::join!(
+    let (description, dead, missed, charts, previews) = tokio::join!(
         found.description(visit),
         dead(visit, queue),
+        missed(visit, queue),
         history::group_charts(visit, &queue.name),
         add_previews(visit, &mut rows),
     );
@@ -61,6 +63,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         Some(Some(_)) => "at most",
     };
     let dead = dead.flatten();
+    let missed = visit.optional("count of missed records", missed).filter(|count| *count > 0);
     let members = description.as_ref().map_or(&[][..], |it| &it.members);
     let consume = Command::new("consume").option("queue", &queue.name);
     let no_consumers =
@@ -74,6 +77,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             (parts::stat("Held", cells::count(sum(queue, |it| it.held)), "by consumers"))
             (parts::stat("Delayed", cells::count(sum(queue, |it| it.delayed)), "so far, for a time or a key"))
             (parts::stat("Dead letters", cells::count(dead.map(|it| it.letters.unsigned_abs())), dead_remark))
+            @if missed.is_some() { (parts::stat("Missed", cells::count(missed), "offsets lost to retention or a trim")) }
             (parts::stat("Time lag", cells::span(queue.age_ms()), "age of the oldest not known to be delayed"))
         }
         small { (COUNTING) }
@@ -82,6 +86,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         @if description.is_some() { (parts::section("Consumers", cells::members(visit, members, no_consumers))) }
     };
     Ok(groups::page(visit, queue, "").refreshed().content(content))
+}
+
+/// The offsets that were deleted before they were finished, since the queue was last purged or reset.
+async fn missed(visit: &Visit, queue: &Group) -> Result<u64, Problem> {
+    let offsets = share_offsets(&visit.admin(), &queue.name).await?;
+    Ok(offsets.values().filter_map(|it| it.backlog).map(|it| it.missed.unsigned_abs()).sum())
 }
 
 fn bookmark(visit: &Visit, name: &str, owner: Owner<'_>) -> Page {
