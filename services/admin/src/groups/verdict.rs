@@ -115,6 +115,12 @@ impl Verdict {
         Some(worst.unwrap_or_else(|| without_finding(group, records)))
     }
 
+    /// The verdict on a group that would be healthy, but whose offset lies beyond the end of the partition `name`.
+    pub fn beyond_the_end_of(name: &str) -> Self {
+        let reason = format!("The lag is not known: the group's offset is beyond the last known end of {name}.");
+        Self::new(Level::Unknown, reason)
+    }
+
     fn new(level: Level, reason: impl Into<String>) -> Self {
         Self { level, reason: reason.into(), place: None, duration_ms: None }
     }
@@ -209,8 +215,7 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
         return Verdict::new(Level::Unknown, reason);
     }
     if let Some(name) = beyond_the_end(group) {
-        let reason = format!("The lag is not known: the group's offset is beyond the last known end of {name}.");
-        return Verdict::new(Level::Unknown, reason);
+        return Verdict::beyond_the_end_of(&name);
     }
     let scope = if omitted::in_group(group) { " where it has committed" } else { "" };
     let reason = match group.age_ms() {
