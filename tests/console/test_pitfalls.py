@@ -105,7 +105,8 @@ def test_a_group_whose_offset_lies_outside_the_log_is_told_so(laptop):
     commit(laptop, group, topic, [100])
     eventually(lambda: f"offset 100 in {topic}-0, which ends at 5" in visitor.get(f"groups/{group}"))
     assert "is up to date" not in visitor.get(f"groups/{group}")
-    assert f"beyond the last known end of {topic}-0" in laptop.weir("group", "describe", group)
+    assert f"beyond the end of {topic}-0" in laptop.weir("group", "describe", group)
+    assert [it["Verdict"] for it in visitor.get("groups", q=group).rows("groups")] == ["unknown"]
     commit(laptop, group, topic, [1])
     visitor.act(f"topics/{topic}/trim", before=3, sure=True)
     eventually(lambda: f"offset 1 in {topic}-0, whose records before 3 are deleted" in visitor.get(f"groups/{group}"))
@@ -131,3 +132,4 @@ def test_a_queue_and_a_paused_delivery_show_what_a_trim_has_taken(new_cluster):
     eventually(lambda: visitor.get(f"queues/{name}").facts.get("Missed") == "8")
     facts = visitor.get(f"deliveries/{name}").facts
     assert (facts["Lag"], facts["Missed"]) == ("2", "8")
+    assert "charted lag can include offsets that were trimmed" in visitor.get(f"deliveries/{name}")

@@ -95,6 +95,12 @@ pub struct TopicLag {
     /// Whether the group has members, and none of them subscribes to the topic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unsubscribed: bool,
+    /// The first partition whose lag is not known because it has no leader that answers. Earlier releases do not set it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unanswered: Option<i32>,
+    /// The first partition whose committed offset is beyond its end. Earlier releases do not set it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub beyond_end: Option<i32>,
 }
 
 /// The progress of a group in a partition, as its coordinator has observed it. The durations are measured by the coordinator's

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use ahash::AHashMap;
+use ahash::{AHashMap, AHashSet};
 use weir_controller::image::Topic;
 use weir_coordinator::group::GroupId;
 use weir_coordinator::share::Progress;
@@ -94,6 +94,8 @@ pub(crate) struct Answer {
 #[derive(Debug, Default)]
 pub(super) struct Known {
     ends: AHashMap<(PartitionKey, Isolation), Offset>,
+    /// The ends that were told in this survey, and so after its offsets were read.
+    fresh_ends: AHashSet<(PartitionKey, Isolation)>,
     /// The times of the records at committed offsets.
     times_ms: AHashMap<(PartitionKey, Offset), i64>,
     /// The moment at which all of them were last requested, by the tracker's clock.
@@ -149,6 +151,7 @@ impl Known {
     pub(super) fn learn(&mut self, question: Question, answer: Answer) {
         if let Some(end) = answer.end {
             self.ends.insert((question.partition, question.isolation), end);
+            self.fresh_ends.insert((question.partition, question.isolation));
         }
         let position = (question.partition, question.committed);
         match answer.next {
@@ -157,6 +160,30 @@ impl Known {
             NextRecord::Deleted => _ = self.times_ms.remove(&position),
             NextRecord::Unknown => {}
         }
+    }
+
+    /// A partition of the topic that has no leader, or whose leader has never told its end.
+    pub(super) fn unanswered(&self, committed: &Committed) -> Option<i32> {
+        if let Some((index, _)) = committed.topic.partitions().find(|(_, partition)| !partition.has_leader()) {
+            return Some(index.get());
+        }
+        committed.positions().find_map(|(partition, offset)| {
+            // The leader of a partition that was never used has no log to ask.
+            let is_missing = offset.get() > 0 && !self.ends.contains_key(&(partition, committed.isolation));
+            is_missing.then_some(partition.1.get())
+        })
+    }
+
+    /// A partition whose committed offset is beyond its end. An end from an earlier survey may predate the commit.
+    pub(super) fn beyond_end(&self, committed: &Committed) -> Option<i32> {
+        if committed.is_share_group {
+            return None;
+        }
+        committed.positions().find_map(|(partition, offset)| {
+            let key = (partition, committed.isolation);
+            let end = *self.ends.get(&key)?;
+            (offset > end && self.fresh_ends.contains(&key)).then_some(partition.1.get())
+        })
     }
 
     /// The lag of a group in each partition of a topic.
@@ -266,6 +293,29 @@ mod tests {
         assert_eq!(lag(&known.about(&[committed(&[3])]), &[3]), Some((0, Some(0))));
         known.learn(question(0, 3), answer(6, Some(99_000)));
         assert_eq!(lag(&known, &[3]), Some((3, Some(1_000))));
+    }
+
+    #[test]
+    fn only_an_end_of_this_survey_shows_that_an_offset_is_beyond_it() {
+        let mut known = Known::default();
+        known.learn(question(0, 6), answer(5, None));
+        assert_eq!(known.beyond_end(&committed(&[5])), None);
+        assert_eq!(known.beyond_end(&committed(&[6])), Some(0));
+        assert_eq!(known.about(&[committed(&[6])]).beyond_end(&committed(&[6])), None);
+    }
+
+    #[test]
+    fn a_partition_is_unanswered_if_it_has_no_leader_or_was_used_and_has_no_end() {
+        let mut known = Known::default();
+        known.learn(question(0, 5), answer(5, None));
+        assert_eq!(known.unanswered(&committed(&[5, 0])), None);
+        assert_eq!(known.unanswered(&committed(&[5, 1])), Some(1));
+        let (mut image, mut offline) = (image(), partition_record(TOPIC, &[3]));
+        offline.partition = PartitionIndex(2);
+        offline.leader = BrokerId::NONE;
+        image.apply(&offline.into()).unwrap();
+        let group = Committed { topic: image.topic(TOPIC).unwrap().clone(), ..committed(&[5, 0, 0]) };
+        assert_eq!(known.unanswered(&group), Some(2));
     }
 
     #[test]

@@ -126,6 +126,8 @@ fn topic_lag(committed: &Committed, known: &Known, now_ms: i64, with_partitions:
             dying: count(it.dying),
             given_up: count(it.given_up),
         }),
+        unanswered: known.unanswered(committed),
+        beyond_end: known.beyond_end(committed),
         ..TopicLag::default()
     }
 }

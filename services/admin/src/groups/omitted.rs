@@ -4,9 +4,10 @@
 
 use weir_private::groups::{Group, PartitionProgress, Pending, TopicLag};
 
-/// Whether the lag in a topic leaves out a partition that was written to.
+/// Whether the lag in a topic leaves out a partition that was written to, or may have been.
 pub fn in_topic(lag: &TopicLag) -> bool {
-    lag.progress.iter().any(|it| is_uncommitted(it) || it.pending == Pending::NoLeader)
+    lag.unanswered.is_some()
+        || lag.progress.iter().any(|it| is_uncommitted(it) || it.pending == Pending::NoLeader)
         || lag.partitions.iter().any(|it| it.end.is_none() && it.offset > 0)
 }
 

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde::Serialize;
-use weir_private::groups::{Group, LONG_MS, PartitionProgress, Pending};
+use weir_private::groups::{Group, LONG_MS, PartitionProgress, Pending, TopicLag};
 use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
 
 use super::omitted;
@@ -115,12 +115,6 @@ impl Verdict {
         Some(worst.unwrap_or_else(|| without_finding(group, records)))
     }
 
-    /// The verdict on a group that would be healthy, but whose offset lies beyond the end of the partition `name`.
-    pub fn beyond_the_end_of(name: &str) -> Self {
-        let reason = format!("The lag is not known: the group's offset is beyond the last known end of {name}.");
-        Self::new(Level::Unknown, reason)
-    }
-
     fn new(level: Level, reason: impl Into<String>) -> Self {
         Self { level, reason: reason.into(), place: None, duration_ms: None }
     }
@@ -214,8 +208,8 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
         let reason = "The whole lag is not known: the group has also read topics that you may not describe.";
         return Verdict::new(Level::Unknown, reason);
     }
-    if let Some(name) = beyond_the_end(group) {
-        return Verdict::beyond_the_end_of(&name);
+    if let Some(reason) = group.topics.iter().find_map(doubt) {
+        return Verdict::new(Level::Unknown, reason);
     }
     let scope = if omitted::in_group(group) { " where it has committed" } else { "" };
     let reason = match group.age_ms() {
@@ -229,24 +223,24 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
     Verdict::new(Level::Healthy, reason)
 }
 
-/// A partition whose lag of 0 proves nothing. A member may rightly be ahead of the last end that a leader has told.
-fn beyond_the_end(group: &Group) -> Option<String> {
-    if group.members > 0 {
-        return None;
+/// The reason for which a small lag in a topic proves nothing.
+fn doubt(lag: &TopicLag) -> Option<String> {
+    if let Some(partition) = lag.unanswered {
+        return Some(without_leader(&lag.topic, partition));
     }
-    group.topics.iter().find_map(|lag| {
-        let beyond = lag.partitions.iter().find(|it| it.end.is_some_and(|end| it.offset > end))?;
-        Some(format!("{}-{}", lag.topic, beyond.partition))
-    })
+    let partition = lag.beyond_end?;
+    Some(format!("The lag is not known: the group's offset is beyond the end of {}-{partition}.", lag.topic))
+}
+
+fn without_leader(topic: &str, partition: i32) -> String {
+    format!("The lag is incomplete: {topic}-{partition} has no leader that answers.")
 }
 
 /// The verdict if the group had only this partition; `None` if that would be healthy.
 fn of_partition(topic: &str, it: &PartitionProgress, has_members: bool, patience_ms: Option<u64>) -> Option<Verdict> {
     let name = format!("{topic}-{}", it.partition);
     let found = match it.pending {
-        Pending::NoLeader => {
-            Some((Level::Unknown, format!("The lag is incomplete: {name} has no leader that answers."), None))
-        }
+        Pending::NoLeader => Some((Level::Unknown, without_leader(topic, it.partition), None)),
         Pending::Transaction if it.offset.is_some() || it.waited_ms >= LONG_MS => {
             let blocked_ms = it.waited_ms.max(it.age_ms.unwrap_or(0));
             let reason =
@@ -325,8 +319,6 @@ fn span(ms: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use weir_private::groups::TopicLag;
-
     use super::*;
 
     /// Records have waited at offset 20 for so many seconds.
@@ -392,6 +384,18 @@ mod tests {
         let pending = [Pending::Nothing, Pending::Transaction, Pending::NoLeader];
         let levels = pending.map(|pending| level(PartitionProgress { pending, is_recommitted: true, ..waiting(900) }));
         assert_eq!(levels, [Level::Healthy, Level::Blocked, Level::Unknown]);
+    }
+
+    #[test]
+    fn a_partition_without_a_leader_or_an_offset_beyond_the_end_is_not_healthy() {
+        for members in [0, 1] {
+            for (unanswered, beyond_end) in [(Some(1), None), (None, Some(1))] {
+                let lag = TopicLag { records: Some(0), unanswered, beyond_end, ..TopicLag::default() };
+                let group = Group { members, topics: vec![lag], ..group(waiting(0)) };
+                assert_eq!(Verdict::of(&group).unwrap().level, Level::Unknown);
+                assert_eq!(omitted::in_group(&group), unanswered.is_some());
+            }
+        }
     }
 
     #[test]

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use weir_admin::groups::positions::Positions;
 use weir_admin::groups::tracked;
-use weir_admin::groups::verdict::{Level, Verdict};
+use weir_admin::groups::verdict::Verdict;
 use weir_admin::text::quantity::rough_duration;
 use weir_client::{Admin, GroupDescription};
 use weir_protocol::clock;
@@ -153,14 +153,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let described = groups.into_iter().map(|(name, description)| {
         let address = admin.client().metadata().brokers.get(&description.coordinator).map(|it| it.address.to_string());
         let committed = committed.remove(&name).unwrap_or_default();
-        // The coordinators' list has no offsets of partitions without lag.
-        let beyond = committed.offsets.iter().find(|&(it, offset)| logs.ends.get(it).is_some_and(|end| offset > end));
-        let verdict = tracked.get(&name).and_then(Verdict::of).map(|verdict| match beyond {
-            Some((partition, _)) if verdict.level == Level::Healthy => {
-                Verdict::beyond_the_end_of(&partition.to_string())
-            }
-            _ => verdict,
-        });
+        let verdict = tracked.get(&name).and_then(Verdict::of);
         Described { verdict, ..Described::new(name, description, address, &committed, &logs) }
     });
     let described: Vec<_> = described.collect();

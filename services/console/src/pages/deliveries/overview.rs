@@ -45,6 +45,12 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         }
         (stats(visit, delivery))
         (charts)
+        @if delivery.topics.is_none() {
+            p { small {
+                "The charted lag can include offsets that were trimmed or expired before their delivery."
+                " It leaves out the records of a recreated topic that has stopped the delivery."
+            } }
+        }
         @if !delivery.matching.matches.is_empty() { (matches(visit, delivery)) }
         @if !delivery.misfits.is_empty() {
             (parts::section("Values that fit no column", html! { ul { @for it in &delivery.misfits { li { (it.to_string()) } } } }))

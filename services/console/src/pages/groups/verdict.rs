@@ -82,10 +82,10 @@ impl Details<'_> {
         self.rows.iter().find_map(|row| {
             let PartitionLag { offset, end, .. } = row.lag?;
             let partition = TopicPartition::new(row.topic, row.partition);
+            let is_beyond = self.group.topics.iter().any(|it| it.topic == row.topic && it.beyond_end == Some(row.partition));
             let log = match (self.starts.get(&partition), end) {
                 (Some(&start), _) if offset < start => format!("whose records before {start} are deleted"),
-                // A reader may be ahead of the last end that a leader has told.
-                (_, Some(end)) if offset > end && row.reader.is_none() => format!("which ends at {end}"),
+                (_, Some(end)) if is_beyond => format!("which ends at {end}"),
                 _ => return None,
             };
             Some(format!(
