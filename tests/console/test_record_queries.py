@@ -159,6 +159,7 @@ def test_records_that_a_decoder_cannot_read_are_never_called_no_match(laptop):
     laptop.produce(topic, ["three"])
     page = laptop.visitor().get(f"topics/{topic}/records", where="value = 3", value_as="int")
     assert "No record matches" not in page and "1 record could be searched only as bytes" in page
+    assert "Exports leave out such records" in page
 
 
 def tombstones(cluster, topic):

@@ -87,7 +87,7 @@ impl Progress {
             @if has_failure(step) { " " (parts::badge(Tone::Warning, "not all partitions answer")) }
             @if *skipped > 0 { " " (parts::badge(Tone::Warning, &format!("{} skipped", counted(skipped, "offset")))) }
             @if *hidden > 0 { " An open transaction hides " (counted(hidden, "offset")) "." }
-            @if *undecoded > 0 { " " (counted(undecoded, "record")) " could be searched only as bytes." }
+            @if *undecoded > 0 { " " (counted(undecoded, "record")) " could be searched only as bytes, without a match. Exports leave out such records too." }
             @if !step.throttled.is_zero() { " A quota slows the search down." }
         }
     }

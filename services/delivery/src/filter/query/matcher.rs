@@ -108,13 +108,15 @@ impl Matcher {
 }
 
 impl Reader {
-    /// A comparison of an unreadable field gives `if_unknown`. Each `not` inverts that, so it never causes a match.
+    /// A condition on unreadable content gives `if_unknown`. Each `not` inverts that, so it never causes a match.
     fn meets(&mut self, condition: &Condition, record: &RecordView<'_>, timestamp_ms: i64, if_unknown: bool) -> bool {
         match condition {
             Condition::All(all) => all.iter().all(|it| self.meets(it, record, timestamp_ms, if_unknown)),
             Condition::Any(any) => any.iter().any(|it| self.meets(it, record, timestamp_ms, if_unknown)),
             Condition::Not(inside) => !self.meets(inside, record, timestamp_ms, !if_unknown),
-            Condition::Text(text) => self.has_text(text, record),
+            Condition::Text(text) => {
+                self.has_text(text, record) || if_unknown && self.parts.iter().any(|part| is_opaque(part, record))
+            }
             Condition::Header(name, demand) => {
                 let mut values = record.headers().filter(|it| it.0 == name.as_bytes()).map(|(_, value)| value);
                 values.any(|value| {
@@ -132,7 +134,10 @@ impl Reader {
     fn is_unreadable(&self, index: usize, record: &RecordView<'_>) -> bool {
         let field = &self.fields[index];
         let part = &self.parts[field.part as usize];
-        !field.names.is_empty() && part.has_failed(record) && part.stored(record).and_then(Json::parse).is_none()
+        if field.names.is_empty() {
+            return is_opaque(part, record);
+        }
+        part.has_failed(record) && part.stored(record).and_then(Json::parse).is_none()
     }
 
     fn has_text(&mut self, text: &Text, record: &RecordView<'_>) -> bool {
@@ -224,6 +229,13 @@ impl Reader {
         }
         Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(&field.presence) == Some(true)
     }
+}
+
+/// Whether a key or a value has failed to decode, and is no text, integer or UUID either.
+fn is_opaque(part: &PartReader, record: &RecordView<'_>) -> bool {
+    let is_encoded =
+        |bytes: &[u8]| (bytes.contains(&0) || decoder::is_binary(bytes)) && decoder::guess(bytes).is_none();
+    part.has_failed(record) && part.stored(record).is_some_and(is_encoded)
 }
 
 /// Judges the timestamp of a record. It counts milliseconds, however small it is.

@@ -210,6 +210,15 @@ fn an_unreadable_field_meets_neither_a_comparison_nor_its_opposite() {
 }
 
 #[test]
+fn an_unreadable_value_meets_no_negation_unless_it_is_shown_as_a_number() {
+    for text in ["value != 7", r#"key = k and not "z""#] {
+        let verdict = |value: &str| judge(&query(text), None, b"k", value.as_bytes(), &[]);
+        let verdicts = ["\0\0\0\0\x01\x02x", "\0\0\0\0\x01\0\0\0", "plain"].map(verdict);
+        assert_eq!(verdicts, [Verdict::Undecoded, Verdict::Match, Verdict::Match], "{text}");
+    }
+}
+
+#[test]
 fn a_probe_agrees_with_the_whole_json() {
     let avro = r#"{"type": "record", "name": "O", "fields": [{"name": "n", "type": "long"},
         {"name": "note", "type": ["null", "string"]}, {"name": "tags", "type": {"type": "map", "values": "int"}},
