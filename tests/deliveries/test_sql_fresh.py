@@ -501,3 +501,9 @@ def test_a_table_warns_that_an_empty_list_may_be_null(laptop):
     feed.wait()
     assert "may have NULL for [] or {} in items" in sql(laptop, f"select avg(len(items)) from {feed.name}")[1]
     assert sql(laptop, f"select max(items[1]) from {feed.name}") == ([(1,)], "")
+
+
+def test_a_missing_column_is_explained_if_no_schema_is_known(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, ["\0\0\x7f\x7f\x7f\x02x"])
+    assert "1 of them cannot be decoded" in laptop.weir("sql", f'select n from "{topic}"', check=False).stderr

@@ -54,7 +54,7 @@ pub struct ExcerptSummary {
     pub rows: u64,
     /// The memory of the records, uncompressed.
     pub size_bytes: u64,
-    /// The rows that have their value as bytes, because it is broken JSON or does not fit its schema.
+    /// The rows that have their value as bytes, because it is broken JSON or no known schema fits it.
     pub undecoded: u64,
     /// The records that are too large for the node's memory, and have no row.
     pub too_large: u64,

@@ -13,7 +13,7 @@ use weir_admin::queues::letter::Letter;
 use weir_client::host::Caller;
 use weir_client::{Client, Isolation};
 use weir_schema::frame::SchemaId;
-use weir_table::entry::{Entry, content_bytes};
+use weir_table::entry::{Entry, Part, content_bytes};
 use weir_table::mask::Mask;
 use weir_table::parquet::{self, Codec};
 use weir_table::rows::{Mode, Rows};
@@ -66,6 +66,12 @@ pub(crate) async fn excerpt(node: &Arc<Node>, caller: &dyn Caller, request: Exce
     }
     builder.summary.is_schema_denied = registry.has_denied.into_inner();
     Ok(Excerpt { unread, ..node.compute(move || builder.finish()).await? })
+}
+
+/// Whether a value begins like the id of a schema, but has got none. Eight bytes may be a number.
+fn lacks_schema(entry: &Entry) -> bool {
+    let has_id = |value: &[u8]| value.starts_with(&[0, 0]) && value.len() > 5 && value.len() != size_of::<i64>();
+    entry.framing(Part::Value).is_none() && entry.record.value.as_deref().is_some_and(has_id)
 }
 
 /// The rows of one step.
@@ -121,6 +127,7 @@ impl Builder {
         self.summary.has_letters = self.summary.has_letters || Letter::of(&entry.record).is_some_and(is_ours);
         if framers.attach(&mut entry, &self.mask).and_then(|_| self.decoded.push_in(None, partition, &entry)).is_ok() {
             self.summary.rows += 1;
+            self.summary.undecoded += u64::from(lacks_schema(&entry));
         } else {
             self.summary.undecoded += 1;
             self.push_raw(partition, &Entry::new(entry.record, entry.timestamp_type));

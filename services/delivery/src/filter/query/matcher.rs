@@ -134,7 +134,8 @@ impl Reader {
     fn is_unreadable(&self, index: usize, record: &RecordView<'_>) -> bool {
         let field = &self.fields[index];
         let part = &self.parts[field.part as usize];
-        if field.names.is_empty() {
+        // `value != 1` asks about the whole value, and about a field of that name.
+        if field.names.is_empty() || field.names == ["value"] {
             return is_opaque(part, record);
         }
         part.has_failed(record) && part.stored(record).and_then(Json::parse).is_none()
