@@ -11,7 +11,7 @@ def page_of(cluster, record, **fields):
 
 def test_headers_that_are_typed_as_an_object_do_not_become_a_name(laptop):
     topic = laptop.topic()
-    assert "not an object of JSON" in laptop.visitor().act(f"topics/{topic}/write", value="v", headers='{"trace": "7"}')
+    assert "not an object of JSON" in laptop.visitor().act(f"topics/{topic}/write", {"value": "v", "headers": '{"trace": "7"}'})
     assert not stored(laptop, topic)
 
 
