@@ -52,7 +52,7 @@ pub(super) struct ReplicaPlacer {
 
 impl ReplicaPlacer {
     /// Makes a placer over the brokers of an image. Brokers that are cordoned, or that serverless mode removes, get
-    /// no replicas.
+    /// no replicas. One in controlled shutdown counts as fenced, because it cannot lead.
     pub(super) fn new(image: &MetadataImage, seed: u64) -> Self {
         let mut random = Random::new(seed);
         let mut zones: BTreeMap<Option<Arc<str>>, Zone> = BTreeMap::new();
@@ -63,11 +63,11 @@ impl ReplicaPlacer {
             let usable: Vec<Uuid> = broker.uncordoned_log_dirs().copied().collect();
             let zone = zones.entry(broker.rack.clone()).or_default();
             brokers += 1;
-            if broker.fenced {
-                zone.fenced.brokers.push(broker.id);
-            } else {
+            if broker.is_active() {
                 unfenced_brokers += 1;
                 zone.unfenced.brokers.push(broker.id);
+            } else {
+                zone.fenced.brokers.push(broker.id);
             }
             let next = random.below(usable.len());
             directories.insert(broker.id, DirectoryTurns { directories: usable, next });

@@ -4,11 +4,11 @@ use weir_controller::decide::{
     ApiError, CreateTopicsRequest, CreatedTopic, MAX_PARTITIONS_PER_REQUEST, NewTopic, ReplicaAssignment,
 };
 use weir_controller::image::ConfigResource;
-use weir_controller::record::{MetadataRecord, TopicRecord};
+use weir_controller::record::{MetadataRecord, RegisterBrokerRecord, TopicRecord};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 
-use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, directory, error, partition};
+use crate::decide::cluster::{Cluster, ORDERS, brokers, decided, directory, error, partition, registration};
 
 fn topic(name: &str, num_partitions: i32, replication_factor: i16) -> NewTopic {
     NewTopic { name: name.into(), num_partitions, replication_factor, assignments: vec![], configs: vec![] }
@@ -158,6 +158,15 @@ fn fenced_brokers_count_as_registered_but_are_not_in_sync() {
     let created = cluster.partition(topic_id, 0);
     assert_eq!(*created.replicas, brokers(&[1, 2]));
     assert_eq!((created.leader, &*created.isr), (BrokerId(1), &brokers(&[1])[..]));
+}
+
+#[test]
+fn a_broker_in_controlled_shutdown_gets_no_only_replica() {
+    let mut cluster = Cluster::of(&[1]);
+    cluster.apply(RegisterBrokerRecord { in_controlled_shutdown: true, ..registration(2, None, false) });
+    let (_, outcomes) = create(&mut cluster, vec![topic("a", 4, 1)]);
+    let topic_id = outcomes[0].as_ref().unwrap().topic_id;
+    assert!((0..4).all(|index| *cluster.partition(topic_id, index).replicas == brokers(&[1])));
 }
 
 #[test]
