@@ -35,6 +35,7 @@ fn a_partition_that_is_not_led_here_has_another_coordinator() {
         .coordinator
         .describe_groups(&context(6), &DescribeGroupsRequest::default().with_groups(vec![group_id("g")]));
     assert_eq!(code(described.groups[0].error_code), ErrorCode::NotCoordinator);
+    assert_eq!(described.groups[0].group_state.as_str(), "");
     let listed = broker.coordinator.list_groups(&ListGroupsRequest::default());
     assert_eq!((code(listed.error_code), listed.groups.len()), (ErrorCode::None, 0));
 }

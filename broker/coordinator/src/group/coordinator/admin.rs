@@ -6,12 +6,11 @@ use weir_protocol::messages::delete_groups_response::DeletableGroupResult;
 use weir_protocol::messages::describe_groups_response::DescribedGroup;
 use weir_protocol::messages::{
     DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest, DescribeGroupsResponse, GroupId,
-    ListGroupsRequest, ListGroupsResponse, StrBytes,
+    ListGroupsRequest, ListGroupsResponse,
 };
 
 use super::{GroupCoordinator, RequestContext};
 use crate::Reply;
-use crate::group::classic::ClassicState;
 use crate::group::shard::ListFilter;
 
 impl GroupCoordinator {
@@ -83,9 +82,7 @@ impl GroupCoordinator {
     }
 }
 
+/// The state is empty, as in Kafka: some clients show it without checking the error.
 fn undescribed(group_id: &GroupId, code: ErrorCode) -> DescribedGroup {
-    DescribedGroup::default()
-        .with_group_id(group_id.clone())
-        .with_group_state(StrBytes::from_static_str(ClassicState::DEAD))
-        .with_error_code(code.code())
+    DescribedGroup::default().with_group_id(group_id.clone()).with_error_code(code.code())
 }
