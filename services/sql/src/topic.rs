@@ -15,7 +15,7 @@ use weir_delivery::api::{self, ApiError, Content, Excerpt, ExcerptRequest, Excer
 use weir_protocol::acl::Operation;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::share::dead_letter;
-use weir_table::types::names::{HEADERS, REST};
+use weir_table::types::names::{HEADERS, OURS, REST};
 use weir_table::types::{Field, Schema};
 
 use crate::files::Files;
@@ -33,7 +33,7 @@ const MAX_RESTARTS: usize = 8;
 const MAX_NAMED_PARTITIONS: usize = 8;
 /// The remark on a compacted topic.
 const VERSIONS: &str = "it is compacted, but a key may still have several rows, which sums and joins all count; \
-    `qualify row_number() over (partition by _partition, _key order by _offset desc) = 1` keeps the newest";
+    `qualify row_number() over (partition by _kafka_partition, _key order by _offset desc) = 1` keeps the newest";
 /// The columns that a topic of dead letters has besides the others, with their headers and types.
 const LETTER_COLUMNS: [(&str, &str, &str); 4] = [
     ("_error", dead_letter::MESSAGE, "VARCHAR"),
@@ -93,8 +93,8 @@ pub(crate) async fn view(
     let complete_ms = complete_after(client, topic, &unread, &read.summary).await;
     let mut remarks = vec![range_remark(&all, &unread, &read.summary, complete_ms, selection)];
     remarks[0].extend(withheld.iter().map(|withheld| format!(", but not to its end: {withheld}")));
-    remarks.extend(findings(&read.summary));
-    let lacks_records = !unread.is_empty() || withheld.is_some() || findings(&read.summary).next().is_some();
+    remarks.extend(findings(&read));
+    let lacks_records = !unread.is_empty() || withheld.is_some() || findings(&read).next().is_some();
     remarks.extend(namesakes::remarks(&read.schema.fields));
     if read.summary.rows > 1 && is_compacted(client, topic).await {
         remarks.push(VERSIONS.to_owned());
@@ -300,8 +300,11 @@ fn range_remark(
     )
 }
 
-fn findings(summary: &ExcerptSummary) -> impl Iterator<Item = String> {
-    let ExcerptSummary { undecoded, too_large, is_schema_denied, .. } = *summary;
+fn findings(read: &Read) -> impl Iterator<Item = String> {
+    let ExcerptSummary { undecoded, byte_values, too_large, is_schema_denied, .. } = read.summary;
+    // Plain text is worth a remark only beside records with fields.
+    let has_fields = read.schema.fields.iter().any(|field| !OURS.contains(&field.source()));
+    let undecoded = if has_fields { undecoded.max(byte_values) } else { undecoded };
     [
         (undecoded > 0).then(|| format!("{undecoded} of them cannot be decoded, and have their bytes in _value")),
         (too_large > 0)

@@ -56,6 +56,9 @@ pub struct ExcerptSummary {
     pub size_bytes: u64,
     /// The rows that have their value as bytes, because it is broken JSON or no known schema fits it.
     pub undecoded: u64,
+    /// All rows that have their value as bytes, such as plain text.
+    #[serde(default)]
+    pub byte_values: u64,
     /// The records that are too large for the node's memory, and have no row.
     pub too_large: u64,
     /// Whether a record names a schema that the caller may not read.
@@ -72,6 +75,7 @@ impl ExcerptSummary {
         self.rows += other.rows;
         self.size_bytes += other.size_bytes;
         self.undecoded += other.undecoded;
+        self.byte_values += other.byte_values;
         self.too_large += other.too_large;
         self.is_schema_denied |= other.is_schema_denied;
         self.has_letters |= other.has_letters;

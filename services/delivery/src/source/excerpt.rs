@@ -142,11 +142,12 @@ impl Builder {
         }
     }
 
-    fn finish(self) -> Result<Excerpt, Halt> {
+    fn finish(mut self) -> Result<Excerpt, Halt> {
         let unfit = |cause: String| Halt::wait(format!("the records fit no columns ({cause})"), "read another range");
         let mut schema = self.schema;
         let mut files = Vec::new();
         for rows in [&self.decoded].into_iter().chain(&self.raw) {
+            self.summary.byte_values += rows.byte_values();
             schema = schema.union(&rows.schema(), 0).map_err(|cause| unfit(cause.to_string()))?;
         }
         let wider = self.decoded.wider(&schema);

@@ -73,7 +73,7 @@ use crate::columns::{Batch, Cells, Filled};
 pub use crate::entry::BadRecord;
 use crate::entry::Entry;
 use crate::mask::Mask;
-use crate::types::{Declared, Schema};
+use crate::types::{Declared, Schema, names};
 
 /// Positions in a column have 32 bits.
 const MAX_BYTES: usize = 3 << 30;
@@ -193,6 +193,11 @@ impl Rows {
     /// the values that have no column.
     pub fn fits(&self) -> BTreeMap<String, Fit> {
         self.misfits.fits(&self.tree, |node| self.stored(node))
+    }
+
+    /// The number of rows whose value is in the column `_value`.
+    pub fn byte_values(&self) -> u64 {
+        self.tree.child(ROW, names::VALUE).map_or(0, |node| self.stored(node))
     }
 
     /// The number of values in a column.
