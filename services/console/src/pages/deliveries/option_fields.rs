@@ -157,7 +157,7 @@ fn former_tick(flag: &Flag) -> String {
 fn values_in(text: &str, flag: &Flag) -> Vec<String> {
     let values = match flag.takes {
         // A single document may be indented over several lines.
-        Takes::Many("JSON") if serde_json::from_str::<serde_json::Value>(text).is_ok() => {
+        Takes::Many("JSON") if weir_json::Json::parse(text.trim().as_bytes()).is_some() => {
             return vec![text.trim().lines().map(str::trim).collect::<Vec<_>>().join(" ")];
         }
         Takes::Many(_) => text.lines().map(str::trim).collect(),
