@@ -124,7 +124,7 @@ pub(super) struct Past {
     zoom: Zoom,
     /// The times whose sums lack a broker that was in service then. It has restarted or left since, or does not answer.
     incomplete: BTreeSet<i64>,
-    /// Those times, and the ones at which a registered broker may have been out of service.
+    /// The times whose sums may lack any registered broker, even one that was down. They include `incomplete`.
     outages: BTreeSet<i64>,
     chosen: Lines,
     offered: Vec<Lines>,
