@@ -1,6 +1,7 @@
 """Queries and decoders, in the console and in `weir consume`; tombstones that find their key."""
 
 import csv
+import gzip
 import io
 import json
 import struct
@@ -160,6 +161,25 @@ def test_records_that_a_decoder_cannot_read_are_never_called_no_match(laptop):
     page = laptop.visitor().get(f"topics/{topic}/records", where="value = 3", value_as="int")
     assert "No record matches" not in page and "1 record could be searched only as bytes" in page
     assert "Exports leave out such records" in page
+
+
+def test_fields_in_an_unknown_encoding_are_counted_and_meet_no_condition(laptop):
+    topic, text = laptop.topic(), '{"n":1,"name":"Müller"}'
+    encoded = [text.encode("latin1"), '{"n":1}'.encode("utf-16-le"), gzip.compress(text.encode()), b"\x81\xa1n\x01", b"\x08\x01"]
+    laptop.produce(topic, [{"key": it, "value": it} for it in [text, "\x1b[31ma log line", *encoded]])
+    for where, found in {"n = 1": [0], "n != 1": [1], "name = absent": [], "key.n != 1": [1]}.items():
+        page = laptop.visitor().get(f"topics/{topic}/records", where=where, order="oldest")
+        assert "5 records could be searched only as bytes" in page and offsets(page) == found, where
+    for where in ("value = 7", "key = 7", "absent"):
+        assert "only as bytes" not in laptop.visitor().get(f"topics/{topic}/records", where=where), where
+
+
+def test_a_bound_that_is_compared_as_text_gets_a_warning(laptop):
+    topic, told = laptop.topic(), "compared character by character"
+    laptop.produce(topic, ['{"a": 2000}'])
+    for bound, is_text in {"1,000": True, "01/05/2026": True, "2026-1-5": True, "yesterday": True, "1000": False, "2026-01-05": False}.items():
+        assert (told in laptop.visitor().get(f"topics/{topic}/records", where=f'a > "{bound}"')) == is_text, bound
+    assert told in laptop.weir("consume", topic, "--where", 'a > "1,000"', check=False).stderr
 
 
 def tombstones(cluster, topic):

@@ -13,7 +13,7 @@ use weir_protocol::records::RecordView;
 use super::condition::{self, Condition, Demand, Field};
 use super::meaning::Meaning;
 use super::parse::{QueryError, parse};
-use super::parts::{PartReader, SchemaSource};
+use super::parts::{PartReader, SchemaSource, is_whole};
 use super::probe::{MAX_FIELDS, is_probed};
 use super::text::Text;
 use super::typed::{Typed, may_be_wrapper};
@@ -56,7 +56,7 @@ impl Matcher {
         }
         let reader = |part: Part| {
             let decoder = filter.decoders[part as usize].as_deref().map_or(Ok(Decoder::Auto), str::parse::<Decoder>);
-            decoder.map(|decoder| PartReader::new(part, decoder)).map_err(QueryError)
+            decoder.map(|decoder| PartReader::new(part, decoder, &fields)).map_err(QueryError)
         };
         let parts = [reader(Part::Key)?, reader(Part::Value)?];
         let unseen = (0..fields.len()).filter(|index| fields[*index].label.is_some()).collect();
@@ -134,8 +134,7 @@ impl Reader {
     fn is_unreadable(&self, index: usize, record: &RecordView<'_>) -> bool {
         let field = &self.fields[index];
         let part = &self.parts[field.part as usize];
-        // `value != 1` asks about the whole value, and about a field of that name.
-        if field.names.is_empty() || field.names == ["value"] {
+        if is_whole(field) {
             return is_opaque(part, record);
         }
         part.has_failed(record) && part.stored(record).and_then(Json::parse).is_none()

@@ -31,6 +31,8 @@ const OPERATORS: [&str; 13] =
 const COMPARISON: &str = "=, !=, <, <=, >, >=, in, contains, like or exists";
 const ESCAPES: &str =
     r"In quotes, a backslash begins an escape: \t is a tab, and \n a line break. Write \\ for each backslash.";
+const TEXT_ORDER: &str = "The value after < or > was taken for a text: it is compared character by character, \
+    and never with a number. Write a number like 1000.5, and a date like 2026-01-02. For fields in other formats, use SQL.";
 const WHOLE_VALUE: &str = "a query cannot compare a whole array or object: write a = 1 for an item, a.b = 1 for a field, \
     or a not exists for an array that is empty or absent";
 
@@ -198,7 +200,9 @@ impl Parser<'_> {
                 .expected("a number, a time such as 2026-01-02T03:04, or a text in quotes")
                 .map_err(|cause| QueryError(format!("{cause}{hint}")));
         }
-        Ok(Bound::of(&self.value("a number, a time or a text")?))
+        let bound = Bound::of(&self.value("a number, a time or a text")?);
+        self.outline.doubt = self.outline.doubt.or(matches!(bound, Bound::Text(_)).then_some(TEXT_ORDER));
+        Ok(bound)
     }
 
     /// Takes a value for an equality. `TRUE` and `+1` without quotes also get their spelling in JSON.

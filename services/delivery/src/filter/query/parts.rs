@@ -13,6 +13,9 @@ use super::condition::Field;
 use super::probe::{Hits, Probes};
 use super::typed::{Typed, may_be_wrapper};
 
+/// The start of a key or a value in which a binary format has a tag or a length.
+const HEAD_BYTES: usize = 16;
+
 /// The schemas of one topic that the user of a search may read. Its methods may block while they load one.
 pub trait SchemaSource {
     /// Whether a subject describes the keys or the values that have no id.
@@ -28,7 +31,7 @@ enum Decoding {
     /// The part names no schema.
     Plain,
     Json,
-    /// It does not fit its decoder, or seems to name a schema that is unknown or does not fit.
+    /// It does not fit its decoder, seems to name a schema that is unknown or does not fit, or hides wanted fields.
     Failed,
 }
 
@@ -36,6 +39,8 @@ enum Decoding {
 pub(super) struct PartReader {
     part: Part,
     pub(super) decoder: Decoder,
+    /// Whether the search compares a field inside it.
+    needs_fields: bool,
     probes: Probes,
     /// The outcomes for the current record; `None` until they are needed.
     hits: Option<Option<Hits>>,
@@ -44,8 +49,9 @@ pub(super) struct PartReader {
 }
 
 impl PartReader {
-    pub(super) fn new(part: Part, decoder: Decoder) -> Self {
-        Self { part, decoder, probes: Probes::default(), hits: None, decoding: None, json: Vec::new() }
+    pub(super) fn new(part: Part, decoder: Decoder, fields: &[Field]) -> Self {
+        let needs_fields = fields.iter().any(|it| it.part == part && !is_whole(it));
+        Self { part, decoder, needs_fields, probes: Probes::default(), hits: None, decoding: None, json: Vec::new() }
     }
 
     /// Forgets the last record.
@@ -59,10 +65,10 @@ impl PartReader {
         if self.part == Part::Key { record.key } else { record.value }
     }
 
-    /// Whether no schema and no decoder applies to it.
+    /// Whether it needs no schema and no decoder.
     pub(super) fn is_plain(&self, record: &RecordView<'_>, source: &dyn SchemaSource) -> bool {
         let Some(data) = self.stored(record) else { return true };
-        self.uses_schemas() && !source.has_subject(self.part) && self.frame(record, data).is_none()
+        self.uses_schemas() && !self.is_encoded(data, source) && self.frame(record, data).is_none()
     }
 
     /// Whether a condition has needed its JSON in vain.
@@ -149,11 +155,16 @@ impl PartReader {
         }
         self.json.clear();
         let Some(frame) = self.frame(record, data) else {
-            return if source.has_subject(self.part) { Decoding::Failed } else { Decoding::Plain };
+            return if self.is_encoded(data, source) { Decoding::Failed } else { Decoding::Plain };
         };
         let schema = source.schema(self.part, frame);
         let is_decoded = schema.is_some_and(|schema| frame.decode(schema, JsonStyle::Shown, &mut self.json).is_ok());
         if is_decoded { Decoding::Json } else { Decoding::Failed }
+    }
+
+    /// Whether `data` cannot be judged as they are stored, even if they name no schema.
+    fn is_encoded(&self, data: &[u8], source: &dyn SchemaSource) -> bool {
+        source.has_subject(self.part) || self.needs_fields && !is_text(data)
     }
 
     /// The versions of the part's subject, unless a header has its id.
@@ -171,4 +182,16 @@ impl PartReader {
         // No schema has the id 0, which each small number of eight bytes would name.
         Frame::read(tag, data).filter(|frame| frame.id != SchemaId::Number(0))
     }
+}
+
+/// Whether `field` may stand for all of its part: `value != 1` asks about the value, and about a field of that name.
+pub(super) fn is_whole(field: &Field) -> bool {
+    field.names.is_empty() || field.part == Part::Value && field.names == ["value"]
+}
+
+/// Protobuf and UTF-16 can be valid UTF-8, but have control bytes. Tabs, line breaks and ESC also occur in logs.
+fn is_text(data: &[u8]) -> bool {
+    let is_control = |byte: &u8| *byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r' | 0x1b);
+    (data.starts_with(b"{\"") || !data.iter().take(HEAD_BYTES).any(is_control))
+        && (data.is_ascii() || str::from_utf8(data).is_ok())
 }
