@@ -1,13 +1,13 @@
 //! The state of the log directories, for DescribeLogDirs, the registration, metrics and `weir health`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_protocol::ids::{Offset, TopicPartition};
 
 use super::directory::Directory;
-use super::disk_space::DiskSpace;
+use super::disk_space::{DiskSpace, LEAST_ROOM_BYTES};
 use super::state::Slot;
 use super::{LogManager, TimeLeft, futures};
 use crate::identity::LastStop;
@@ -74,6 +74,15 @@ impl LogManager {
         self.shared.directories.iter().map(|directory| self.dir_status(directory)).collect()
     }
 
+    /// Has a directory's disk checked if a caller has seen so little free space that it may be full. A node without writes
+    /// would not notice that until its next check of retention. Waits for no disk.
+    pub fn note_free_bytes(&self, path: &Path, free_bytes: u64) {
+        let Some(directory) = self.shared.directories.iter().find(|directory| directory.path == path) else { return };
+        if free_bytes < self.shared.config.disk_reserve_bytes.max(LEAST_ROOM_BYTES) && !directory.context.is_full() {
+            directory.flushes.ask(|round| round.look_at_disk = true);
+        }
+    }
+
     /// The size and health of all directories. Waits for no disk and takes no log's lock, so it may be asked often.
     pub fn usage(&self) -> Vec<LogDirUsage> {
         let usage = |directory: &Arc<Directory>| LogDirUsage {
@@ -135,6 +144,9 @@ impl LogManager {
 
     fn dir_status(&self, directory: &Directory) -> LogDirStatus {
         let space = directory.context.is_available().then(|| DiskSpace::of(&directory.path).ok()).flatten();
+        if let Some(space) = space {
+            self.note_free_bytes(&directory.path, space.usable);
+        }
         let bytes =
             |part: fn(DiskSpace) -> u64| space.map_or(-1, |space| i64::try_from(part(space)).unwrap_or(i64::MAX));
         let logs = self.shared.logs_of(directory);

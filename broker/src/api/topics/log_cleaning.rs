@@ -12,6 +12,7 @@ use weir_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use weir_storage::manager::{self, CleaningStatus};
 
 use crate::broker::Broker;
+use crate::partition::Placement;
 
 /// Most logs in an answer whose state is told. Each takes some hundred bytes.
 const MAX_LOGS: usize = 10_000;
@@ -26,7 +27,12 @@ pub(super) fn clean_soon(
     topic: &str,
     answer: AlterReplicaLogDirPartitionResult,
 ) -> AlterReplicaLogDirPartitionResult {
-    match broker.logs.clean_soon(&TopicPartition::new(topic, answer.partition_index)) {
+    let name = TopicPartition::new(topic, answer.partition_index);
+    if let Placement::Local(partition) = broker.partitions.find(&broker.image(), topic, name.partition) {
+        // A new partition gets its log at its first use. If that fails, the log manager rejects the request.
+        drop(partition.log());
+    }
+    match broker.logs.clean_soon(&name) {
         Ok(()) => answer,
         Err(reason) => answer
             .with_error_code(ErrorCode::InvalidRequest.code())

@@ -82,6 +82,9 @@ impl Surveyor {
         let online = self.logs.usage().into_iter().filter(|dir| !dir.offline);
         let online: Vec<PathBuf> = online.map(|dir| dir.path).collect();
         let free_bytes = disks.free_bytes(online).await;
+        for (path, bytes) in &free_bytes {
+            self.logs.note_free_bytes(path, *bytes);
+        }
         let lags =
             if with_lags { self.measure(disks, &Scope::default()).await.lags(&AHashSet::new()) } else { Vec::new() };
         Survey { free_bytes, lags }
