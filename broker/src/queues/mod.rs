@@ -30,10 +30,11 @@ mod table;
 
 use std::sync::{Arc, OnceLock};
 
+use tokio::sync::Notify;
 use weir_client::Client;
 use weir_coordinator::group::GroupCoordinator;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::LeaderEpoch;
+use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use crate::cluster::administration::Administration;
 use crate::durability::tiering::Tiering;
@@ -50,6 +51,8 @@ use table::Table;
 pub(crate) struct Queues {
     pub(crate) sessions: Sessions,
     table: Arc<Table>,
+    /// Starts a round of `orphans` out of turn.
+    trimmed: Notify,
     /// Set before the first request.
     parts: OnceLock<Arc<QueueParts>>,
 }
@@ -70,7 +73,12 @@ impl Queues {
     /// No queues yet, and room for `max_sessions`.
     pub(crate) fn new(max_sessions: usize) -> Self {
         let table = Arc::new(Table::default());
-        Self { sessions: Sessions::new(max_sessions, table.clone()), table, parts: OnceLock::new() }
+        Self {
+            sessions: Sessions::new(max_sessions, table.clone()),
+            table,
+            trimmed: Notify::new(),
+            parts: OnceLock::new(),
+        }
     }
 
     /// Hands over the parts that are made after the broker.
@@ -109,6 +117,16 @@ impl Queues {
     /// The queue of a group in a partition, if there is one.
     pub(crate) fn loaded(&self, group: &str, partition: PartitionKey) -> Option<Arc<Queue>> {
         self.table.get(group, partition)
+    }
+
+    /// Makes the queues of a partition stop counting the records before `log_start`, which a client has deleted.
+    pub(crate) fn on_trim(&self, partition: &Partition, log_start: Offset) {
+        for queue in self.table.of_partition(partition.key()) {
+            if matches!(queue.with_core(|core, _| core.progress().start < log_start), Ok(Some(true))) {
+                queue.work.notify_one();
+            }
+        }
+        self.trimmed.notify_one();
     }
 
     fn close_before(&self, partition: &Partition, is_over: impl Fn(LeaderEpoch) -> bool) {

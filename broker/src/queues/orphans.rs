@@ -14,7 +14,7 @@ use crate::durability::tiering::WholeLog;
 use crate::partition::{Partition, PartitionTable};
 use crate::peers::other_metadata_than;
 
-/// Time between two rounds of questions to the coordinators.
+/// Time between two rounds of questions to the coordinators, unless a partition is trimmed.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The groups that have a dead-letter topic or a start of their own, as all have that `weir queue create` has made.
@@ -26,7 +26,7 @@ pub(crate) fn watched_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc
 pub(crate) async fn adopt(queues: Arc<Queues>, partitions: Arc<PartitionTable>) {
     let Some(parts) = queues.parts.get() else { return };
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        let _ = tokio::time::timeout(INTERVAL, queues.trimmed.notified()).await;
         let image = parts.node.image();
         let asked: Vec<_> = watched_groups(&image).collect();
         if asked.is_empty() {

@@ -55,7 +55,7 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
                 }
                 let is_tiered = partition.is_tiered() || partition.pointer().is_some();
                 if !is_tiered {
-                    partition.delete_records(before)?;
+                    delete(&call, &partition, before)?;
                 }
                 let low = low_watermark(&call, &partition)?;
                 if low < before {
@@ -91,7 +91,13 @@ async fn delete_tiered(call: &Call, pending: &Pending, deadline: Instant) -> Res
     let Pending { partition, before, is_tiered: true, .. } = pending else { return Ok(()) };
     let tiering = call.node.durability.tiering().ok_or(ErrorCode::KafkaStorageError)?;
     timeout_at(deadline, tiering.commit_start(partition, *before)).await.map_err(|_| ErrorCode::RequestTimedOut)??;
-    partition.delete_records(*before)
+    delete(call, partition, *before)
+}
+
+fn delete(call: &Call, partition: &Arc<Partition>, before: Offset) -> Result<(), PartitionError> {
+    partition.delete_records(before)?;
+    call.node.queues.on_trim(partition, before);
+    Ok(())
 }
 
 /// Returns the partition, and the offset that all replicas have to reach.
