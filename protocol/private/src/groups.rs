@@ -78,7 +78,7 @@ pub struct Group {
 pub struct TopicLag {
     /// The topic's name.
     pub topic: String,
-    /// Offsets that are not committed or finished; `None` if the group has no offset, or no leader has answered.
+    /// Offsets that are not committed or finished; `None` if the group has no valid offset, or no leader has answered.
     pub records: Option<u64>,
     /// The age of the oldest of those records; `None` if it is not known.
     pub age_ms: Option<u64>,
@@ -137,7 +137,7 @@ pub enum Pending {
     Records,
     /// Records that an open transaction keeps from `read_committed` consumers.
     Transaction,
-    /// The partition's leader has not answered.
+    /// Not observed, so no member is to blame. [`TopicLag::unanswered`] reports the missing leader.
     NoLeader,
     /// The leader could not read them.
     #[default]

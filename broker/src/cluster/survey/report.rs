@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use ahash::AHashMap;
 use weir_coordinator::group::GroupSummary;
-use weir_private::groups::{BOOKMARK_SUFFIX, Group, LONG_MS, PartitionProgress, Pending, QueueCounts, TopicLag};
+use weir_private::groups::{
+    BOOKMARK_SUFFIX, Group, LONG_MS, PartitionLag, PartitionProgress, Pending, QueueCounts, TopicLag,
+};
 
 use super::lag::{Committed, Known};
 use super::tracker::{Findings, subscription};
@@ -96,6 +98,9 @@ fn add_progress(
             progress.pace_ms = progress.pace_ms.or(quickest_ms);
         }
         if let Ok(at) = topics.binary_search_by(|lag| lag.topic.as_str().cmp(&topic)) {
+            if progress.pending == Pending::NoLeader {
+                topics[at].unanswered.get_or_insert(progress.partition);
+            }
             topics[at].progress.push(progress);
         }
     }
@@ -113,13 +118,19 @@ fn is_notable(progress: &PartitionProgress) -> bool {
 }
 
 fn topic_lag(committed: &Committed, known: &Known, now_ms: i64, with_partitions: bool) -> TopicLag {
-    let lag = known.lag(committed, now_ms);
+    let beyond_end = known.beyond_end(committed);
+    // An offset beyond the end says nothing about the records that the group has read.
+    let lag = known.lag(committed, now_ms).filter(|lag| lag.records > 0 || beyond_end.is_none());
+    let partitions = known.by_partition(committed, now_ms).map(|lag| {
+        let is_beyond = beyond_end.is_some() && lag.end.is_some_and(|end| lag.offset > end);
+        if is_beyond { PartitionLag { records: None, age_ms: None, ..lag } } else { lag }
+    });
     let count = |count: i64| u64::try_from(count).unwrap_or(0);
     TopicLag {
         topic: committed.topic.name.to_string(),
         records: lag.as_ref().map(|lag| lag.records),
         age_ms: lag.as_ref().and_then(|lag| lag.age_ms),
-        partitions: if with_partitions { known.by_partition(committed, now_ms).collect() } else { Vec::new() },
+        partitions: if with_partitions { partitions.collect() } else { Vec::new() },
         queue: lag.and_then(|lag| lag.backlog).map(|it| QueueCounts {
             held: count(it.held),
             delayed: count(it.delayed),
@@ -127,7 +138,7 @@ fn topic_lag(committed: &Committed, known: &Known, now_ms: i64, with_partitions:
             given_up: count(it.given_up),
         }),
         unanswered: known.unanswered(committed),
-        beyond_end: known.beyond_end(committed),
+        beyond_end,
         ..TopicLag::default()
     }
 }

@@ -2,12 +2,13 @@
 //!
 //! A broker does not know where a consumer without a committed offset began, so it cannot count that lag.
 
-use weir_private::groups::{Group, PartitionProgress, Pending, TopicLag};
+use weir_private::groups::{Group, PartitionProgress, TopicLag};
 
 /// Whether the lag in a topic leaves out a partition that was written to, or may have been.
 pub fn in_topic(lag: &TopicLag) -> bool {
     lag.unanswered.is_some()
-        || lag.progress.iter().any(|it| is_uncommitted(it) || it.pending == Pending::NoLeader)
+        || lag.beyond_end.is_some()
+        || lag.progress.iter().any(is_uncommitted)
         || lag.partitions.iter().any(|it| it.end.is_none() && it.offset > 0)
 }
 

@@ -53,12 +53,12 @@ impl Positions {
         }
     }
 
-    /// The records of a partition that the group has not finished.
+    /// The records of a partition that the group has not finished. An offset beyond the end has no known lag.
     pub fn lag(&self, partition: &TopicPartition, ends: &HashMap<TopicPartition, i64>) -> Option<i64> {
         match &self.shared {
             Some(shared) => shared.get(partition)?.lag,
             None if self.before_markers.contains(partition) => Some(0),
-            None => Some(lag(*self.offsets.get(partition)?, *ends.get(partition)?)),
+            None => Some(ends.get(partition)? - self.offsets.get(partition)?).filter(|lag| *lag >= 0),
         }
     }
 }

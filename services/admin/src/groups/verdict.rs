@@ -102,6 +102,9 @@ impl Verdict {
             return Some(verdict);
         }
         let Some(records) = group.records() else {
+            if let Some(reason) = group.topics.iter().find_map(doubt) {
+                return Some(Self::new(Level::Unknown, reason));
+            }
             let reason = if group.silent_ms.is_some() {
                 "The lag is not known: no leader has answered, or you may not describe the group's topics."
             } else {
@@ -226,21 +229,17 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
 /// The reason for which a small lag in a topic proves nothing.
 fn doubt(lag: &TopicLag) -> Option<String> {
     if let Some(partition) = lag.unanswered {
-        return Some(without_leader(&lag.topic, partition));
+        return Some(format!("The lag is incomplete: {}-{partition} has no leader that answers.", lag.topic));
     }
     let partition = lag.beyond_end?;
     Some(format!("The lag is not known: the group's offset is beyond the end of {}-{partition}.", lag.topic))
-}
-
-fn without_leader(topic: &str, partition: i32) -> String {
-    format!("The lag is incomplete: {topic}-{partition} has no leader that answers.")
 }
 
 /// The verdict if the group had only this partition; `None` if that would be healthy.
 fn of_partition(topic: &str, it: &PartitionProgress, has_members: bool, patience_ms: Option<u64>) -> Option<Verdict> {
     let name = format!("{topic}-{}", it.partition);
     let found = match it.pending {
-        Pending::NoLeader => Some((Level::Unknown, without_leader(topic, it.partition), None)),
+        Pending::NoLeader => None,
         Pending::Transaction if it.offset.is_some() || it.waited_ms >= LONG_MS => {
             let blocked_ms = it.waited_ms.max(it.age_ms.unwrap_or(0));
             let reason =
@@ -335,6 +334,7 @@ mod tests {
             records: Some(3),
             age_ms: progress.age_ms,
             progress: vec![progress],
+            unanswered: (progress.pending == Pending::NoLeader).then_some(progress.partition),
             ..Default::default()
         };
         Group { state: "Stable".to_owned(), members: 1, topics: vec![lag], is_tracked: true, ..Group::default() }
@@ -393,7 +393,7 @@ mod tests {
                 let lag = TopicLag { records: Some(0), unanswered, beyond_end, ..TopicLag::default() };
                 let group = Group { members, topics: vec![lag], ..group(waiting(0)) };
                 assert_eq!(Verdict::of(&group).unwrap().level, Level::Unknown);
-                assert_eq!(omitted::in_group(&group), unanswered.is_some());
+                assert!(omitted::in_group(&group));
             }
         }
     }

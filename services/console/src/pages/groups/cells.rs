@@ -65,7 +65,7 @@ pub(crate) fn bounded_span(ms: Option<u64>, is_lower_bound: bool) -> Markup {
 }
 
 fn at_least() -> Markup {
-    html! { span title="At least: partitions without a committed offset or a leader, and hidden topics, are not counted." { "≥ " } }
+    html! { span title="At least: partitions without a valid committed offset or a leader, and hidden topics, are not counted." { "≥ " } }
 }
 
 pub(crate) fn lag(group: &Group) -> Markup {
