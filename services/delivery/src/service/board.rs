@@ -48,13 +48,15 @@ pub(super) struct View {
     pub(super) partitions: Vec<i32>,
     /// The last stable offsets of those partitions, a few seconds ago.
     pub(super) ends: BTreeMap<i32, i64>,
+    /// The offsets of a recreated topic, none of which is delivered.
+    pub(super) recreated_lag: Option<u64>,
     /// A time at which a record existed that is still not delivered.
     pub(super) behind_since_ms: Option<i64>,
 }
 
 impl View {
     pub(super) fn idle(definition: Definition) -> Self {
-        Self { definition, partitions: Vec::new(), ends: BTreeMap::new(), behind_since_ms: None }
+        Self { definition, partitions: Vec::new(), ends: BTreeMap::new(), recreated_lag: None, behind_since_ms: None }
     }
 }
 

@@ -154,7 +154,7 @@ pub(super) fn figures(board: &Board) -> Vec<DeliveryFigures> {
 
 fn figures_of(slot: &Slot) -> DeliveryFigures {
     let view = slot.view.lock();
-    let lag = slot.lag(&view.ends);
+    let lag = view.recreated_lag.unwrap_or_else(|| slot.lag(&view.ends));
     let tally = slot.tally.lock();
     DeliveryFigures {
         name: view.definition.name.clone(),

@@ -18,6 +18,7 @@ use weir_protocol::messages::{GroupId, LeaveGroupRequest, LeaveGroupResponse, St
 use weir_protocol::ordered::Ordered;
 
 use super::board::Slot;
+use super::topic;
 use crate::halt::Halt;
 use crate::job::Definition;
 
@@ -29,12 +30,15 @@ const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(15);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(20);
 const JOIN_PAUSE: Duration = Duration::from_millis(500);
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time for this node's metadata of the topic.
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Interval at which positions are committed, for tools that show the lag of groups.
 const MIRROR_INTERVAL: Duration = Duration::from_secs(2);
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
 pub(super) struct Member<'a> {
+    host: &'a dyn DeliveryHost,
     slot: &'a Slot,
     client: Client,
     group: String,
@@ -44,7 +48,7 @@ pub(super) struct Member<'a> {
 }
 
 impl<'a> Member<'a> {
-    pub(super) fn new(host: &dyn DeliveryHost, definition: &Definition, slot: &'a Slot) -> Self {
+    pub(super) fn new(host: &'a dyn DeliveryHost, definition: &Definition, slot: &'a Slot) -> Self {
         let config = ClientConfig {
             request_timeout: SESSION_TIMEOUT,
             connect_timeout: SESSION_TIMEOUT,
@@ -54,6 +58,7 @@ impl<'a> Member<'a> {
         };
         let rank = murmur2(format!("{}/{}", host.node_id(), definition.name).as_bytes());
         Self {
+            host,
             slot,
             client: Client::new(config),
             group: definition.group(),
@@ -83,8 +88,9 @@ impl<'a> Member<'a> {
         let mut mirrored = Offsets::new();
         loop {
             let offsets = self.offsets();
+            let is_due = offsets != mirrored && !self.is_topic_recreated().await;
             let Some(membership) = &mut self.membership else { return };
-            if offsets != mirrored {
+            if is_due {
                 membership.commit(offsets.clone());
                 mirrored = offsets;
             }
@@ -106,9 +112,10 @@ impl<'a> Member<'a> {
 
     /// Commits the last positions and leaves. If that fails, the end of the session frees the partitions.
     pub(super) async fn leave(mut self) {
+        let offsets = if self.is_topic_recreated().await { Offsets::new() } else { self.offsets() };
         let deadline = Instant::now() + LEAVE_TIMEOUT;
         let Some(mut membership) = self.membership.take() else { return };
-        membership.leave(self.offsets());
+        membership.leave(offsets);
         let _ = timeout_at(deadline, membership.next()).await;
         let _ = timeout_at(deadline, self.remove_instance()).await;
     }
@@ -142,6 +149,14 @@ impl<'a> Member<'a> {
             .with_members(vec![MemberIdentity::default().with_group_instance_id(instance)]);
         let code = |response: &LeaveGroupResponse| ErrorCode::from_code(response.error_code);
         self.client.dedicated().ask_coordinator(CoordinatorKind::Group, &self.group, &request, code).await.map(drop)
+    }
+
+    /// A commit names its topic, so a new topic of that name would get the positions in the old one.
+    async fn is_topic_recreated(&self) -> bool {
+        let Ok(Ok(Some(found))) = timeout(LOOKUP_TIMEOUT, topic::find(&self.client, &self.topic)).await else {
+            return false;
+        };
+        topic::is_recreated(self.host, &self.slot.view.lock().definition, &found)
     }
 
     fn offsets(&self) -> Offsets {

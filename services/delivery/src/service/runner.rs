@@ -84,8 +84,16 @@ impl Runner {
         loop {
             let found = topic::find(&self.client, &definition.topic).await.ok().flatten();
             let found = found.filter(|_| topic::is_first_broker(&self.client, &*self.node.host));
+            let is_recreated = found.as_ref().is_some_and(|it| topic::is_recreated(&*self.node.host, definition, it));
             let partitions = Vec::from_iter(0..found.map_or(0, |topic| topic.partitions.len() as i32));
             let ends = topic::ends(&self.client, &definition.topic, &partitions).await;
+            let recreated_lag: Option<u64> = if is_recreated {
+                let starts = topic::starts(&self.client, &definition.topic, &partitions).await;
+                Some(ends.iter().filter_map(|(index, end)| Some(topic::lag(*starts.get(index)?, *end))).sum())
+            } else {
+                None
+            };
+            self.slot.view.lock().recreated_lag = recreated_lag;
             self.load_positions(definition, &partitions.into_iter().into_set());
             self.slot.view.lock().ends = ends;
             sleep(TOPIC_INTERVAL).await;

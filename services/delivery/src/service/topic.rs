@@ -9,6 +9,8 @@ use weir_client::{Client, ClientConfig, ClientError, Isolation, OffsetSpec, Topi
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
+use crate::job::Definition;
+
 /// Time for a broker's answer to a [`quick_client`].
 const QUICK_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -21,6 +23,12 @@ pub(super) fn quick_client(config: ClientConfig) -> Client {
 /// The topic by this node's metadata.
 pub(super) async fn find(client: &Client, topic: &str) -> Result<Option<TopicMetadata>, ClientError> {
     Ok(client.refresh(Some(&[topic]), false).await?.topics.get(topic).cloned())
+}
+
+/// Whether `topic` has only its name in common with the one that the delivery's positions belong to.
+pub(super) fn is_recreated(host: &dyn DeliveryHost, definition: &Definition, topic: &TopicMetadata) -> bool {
+    let known = definition.topic_id;
+    !known.is_nil() && topic.id.is_some_and(|id| id != known && !host.is_restored_from(id, known))
 }
 
 /// The last stable offsets, after [`find`]. A leader that does not answer leaves out only its own partitions.

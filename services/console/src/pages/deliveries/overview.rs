@@ -48,7 +48,6 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         @if delivery.topics.is_none() {
             p { small {
                 "The charted lag can include offsets that were trimmed or expired before their delivery."
-                " It leaves out the records of a recreated topic that has stopped the delivery."
             } }
         }
         @if !delivery.matching.matches.is_empty() { (matches(visit, delivery)) }
