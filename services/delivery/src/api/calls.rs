@@ -37,6 +37,14 @@ pub async fn create(client: &Client, create: Create) -> Result<Changed, ApiError
     call(client, Command::Create(create)).await
 }
 
+/// Returns the warnings that [`create`] would give about the masks. A broker of an earlier release refuses it with INVALID_REQUEST.
+pub async fn try_masks(client: &Client, create: &Create) -> Result<Vec<String>, ApiError> {
+    if create.options.masks().next().is_none() {
+        return Ok(Vec::new());
+    }
+    call(client, Command::TryMasks(create.clone())).await
+}
+
 /// Changes options, and makes the caller the owner.
 pub async fn alter(client: &Client, alter: Alter) -> Result<Changed, ApiError> {
     call(client, Command::Alter(alter)).await

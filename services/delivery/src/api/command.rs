@@ -15,6 +15,8 @@ use crate::settings::Options;
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Command {
     Create(Create),
+    /// Asks for the warnings about the masks of a delivery, and does not create it.
+    TryMasks(Create),
     Alter(Alter),
     Pause {
         name: String,
@@ -86,7 +88,7 @@ impl<A: Serialize + DeserializeOwned + Send> Question for Asked<A> {
 }
 
 /// A new delivery.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct Create {
     /// Its name.
     pub name: String,

@@ -29,7 +29,7 @@ mod tables;
 
 pub use calls::{
     ApiError, alter, create, delete, describe, erase, excerpt, list, list_unless_kafka, pause, redrive, resume, table,
-    table_names, tables,
+    table_names, tables, try_masks,
 };
 pub use command::{Alter, Changed, Create};
 pub(crate) use command::{Asked, Command};

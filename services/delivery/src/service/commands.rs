@@ -60,7 +60,7 @@ pub(super) fn admit(caller: &dyn Caller, version: i16, body: &[u8]) -> Result<Co
 /// The outcome in a cluster that has never had a delivery: an empty list or a refusal. `None` if the command needs threads.
 pub(super) fn without_state(command: &Command) -> Option<Result<Vec<()>, Refused>> {
     match command {
-        Command::Create(_) | Command::Excerpt(_) => None,
+        Command::Create(_) | Command::TryMasks(_) | Command::Excerpt(_) => None,
         Command::List
         | Command::TableNames
         | Command::Tables { .. }
@@ -117,6 +117,7 @@ impl Session {
         }
         match command {
             Command::Create(create) => encode(self.create(&create).await),
+            Command::TryMasks(create) => encode(Box::pin(self.try_masks(&create)).await),
             Command::Alter(alter) => encode(self.alter(&alter).await),
             Command::Pause { name } => encode(self.set_paused(&name, true).await),
             Command::Resume { name } => encode(Box::pin(self.resume(&name)).await),

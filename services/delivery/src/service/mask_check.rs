@@ -3,12 +3,16 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
+use weir_client::host::Resource;
 use weir_private::Refused;
+use weir_protocol::acl::Operation;
+use weir_protocol::clock::now_ms;
 use weir_table::entry::{Part, PartFormat};
 
 use super::commands::{Session, invalid};
 use super::mask_rules::{self, Declared};
-use super::{targets, topic};
+use super::{patterns, targets, topic};
+use crate::api::Create;
 use crate::halt::Halt;
 use crate::job::{Definition, SchemaError, Subjects};
 use crate::settings::{Options, Settings, Version};
@@ -20,6 +24,24 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const PATTERN_TIMEOUT: Duration = Duration::from_secs(25);
 
 impl Session {
+    /// The warnings of a creation about its masks, while no record has been delivered yet. Stores nothing.
+    pub(super) async fn try_masks(&self, Create { name, topic, options }: &Create) -> Result<Vec<String>, Refused> {
+        let host = &*self.node.host;
+        let topic = topic.as_ref().unwrap_or(name);
+        let settings = Settings::parse(name, topic, options).map_err(invalid)?;
+        let topics = if options.is_pattern() {
+            let mut topics = patterns::eligible_topics(&self.node, &Definition::all(&self.node.state)?).await?;
+            topics.retain(|it| options.matches_topic(it) && self.caller.may(Operation::Read, Resource::Topic(it)));
+            topics
+        } else {
+            self.need(Operation::Read, topic)?;
+            vec![topic.clone()]
+        };
+        let mut new = Definition::new(name.clone(), topic.clone(), host.owner(&*self.caller), now_ms());
+        new.seal(host, options).map_err(invalid)?;
+        self.check_masks(None, &new, &settings, &topics).await
+    }
+
     /// `old` is the delivery before `alter`. A path must fit any one of the `topics`. Returns warnings.
     pub(super) async fn check_masks(
         &self,

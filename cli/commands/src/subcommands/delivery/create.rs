@@ -55,8 +55,9 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
     let client = cluster.connect().await?;
     // The delivery may continue a table that has old rows.
     shown::confirm_row_loss(options.row_loss(&Default::default()), confirmation)?;
-    let created =
-        api::create(&client, Create { name: name.clone(), topic: topic.clone(), options: options.clone() }).await;
+    let create = Create { name: name.clone(), topic: topic.clone(), options: options.clone() };
+    confirm_masks(&client, &create, confirmation).await?;
+    let created = api::create(&client, create).await;
     let created = created.map_err(|error| failed(format!("create delivery {name}"), error))?;
     shown::print_change(&created, "created", "exists already with these options", cluster.output)?;
     if options.is_pattern() {
@@ -95,6 +96,16 @@ pub(super) async fn run(cluster: &ClusterOptions, arguments: Arguments) -> Resul
         }
     }
     tell(&format!("`weir delivery describe {}` shows its progress", created.name))
+}
+
+/// Asks before a doubtful mask lets a field through. The creation repeats the check, and reports its errors.
+async fn confirm_masks(client: &Client, create: &Create, confirmation: Confirmation) -> Result<(), CommandError> {
+    if !confirmation.will_ask() {
+        return Ok(());
+    }
+    let warnings = api::try_masks(client, create).await.unwrap_or_default();
+    warnings.iter().for_each(|warning| output::remark(warning));
+    if warnings.is_empty() { Ok(()) } else { confirmation.ask("create the delivery anyway?") }
 }
 
 /// Keeps `latest` up to date until the delivery has shown that it works, or that it does not.

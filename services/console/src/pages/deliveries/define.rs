@@ -1,14 +1,14 @@
 //! Creates and alters a delivery.
 
 use maud::{Markup, html};
-use weir_delivery::api::{self, Alter, Create};
+use weir_delivery::api::{self, Alter, ApiError, Create};
 use weir_delivery::filter::Filter;
 use weir_delivery::settings::{self, Kind, Options};
 
 use super::option_fields::{OptionFields, with_options};
-use super::{find, form, home, labels, outcome};
+use super::{can_change, find, form, home, labels, outcome};
 use crate::problem::Problem;
-use crate::ui::{Command, Field, Form, Page, Plan, Reply, parts};
+use crate::ui::{Command, Field, Form, Page, Plan, Reply, Tone, parts};
 use crate::visit::Visit;
 
 pub(crate) async fn create(visit: &Visit) -> Result<Reply, Problem> {
@@ -36,15 +36,15 @@ pub(crate) async fn create(visit: &Visit) -> Result<Reply, Problem> {
         (options.show())
     };
     let create = |create| async {
-        let changed = api::create(visit.client(), create).await?;
+        let changed = api::create(visit.client(), create).await.map_err(labelled)?;
         Ok(outcome(&changed, visit.link("deliveries").join(&changed.name)))
     };
     let back = visit.link("deliveries");
     let form = Form { page: Page::new("Create a delivery").below("Deliveries", back.clone()), fields, back };
-    form.run(visit, creation(visit, &options), create).await
+    form.run(visit, creation(visit, &options).await, create).await
 }
 
-fn creation(visit: &Visit, fields: &OptionFields<'_>) -> Result<Plan<Create>, Problem> {
+async fn creation(visit: &Visit, fields: &OptionFields<'_>) -> Result<Plan<Create>, Problem> {
     let options = fields.set();
     let (name, topic) = match ["name", "topic"].map(|field| visit.field(field).map(str::trim)) {
         [Some(name), None] if options.is_pattern() => (name, None),
@@ -58,15 +58,33 @@ fn creation(visit: &Visit, fields: &OptionFields<'_>) -> Result<Plan<Create>, Pr
     }
     let command = with_options(Command::new("delivery create").word(name).options("topic", &topic), &options);
     check_filters(&options)?;
-    let preview = selection(fields.kind, &options);
-    let loss = options.row_loss(&Default::default());
-    let plan = Plan::new(Create { name: name.to_owned(), topic, options }, command).preview(preview);
-    Ok(loss.into_iter().fold(plan, Plan::destroys))
+    let create = Create { name: name.to_owned(), topic, options };
+    let trial = if can_change(visit) { api::try_masks(visit.client(), &create).await } else { Ok(Vec::new()) };
+    let mut losses = Vec::from_iter(create.options.row_loss(&Default::default()));
+    if trial.as_ref().is_ok_and(|warnings| !warnings.is_empty()) {
+        losses.push("Deliver the records despite the warning about the masks.".to_owned());
+    }
+    // A browser sends secrets only with the button, so a trial that fails now may work then.
+    let warnings = trial.unwrap_or_else(|error| vec![format!("The masks have not passed their check yet: {error}")]);
+    let preview = html! {
+        (selection(fields.kind, &create.options))
+        @for warning in &warnings { (parts::notice(Tone::Warning, &labels::in_message(warning), "")) }
+    };
+    let plan = Plan::new(create, command).preview(preview);
+    Ok(if losses.is_empty() { plan } else { plan.destroys(losses.join(" ")) })
+}
+
+/// An error in the words of the form.
+fn labelled(error: ApiError) -> Problem {
+    let problem = Problem::from(error);
+    Problem { message: labels::in_message(&problem.message), ..problem }
 }
 
 fn check_filters(options: &Options) -> Result<(), Problem> {
     let Some(patterns) = options.0.get("filter") else { return Ok(()) };
-    Filter::parse(patterns).map(drop).map_err(|cause| Problem::input(format_args!("--filter: {cause}.")))
+    Filter::parse(patterns)
+        .map(drop)
+        .map_err(|cause| Problem::input(labels::in_message(&format!("--filter: {cause}."))))
 }
 
 /// Says which records a new delivery takes.
@@ -87,7 +105,7 @@ fn selection(kind: Kind, options: &Options) -> Markup {
                 " This form does not try the filters on any record."
             }
             @if options.has("omit") || options.has("hash") {
-                " This preview does not try the masks. With a wrong path, the field may be delivered unmasked."
+                " Masks are tried only on the topic’s schemas and newest records. With a wrong path, the field may be delivered unmasked."
             }
             @if options.is_mirror() { " The table keeps only the newest row of each key." }
         }
@@ -102,7 +120,7 @@ pub(crate) async fn alter(visit: &Visit) -> Result<Reply, Problem> {
         p { "After a change, the delivery acts with your rights. New filters and masks do not change what is already delivered." }
         (options.show())
     };
-    let alter = |alter| async { Ok(outcome(&api::alter(visit.client(), alter).await?, home(visit))) };
+    let alter = |alter| async { Ok(outcome(&api::alter(visit.client(), alter).await.map_err(labelled)?, home(visit))) };
     form(visit, "Alter the delivery", fields).run(visit, alteration(&delivery.name, &options), alter).await
 }
 

@@ -1,6 +1,6 @@
 //! The words of the console for targets, for options and for their sections. An option without a label here gets its name.
 
-use weir_delivery::settings::Kind;
+use weir_delivery::settings::{Kind, flag};
 
 /// The options that most deliveries need or should consider. The form shows them unfolded, in this order.
 const COMMON: [&str; 10] =
@@ -68,6 +68,24 @@ pub(super) fn option(name: &str) -> String {
         .map_or_else(|| capitalised().replace('-', " "), |it| it.1.to_owned())
 }
 
+/// Puts its label before each flag in a message, except in quoted commands.
+pub(super) fn in_message(message: &str) -> String {
+    let mut pieces = message.split("--");
+    let mut labelled = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let end = piece.find(|it: char| !it.is_ascii_alphanumeric() && it != '-').unwrap_or(piece.len());
+        let (name, rest) = piece.split_at(end);
+        let begins_word = labelled.is_empty() || labelled.ends_with([' ', '(']);
+        let is_prose = labelled.matches('`').count().is_multiple_of(2);
+        if begins_word && is_prose && (name == "topic" || flag(name).is_some()) {
+            labelled.push_str(&format!("“{}” (--{name}){rest}", option(name)));
+        } else {
+            labelled.push_str(&format!("--{piece}"));
+        }
+    }
+    labelled
+}
+
 /// The title of the section with this heading in the help.
 pub(super) fn section(heading: &str) -> &str {
     match heading {
@@ -101,5 +119,16 @@ pub(super) fn promise(kind: Kind) -> &'static str {
         Kind::Http => "Posts the records to an endpoint in batches, at least once.",
         Kind::Lambda => "Invokes a function with the records in batches, at least once.",
         Kind::Search => "Indexes the records in OpenSearch or Elasticsearch.",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_flag_in_prose_gets_its_label() {
+        let rest = ": a--to has no --such, see `weir delivery alter a --from end`";
+        assert_eq!(in_message(&format!("--window{rest}")), format!("“Batch window” (--window){rest}"));
     }
 }

@@ -22,5 +22,5 @@ mod stored;
 mod summary;
 
 pub(super) use discovery::discover;
-pub(super) use stored::Pattern;
+pub(super) use stored::{Pattern, eligible_topics};
 pub(super) use summary::{troubles, without_shared_masks};

@@ -118,7 +118,7 @@ impl Pattern {
 }
 
 /// The cluster's topics that any pattern may select, by name.
-pub(super) async fn eligible_topics(node: &Node, definitions: &[Definition]) -> Result<Vec<String>, Halt> {
+pub(in crate::service) async fn eligible_topics(node: &Node, definitions: &[Definition]) -> Result<Vec<String>, Halt> {
     let metadata = topic::quick_client(node.host.own_client()).refresh(None, false).await?;
     Ok(eligible(metadata.topics.keys().map(|name| &**name), definitions))
 }
