@@ -3,6 +3,7 @@
 use clap::Args;
 use serde::Serialize;
 use weir_admin::setting::{Setting, Synonym, meant, settings, until_applied};
+use weir_admin::topics::min_insync;
 use weir_broker::config::serverless;
 use weir_client::{Admin, ConfigChange, ConfigResource};
 
@@ -96,6 +97,11 @@ pub(super) async fn run(
     }
     if let Some(warning) = changes.without_effect(resource).or_else(|| changes.of_schema_context()) {
         output::remark(&warning);
+    }
+    if let ConfigResource::Topic(topic) = resource
+        && let Some(remark) = min_insync::remark_on_changes(admin, topic, &changes.wire()).await
+    {
+        output::remark(&remark);
     }
     let changed = changes.values.iter().map(|(name, value)| {
         let setting = before.iter().find(|setting| setting.name == *name);

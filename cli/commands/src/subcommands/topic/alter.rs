@@ -6,6 +6,7 @@ use serde::Serialize;
 use weir_admin::moves::assignment;
 use weir_admin::moves::replication::{Rejected, ReplicationChange, ReplicationError};
 use weir_admin::setting::{meant, settings, until_applied};
+use weir_admin::topics::min_insync;
 use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_protocol::error_code::ErrorCode;
 
@@ -132,6 +133,12 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             let configs = if changes.is_empty() || arguments.validate_only { "" } else { " (its configs are changed)" };
             CommandError::client(format!("give topic {name} {count} partitions{configs}"), error)
         })?;
+    }
+    // The plan of a new replication factor has checked the setting.
+    if replication.is_none()
+        && let Some(remark) = min_insync::remark_on_changes(admin, name, &changes).await
+    {
+        output::remark(&remark);
     }
     let altered = Altered {
         name,

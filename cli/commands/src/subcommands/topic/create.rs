@@ -5,6 +5,7 @@ use std::slice;
 use clap::Args;
 use serde::Serialize;
 use weir_admin::setting::meant;
+use weir_admin::topics::min_insync;
 use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 use weir_client::{Admin, ClientError, ConfigResource, NewTopic};
 use weir_protocol::error_code::ErrorCode;
@@ -81,6 +82,12 @@ pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> 
     };
     if created.created {
         until_usable(admin, name).await;
+    }
+    if let Some((_, value)) = topic.configs.iter().find(|(key, _)| key == min_insync::KEY)
+        && let Some(replicas) = created.replication_factor
+        && let Some(remark) = min_insync::remark(value, replicas.unsigned_abs().into())
+    {
+        output::remark(&remark);
     }
     warn_of_zones(admin, &created).await;
     match format {

@@ -33,8 +33,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     );
     let survey = survey?;
     let settings = visit.optional("settings", settings).unwrap_or_default();
+    let warning = super::settings::warning(visit, &settings).await;
     Ok(page(visit, "").remark(badges(&survey.topic)).refreshed().content(html! {
         (troubles(visit, &survey))
+        (warning)
         @if let Some(link) = &survey.topic.link { (copied_by(visit, link)) }
         (stats(&survey, rates.get(name).copied().unwrap_or_default()))
         (charts)
@@ -73,6 +75,11 @@ fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
         if topic.is_compacted { "compaction leaves fewer records" } else { "records and transaction markers" };
     let is_complete = partitions.iter().all(|it| it.replicas.len() >= it.metadata.replicas.len());
     let measured = if is_complete { "all replicas" } else { "only the replicas that answer" };
+    let counts = partitions.iter().map(|it| it.metadata.replicas.len());
+    let replicas = match counts.clone().min().zip(counts.max()) {
+        Some((least, most)) if least < most => format!("{least} to {most} replicas each"),
+        _ => figures::counted(topic.replicas, "replica") + " each",
+    };
     html! {
         dl.stats {
             (parts::stat("In", figures::byte_rate(rates.bytes_in), records(rates.records_in)))
@@ -80,7 +87,6 @@ fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
             (parts::stat("Offset count", offset_count(topic), counted))
             (parts::stat("On disk", figures::bytes(topic.disk_bytes), measured))
             @if topic.is_tiered { (parts::stat("In bucket", figures::bytes(topic.bucket_bytes), "one copy")) }
-            @let replicas = figures::counted(topic.replicas, "replica") + " each";
             (parts::stat("Partitions", figures::count(partitions.len()), replicas))
         }
     }

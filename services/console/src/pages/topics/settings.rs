@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 use weir_admin::setting::{self, Setting, Source};
+use weir_admin::topics::min_insync;
 use weir_client::ConfigResource;
 use weir_client::host::Resource;
 use weir_protocol::acl::Operation;
@@ -22,10 +23,24 @@ pub(super) async fn ask(visit: &Visit) -> Result<Vec<Setting>, Problem> {
     Ok(settings?)
 }
 
+/// A warning if the topic's own `min.insync.replicas` exceeds its replicas.
+pub(super) async fn warning(visit: &Visit, settings: &[Setting]) -> Markup {
+    let own = settings.iter().find(|it| it.name == min_insync::KEY && it.source == Source::Topic);
+    let topic = visit.name("topic");
+    if let Some(value) = own.and_then(|it| it.value.as_deref())
+        && visit.caller.may(Operation::Describe, Resource::Topic(topic))
+        && let Some(remark) = min_insync::remark_on_topic(&visit.admin(), topic, value).await
+    {
+        return parts::notice(Tone::Warning, &remark, "");
+    }
+    html! {}
+}
+
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let mut settings = ask(visit).await?;
     settings.sort_by_key(|it| (it.source != Source::Topic, it.name.clone()));
     let meanings = setting::meanings(visit.client(), visit.name("topic")).await?;
+    let warning = warning(visit, &settings).await;
     let meaning = |it: &Setting| meanings.get(&it.name).map_or("", String::as_str);
     let buttons = |it: &Setting| {
         let change = link(visit).join("change");
@@ -42,7 +57,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(Column::text("Value", |it: &Setting| text::name(&it.shown())))
         .column(Column::text("Set by", source).minor())
         .column_if(can_change(visit, Operation::AlterConfigs), Column::text("", buttons));
-    Ok(page(visit, "settings").content(listing))
+    Ok(page(visit, "settings").content(html! { (warning) (listing) }))
 }
 
 fn source(setting: &Setting) -> Markup {
