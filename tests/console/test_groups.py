@@ -155,7 +155,7 @@ def test_an_open_transaction_names_the_groups_that_it_holds_up_until_it_is_abort
     early, held, beyond = (group_at(laptop, topic, offset) for offset in (0, 3, 5))
     assert held in visitor.get("transactions", q=name).rows("transactions")[0]["May block"]
     effects = {row["Group"]: row["Effect"] for row in visitor.get(f"transactions/{name}").rows("readers")}
-    assert effects == {early: "Not reached yet", held: "Reached, no members", beyond: "Reads uncommitted records"}
+    assert effects == {early: "Not reached yet", held: "Reached, no members", beyond: "Already past it"}
     with closing(laptop.consumer(held)) as consumer:
         consumer.subscribe([topic])
         polling(consumer, lambda: f"waits for the transaction {name}" in visitor.get(f"groups/{held}"))

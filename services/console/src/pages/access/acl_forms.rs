@@ -6,7 +6,7 @@ use weir_admin::text::acl_words::{operation_word, resource_option, sentence};
 use weir_private::refusals::Denial;
 use weir_protocol::acl::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 
-use super::acls::{all, outranks};
+use super::acls::{all, covers, outranks};
 use super::form;
 use super::known_names::KnownNames;
 use crate::link::Link;
@@ -98,10 +98,14 @@ fn plan_creation(visit: &Visit, known: &KnownNames, present: &[Acl]) -> Result<P
     let (command, selection) = (Command::new(command).word(&principal), selection(visit)?);
     let acls = selection.acls(&[principal], permission).map_err(problem)?;
     let denies = present.iter().filter(|deny| acls.iter().any(|allow| outranks(deny, allow)));
+    let is_first = |new: &Acl| !present.iter().any(|old| covers(old, new.resource_type, &new.name));
     let preview = html! {
         (preview(&acls))
         @for deny in denies.take(MAX_DENIES) {
             (parts::notice(Tone::Warning, &format!("Where both apply, this ACL wins: {}", sentence(deny)), ""))
+        }
+        @if acls.iter().any(is_first) {
+            p.muted { "If allow.everyone.if.no.acl.found is set, the first ACL on a resource closes it to all users that no ACL allows." }
         }
         (known.remarks(visit, &acls))
     };

@@ -91,7 +91,7 @@ fn applies_to(acl: &Acl, topic: &str) -> bool {
     covers(acl, ResourceType::Topic, topic)
 }
 
-fn covers(acl: &Acl, kind: ResourceType, name: &str) -> bool {
+pub(super) fn covers(acl: &Acl, kind: ResourceType, name: &str) -> bool {
     Selection { resources: vec![(kind, name.to_owned())], ..Selection::default() }.selects(acl, true)
 }
 

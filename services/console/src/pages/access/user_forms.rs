@@ -45,8 +45,8 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
     let account = accounts(visit).await?.remove(name);
     let account = account.ok_or_else(|| Problem::not_found(format_args!("There is no user {name}.")))?;
     let own = if name == visit.caller.name() { " This is your own user: you cannot sign in again." } else { "" };
-    let loss =
-        format!("Delete {name}, with its password and {}.{own}", figures::counted(account.keys.len(), "access key"));
+    let password = if account.mechanisms.is_empty() { "" } else { "its password and " };
+    let loss = format!("Delete {name}, with {password}{}.{own}", figures::counted(account.keys.len(), "access key"));
     let fields = html! {
         p {
             "The " a href=(visit.link("acls").with("principal", format_args!("User:{name}"))) { "ACLs" } " and quotas of "

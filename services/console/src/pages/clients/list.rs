@@ -46,17 +46,22 @@ pub(super) fn stats(clients: &[Client], other_connections: u64) -> Markup {
     let connections = other_connections + clients.iter().map(|it| it.connections).sum::<u64>();
     let requests = figures::rough(clients.iter().map(|it| it.requests_per_second).sum());
     let throttled = clients.iter().filter(|it| !it.throttled_by.is_empty()).count();
+    let bounded = |figure: String| if other_connections > 0 { format!("≥ {figure}") } else { figure };
     let rate = |label, flows: fn(&Client) -> &Flows| {
         let totals = || clients.iter().map(|client| flows(client).total());
         let bytes = figures::byte_rate(totals().map(|it| it.bytes_per_second as f64).sum());
-        parts::stat(label, bytes, figures::rough(totals().map(|it| it.records_per_second).sum()) + " records/s")
+        parts::stat(
+            label,
+            bounded(bytes),
+            bounded(figures::rough(totals().map(|it| it.records_per_second).sum())) + " records/s",
+        )
     };
     html! {
         dl.stats {
-            (parts::stat("Connections", figures::count(connections), requests + " requests/s"))
+            (parts::stat("Connections", figures::count(connections), bounded(requests) + " requests/s"))
             (rate("Writing", |it| &it.writes))
             (rate("Reading", |it| &it.reads))
-            (parts::stat("Throttled", figures::count(throttled), "by a quota or a limit"))
+            (parts::stat("Throttled", bounded(figures::count(throttled)), "by a quota or a limit"))
         }
     }
 }

@@ -73,7 +73,10 @@ fn between_brokers(Reassignment { partition, replicas, adding, removing }: Reass
         |broker: &BrokerId| sizes.get(broker).map(|logs| logs.get(&partition).copied().unwrap_or(0)).ok_or(*broker);
     let without = |others: &[BrokerId]| named(&replicas.iter().copied().filter(|it| !others.contains(it)).into_set());
     let size_bytes = replicas.iter().flat_map(size).max().unwrap_or(0);
-    let copied_bytes = adding.iter().try_fold(size_bytes, |least, broker| size(broker).map(|bytes| bytes.min(least)));
+    // Without an original to compare it with, any copy would look complete.
+    let original = replicas.iter().filter(|it| !adding.contains(it)).map(size).reduce(Result::or).unwrap_or(Ok(0));
+    let smallest = adding.iter().try_fold(size_bytes, |least, broker| size(broker).map(|bytes| bytes.min(least)));
+    let copied_bytes = original.and(smallest);
     Move { from: without(&adding), to: without(&removing), partition, copied_bytes, size_bytes }
 }
 

@@ -24,7 +24,7 @@ pub(crate) async fn pause(visit: &Visit) -> Result<Reply, Problem> {
 
 pub(crate) async fn resume(visit: &Visit) -> Result<Reply, Problem> {
     let name = &find(visit).await?.name;
-    let fields = html! { p { "It continues from the position where it has stopped, and skips records that were deleted meanwhile." } };
+    let fields = html! { p { "It continues from the position where it has stopped, and skips records that were deleted meanwhile. If an error has stopped it, fix the cause first, or it may stop again." } };
     let plan = Plan::new((), Command::new("delivery resume").word(name));
     let resume = |()| async { Ok(outcome(&api::resume(visit.client(), name).await?, home(visit))) };
     form(visit, "Resume the delivery", fields).run(visit, Ok(plan), resume).await

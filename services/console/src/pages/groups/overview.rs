@@ -9,6 +9,7 @@ use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
 use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
+use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{GroupMember, Isolation, TransactionDescription};
 use weir_private::groups::{Group, PartitionLag, PartitionProgress, Pending};
 use weir_private::rebalances::Timeline;
@@ -185,6 +186,9 @@ fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&Verdict>) -> Mar
 }
 
 fn no_members(group: &Group) -> Markup {
+    if group.name.starts_with(DELIVERY_GROUP_PREFIX) {
+        return parts::empty("No members", "This group belongs to a delivery. No consumer can join it.", "");
+    }
     let topic = group.topics.first().map_or("TOPIC", |lag| &lag.topic);
     let command = Command::new("consume").word(topic).option("group", &group.name);
     parts::empty(

@@ -1,6 +1,7 @@
 //! All queues, with their records in numbers.
 
 use maud::html;
+use weir_admin::groups::omitted;
 use weir_private::groups::{Group, Groups};
 
 use super::overview::COUNTING;
@@ -25,10 +26,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .column(counts("Held", |queue| sum(queue, |it| it.held)).minor())
         .column(counts("Delayed", |queue| sum(queue, |it| it.delayed)).minor())
         .column(counts("Failed since reset", |queue| sum(queue, |it| it.given_up)).minor())
-        .column(
-            Column::number("Time lag", |it: &Group| cells::bounded_span(it.age_ms(), it.has_hidden_topics))
-                .sorted_by(Group::age_ms),
-        )
+        .column(Column::number("Time lag", cells::time_lag).sorted_by(Group::age_ms))
         .filter(list::words)
         .empty(parts::empty(
             "No queues to show",
@@ -38,10 +36,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         ));
     let listing = if listed.is_complete { listing } else { listing.empty(list::unknown_groups()) };
     let content = html! { (listing) @if !queues.is_empty() { small { (COUNTING) " " (FAILURES) } } };
-    Ok(Page::new("Queues").remark(figures::count(queues.len())).refreshed().content(content))
+    let count = figures::or_none(listed.is_complete.then(|| figures::count(queues.len())));
+    Ok(Page::new("Queues").remark(count).refreshed().content(content))
 }
 
 fn counts<'a>(title: &'static str, count: fn(&Group) -> Option<u64>) -> Column<'a, Group> {
-    Column::number(title, move |queue: &Group| cells::bounded_count(count(queue), queue.has_hidden_topics))
+    Column::number(title, move |queue: &Group| cells::bounded_count(count(queue), omitted::in_group(queue)))
         .sorted_by(count)
 }

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use maud::{Markup, Render, html};
+use weir_admin::groups::omitted;
 use weir_admin::queues::count::Count;
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::readers::bookmark_owner;
@@ -68,17 +69,18 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let consume = Command::new("consume").option("queue", &queue.name);
     let no_consumers =
         parts::empty("No consumers", "This command takes records off the queue, and prints them.", consume);
+    let bounded = |count| cells::bounded_count(count, omitted::in_group(queue));
     let content = html! {
         @if let Some(sentence) = trouble(queue, &rows) {
             div #verdict { (parts::notice(Tone::Warning, &sentence, "")) }
         }
         dl.stats {
-            (parts::stat("Waiting", cells::count(waiting(queue)), "for a consumer to look at"))
-            (parts::stat("Held", cells::count(sum(queue, |it| it.held)), "by consumers"))
-            (parts::stat("Delayed", cells::count(sum(queue, |it| it.delayed)), "so far, for a time or a key"))
+            (parts::stat("Waiting", bounded(waiting(queue)), "for a consumer to look at"))
+            (parts::stat("Held", bounded(sum(queue, |it| it.held)), "by consumers"))
+            (parts::stat("Delayed", bounded(sum(queue, |it| it.delayed)), "so far, for a time or a key"))
             (parts::stat("Dead letters", cells::count(dead.map(|it| it.letters.unsigned_abs())), dead_remark))
             @if missed.is_some() { (parts::stat("Missed", cells::count(missed), "offsets lost to retention or a trim")) }
-            (parts::stat("Time lag", cells::span(queue.age_ms()), "age of the oldest not known to be delayed"))
+            (parts::stat("Time lag", cells::time_lag(queue), "age of the oldest not known to be delayed"))
         }
         small { (COUNTING) }
         (charts)

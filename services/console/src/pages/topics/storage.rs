@@ -81,6 +81,7 @@ fn compaction(survey: &Survey) -> Markup {
             (fact("Compacted", figures::bytes(logs.clone().map(|it| it.clean_bytes).sum())))
             (fact("Not yet compacted", figures::bytes(logs.map(|it| it.dirty_bytes).sum())))
         }
+        (omission(survey))
         (Command::new("topic clean").word(&survey.topic.name))
     }
 }
@@ -109,6 +110,17 @@ fn bucket(survey: &Survey, settings: &[Setting]) -> Markup {
             (fact("To upload", offsets(to_upload)))
             @if is_stopped { (fact("Uploads", "stopped by remote.log.copy.disable")) }
             @if let Some(limits) = limits(settings, "local.retention") { (fact("Records leave the disks", limits)) }
+        }
+        (omission(survey))
+    }
+}
+
+/// Says how many partitions a sum over the leaders lacks.
+fn omission(survey: &Survey) -> Markup {
+    let missing = survey.partitions.len() - survey.leaders().count();
+    html! {
+        @if missing > 0 {
+            p.muted { "These figures leave out " (figures::counted(missing, "partition")) " without a leader that answers." }
         }
     }
 }

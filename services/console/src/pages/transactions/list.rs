@@ -13,7 +13,14 @@ use crate::ui::{Column, Command, Listing, Page, parts, text};
 use crate::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
-    let open = lookup::transactions(visit).await;
+    let admin = visit.admin();
+    let (open, cluster) = tokio::join!(lookup::transactions(visit), admin.describe_cluster());
+    for down in cluster.iter().flat_map(|it| &it.brokers).filter(|it| it.is_fenced) {
+        let id = down.broker_id.0;
+        visit.note_gap(format!(
+            "This page lacks the transactions of broker {id} that no other has taken over: it is down."
+        ));
+    }
     let topics = open.iter().flat_map(topics_of).into_set();
     let groups = readers(visit, &topics).await;
     let topics =

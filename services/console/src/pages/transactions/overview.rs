@@ -76,7 +76,7 @@ fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
         Some(Standing::Waiting) if reader.group.members == 0 => parts::badge(Tone::Plain, "Reached, no members"),
         Some(Standing::Waiting) => parts::badge(Tone::Warning, "Blocked"),
         Some(Standing::Before) => parts::badge(Tone::Plain, "Not reached yet"),
-        Some(Standing::Beyond) => parts::badge(Tone::Plain, "Reads uncommitted records"),
+        Some(Standing::Beyond) => parts::badge(Tone::Plain, "Already past it"),
         None => parts::badge(Tone::Plain, "Not known"),
     };
     Listing::new(visit, "readers", readers)
