@@ -7,7 +7,7 @@ from apache import Kafka, running
 from gate import Gate, killed, stalled
 from harness import Cluster
 
-PRODUCE, OFFSET_COMMIT, ALTER_SHARE_OFFSETS = 0, 8, 91
+PRODUCE, OFFSET_COMMIT, SHARE_ACKNOWLEDGE, ALTER_SHARE_OFFSETS = 0, 8, 79, 91
 SHARE_STATE = {f"share.coordinator.state.topic.{key}": 1 for key in ("replication.factor", "min.isr", "num.partitions")}
 
 
@@ -117,3 +117,34 @@ def test_a_retried_letter_is_not_sent_again_unasked_after_a_rollback(new_cluster
         node.start()
     cluster.weir(*redrive)
     assert sent(cluster, topic) == list(expected)
+
+
+@pytest.mark.upgrade
+def test_a_redrive_that_a_rollback_interrupts_leaves_its_letters_in_doubt(new_cluster):
+    cluster = new_cluster()
+    node = cluster.nodes[1]
+    with Gate(node) as cluster.gate:
+        topic, redrive = with_letters(cluster, "ab")
+        with killed(cluster, [PRODUCE, SHARE_ACKNOWLEDGE], " ".join(redrive) + " --max 1"):
+            start_earlier(cluster, node)
+        assert "at 0 to 1: this earlier release" in cluster.weir(*redrive, check=False).stderr
+        node.stop()
+        node.start()
+        assert cluster.json(*redrive)["sent"] == 1 and sent(cluster, topic) == ["a", "b"]
+
+
+@pytest.mark.upgrade
+def test_an_earlier_command_is_rejected_only_while_it_would_repeat_a_letter(new_cluster):
+    cluster = new_cluster()
+    topic, redrive = with_letters(cluster, "abc")
+
+    def earlier():
+        current, cluster.binary = cluster.binary, os.environ["WEIR_EARLIER_BINARY"]
+        done = cluster.weir(*redrive, check=False)
+        cluster.binary = current
+        return done
+
+    cluster.weir("dead-letter", "retry", 1, "--topic", redrive[2])
+    assert "the brokers' release" in earlier().stderr and sent(cluster, topic) == ["b"]
+    cluster.weir(*redrive, "--max", 1)
+    assert earlier().returncode == 0 and sent(cluster, topic) == list("bac")

@@ -62,11 +62,13 @@ pub enum PrivateApi {
     LostRecords = 20_023,
     /// The stored and the live bytes in the bucket.
     BucketUsage = 20_024,
+    /// One broker's traffic between zones, and its requests to the bucket.
+    Cost = 20_025,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -92,6 +94,7 @@ impl PrivateApi {
         Self::TopicRestore,
         Self::LostRecords,
         Self::BucketUsage,
+        Self::Cost,
     ];
 
     /// The API with this key.
@@ -181,6 +184,8 @@ tags! {
     PURGE_TAG = 10_000 in AlterShareGroupOffsets;
     /// Empty: a partition in which the group has begun keeps its state.
     KEEP_STATE_TAG = 10_001 in AlterShareGroupOffsets;
+    /// Empty: the sender is no redrive of an earlier release, so it may erase the marks of a bookmark.
+    ERASE_MARKS_TAG = 10_002 in AlterShareGroupOffsets;
     /// If the request has it, empty, each partition with [`Finished`](crate::share::Finished) offsets has them in it.
     FINISHED_TAG = 10_001 in DescribeShareGroupOffsets;
     /// If the request has it, empty, each partition with a known lag has a [`Backlog`](crate::share::Backlog) in it.

@@ -422,7 +422,7 @@ impl SharePartition {
             start: self.start(),
             end: self.end,
             unfinished: self.ledger.len() as i64,
-            held: count(Kind::Held),
+            held: count(Kind::Held) + self.shipped() as i64,
             delayed: count(Kind::Delayed) + count(Kind::Blocked),
             dying: count(Kind::Dying),
             given_up: self.books.given_up,

@@ -85,6 +85,11 @@ impl SharePartition {
         Settled::Done
     }
 
+    /// The number of the shipment's unfinished letters. They are stored as held, which an earlier release reports too.
+    pub(super) fn shipped(&self) -> usize {
+        self.shipment.as_ref().map_or(0, |it| it.letters().filter(|letter| !self.is_finished(*letter)).count())
+    }
+
     fn is_finished(&self, offset: i64) -> bool {
         let offset = Offset(offset);
         offset < self.end && self.ledger.entries(offset).next().is_none_or(|(next, _)| next != offset)

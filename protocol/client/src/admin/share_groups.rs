@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use weir_private::numbers::{BACKLOG_TAG, PURGE_TAG};
+use weir_private::numbers::{BACKLOG_TAG, ERASE_MARKS_TAG, PURGE_TAG};
 use weir_private::share::Backlog;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
@@ -102,7 +102,7 @@ impl Admin {
         group: &'a str,
         offsets: &'a CommittedOffsets,
     ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
-        self.set_share_offsets(group, offsets, BTreeMap::new())
+        self.set_share_offsets(group, offsets, BTreeMap::from([(ERASE_MARKS_TAG, Bytes::new())]))
     }
 
     /// [`Admin::alter_share_offsets`], which Weir then also allows while the group has members.

@@ -75,7 +75,7 @@ impl Doubt {
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let finding = match self.cause {
-            Cause::RolledBack => "a later release has sent or discarded some of",
+            Cause::RolledBack => "a later release may have sent or discarded some of",
             _ => "an unfinished redrive or retry may have sent",
         };
         write!(f, "{finding} {}: {}", self.letters(), self.cause)

@@ -70,3 +70,13 @@ fn a_letter_behind_too_many_others_is_refused() {
         assert_eq!(settle(&mut Queue::of(0..1), settlement), Settled::TooFar);
     }
 }
+
+#[test]
+fn the_unfinished_letters_of_a_shipment_count_as_held() {
+    let mut queue = Queue::of(0..9);
+    let id = FIRST_SHIPMENT_ID + 1;
+    for (settlement, held) in [(Begin(shipment(1, &[2, 4])), 2), (Finish(id, vec![2]), 1), (End(id), 0)] {
+        settle(&mut queue, settlement);
+        assert_eq!(queue.core.progress().held, held);
+    }
+}

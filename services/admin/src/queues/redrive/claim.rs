@@ -53,7 +53,8 @@ impl<'a> Claims<'a> {
         Ok(bookmark.start(partition).unwrap_or(0)..claims.start(partition).unwrap_or(0))
     }
 
-    /// The offsets behind the bookmark, if a later release has marked some. An earlier release shows that only in the lag.
+    /// The offsets behind the bookmark, if a later release has marked or shipped some. An earlier release shows marks only in
+    /// the lag, and a shipment as held records.
     pub(super) async fn with_hidden_marks(
         &self,
         partition: &TopicPartition,
@@ -63,8 +64,9 @@ impl<'a> Claims<'a> {
         let end = kept.get(partition).map_or(0, |offsets| offsets.end);
         let progress = share_offsets(self.admin, &self.bookmark_group).await?.remove(partition);
         // Kafka has no marks, and tells no backlog.
-        let counts = progress.filter(|it| it.backlog.is_some()).and_then(|it| it.start_offset.zip(it.lag));
-        Ok(counts.filter(|&(start, lag)| lag < end - start).map(|(start, _)| start..end))
+        let counts = progress.and_then(|it| Some((it.start_offset?, it.lag?, it.backlog?.held)));
+        let marked = counts.filter(|&(start, lag, held)| start < end && (held > 0 || lag < end - start));
+        Ok(marked.map(|(start, ..)| start..end))
     }
 
     /// Claims the letters before `end`.

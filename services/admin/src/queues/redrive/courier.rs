@@ -1,4 +1,4 @@
-//! Sends and settles each dead letter once, whatever runs at the same time or is interrupted.
+//! Sends and settles each dead letter once, also if commands of this release overlap or are interrupted.
 //!
 //! ```text
 //! store a shipment in the bookmark ──► write its records ──► finish the written letters ──► end the shipment

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
-use weir_private::numbers::{KEEP_STATE_TAG, PURGE_TAG};
+use weir_private::groups::BOOKMARK_SUFFIX;
+use weir_private::numbers::{ERASE_MARKS_TAG, KEEP_STATE_TAG, PURGE_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 use weir_protocol::messages::alter_share_group_offsets_response::{
@@ -17,6 +18,10 @@ use super::Draft;
 use crate::group::record::{GroupEpoch, ShareRecord, TopicIdPartition};
 use crate::group::shard::{Effects, GroupCoordinatorShard, GroupError, Now};
 use crate::group::share::Share;
+use crate::share::Progress;
+
+const WOULD_ERASE_MARKS: &str = "Some of these dead letters were retried or discarded, or are being sent, and this \
+    command would have them sent again. Use the weir command of the brokers' release.";
 
 impl GroupCoordinatorShard {
     /// Makes a group go on at the given offsets. Creates the group if there is none (KAFKA-19662). With
@@ -54,6 +59,15 @@ impl GroupCoordinatorShard {
             draft.write(ShareRecord::GroupEpoch(Some(GroupEpoch::default())));
         }
         let states = self.durable.share_states();
+        let knows_marks = [ERASE_MARKS_TAG, KEEP_STATE_TAG, PURGE_TAG]
+            .iter()
+            .any(|tag| request.unknown_tagged_fields.contains_key(tag));
+        if !knows_marks
+            && request.group_id.ends_with(BOOKMARK_SUFFIX)
+            && begins_blind_redrive(&offsets, &states.progress(&draft.id).into_map())
+        {
+            return Err(GroupError::new(ErrorCode::InvalidRequest, WOULD_ERASE_MARKS));
+        }
         if request.unknown_tagged_fields.contains_key(&KEEP_STATE_TAG) {
             for (partition, _) in states.progress(&draft.id).filter(|(_, progress)| progress.end != Offset::NONE) {
                 offsets.remove(&partition);
@@ -119,4 +133,17 @@ impl GroupCoordinatorShard {
         let states = self.durable.share_states();
         effects.records.extend(states.groups().flat_map(|group| states.tombstones(group, &is_gone)));
     }
+}
+
+/// Whether `offsets` begin the redrive of an earlier release in a topic with marks or a shipment, which it cannot see. Before
+/// it sends anything, such a command sets one partition of the bookmark to its present start. Its later moves must succeed,
+/// because they record letters that are sent.
+fn begins_blind_redrive(
+    offsets: &BTreeMap<TopicIdPartition, Offset>,
+    bookmark: &BTreeMap<TopicIdPartition, Progress>,
+) -> bool {
+    let Some((partition, offset)) = offsets.first_key_value().filter(|_| offsets.len() == 1) else { return false };
+    let has_marks = |it: &Progress| it.held > 0 || it.unfinished < it.end - it.start;
+    bookmark.get(partition).is_none_or(|it| it.end == Offset::NONE || it.start == *offset)
+        && bookmark.iter().any(|(other, progress)| other.topic == partition.topic && has_marks(progress))
 }
