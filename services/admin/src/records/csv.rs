@@ -27,13 +27,35 @@ pub enum Cells {
     Exact,
 }
 
-/// Writes one row, with its end.
-pub fn write(out: &mut impl Write, partition: &TopicPartition, record: &Record, cells: Cells) -> io::Result<()> {
+/// Whether [`HEADING`] has this name.
+pub fn is_fixed_column(name: &str) -> bool {
+    HEADING.split(|letter: char| !letter.is_ascii_alphabetic()).any(|fixed| fixed == name)
+}
+
+/// Writes [`HEADING`] with further columns.
+pub fn write_heading(out: &mut impl Write, further: &[String]) -> io::Result<()> {
+    out.write_all(HEADING.trim_end().as_bytes())?;
+    end_row(out, further.iter().map(|name| Some(name.as_bytes())), Cells::Safe)
+}
+
+/// Writes one row, with the cells of `further` columns and its end.
+pub fn write(
+    out: &mut impl Write,
+    partition: &TopicPartition,
+    record: &Record,
+    further: &[Option<Vec<u8>>],
+    cells: Cells,
+) -> io::Result<()> {
     let time = if record.timestamp < 0 { String::new() } else { timestamp::format(record.timestamp) };
     cell(out, partition.topic.as_bytes(), cells)?;
     write!(out, ",{},{},{time}", partition.partition, record.offset)?;
     let headers = headers_as_json(&record.headers);
-    for bytes in [record.key.as_deref(), record.value.as_deref(), Some(headers.as_bytes())] {
+    let fixed = [record.key.as_deref(), record.value.as_deref(), Some(headers.as_bytes())];
+    end_row(out, fixed.into_iter().chain(further.iter().map(Option::as_deref)), cells)
+}
+
+fn end_row<'a>(out: &mut impl Write, rest: impl Iterator<Item = Option<&'a [u8]>>, cells: Cells) -> io::Result<()> {
+    for bytes in rest {
         out.write_all(b",")?;
         bytes.map_or(Ok(()), |bytes| cell(out, bytes, cells))?;
     }

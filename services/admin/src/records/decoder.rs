@@ -169,6 +169,7 @@ mod tests {
         check(Decoder::Protobuf, "1205 68", None);
         check(Decoder::Msgpack, "82 a161 93ffc0cd0100 07 c3", Some(r#"{"a":[-1,null,256],"7":true}"#));
         check(Decoder::Msgpack, "d6ff00000001", Some("\"1970-01-01T00:00:01.000Z\""));
+        check(Decoder::Msgpack, "d7ff00000fa000000001", Some("\"1970-01-01T00:00:01.000001Z\""));
         check(Decoder::Msgpack, "01 02", None);
         check(Decoder::Msgpack, &"91".repeat(100_000), None);
     }

@@ -13,6 +13,7 @@ use weir_client::NewRecord;
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::records::Header;
 
+use super::hex;
 use super::payload::Part;
 
 /// The record of a line.
@@ -40,6 +41,8 @@ struct Line<'a> {
     headers: Option<Vec<LineHeader<'a>>>,
     key_schema: Option<IgnoredAny>,
     value_schema: Option<IgnoredAny>,
+    key_as: Option<String>,
+    value_as: Option<String>,
 }
 
 #[derive(Deserialize)]
@@ -62,6 +65,11 @@ pub fn record(line: &[u8]) -> Result<Imported, String> {
     if line.starts_with(super::line::BROKEN_OFF) {
         return Err("the export was interrupted here, so it lacks records".to_owned());
     }
+    if line.starts_with(super::line::WARNING) {
+        return Err(
+            "the export ends here, and warns that it lacks records which its filter could not decode".to_owned()
+        );
+    }
     if line.trim_start().starts_with('[') {
         return Err("it begins a list: `jq -c '.[]'` gives each record a line".to_owned());
     }
@@ -71,7 +79,11 @@ pub fn record(line: &[u8]) -> Result<Imported, String> {
     let line: Line<'_> = serde_json::from_str(line).map_err(reason)?;
     let mut headers = bytes_of_headers(line.headers.unwrap_or_default())?;
     let mut decoded = Vec::new();
-    let mut read = |part: Part, json: &RawValue, schema: Option<IgnoredAny>| {
+    let mut read = |part: Part, json: &RawValue, schema: Option<IgnoredAny>, form: Option<String>| {
+        if let Some(form) = form {
+            let refusal = || format!("its {part} cannot be encoded as {form:.20} again: export without decoding");
+            return encoded(json, &form).map(|bytes| Some(Bytes::from(bytes))).ok_or_else(refusal);
+        }
         if schema.is_none() {
             return bytes(json).map_err(|reason| format!("its {part} {reason}"));
         }
@@ -79,8 +91,8 @@ pub fn record(line: &[u8]) -> Result<Imported, String> {
         decoded.push(part);
         Ok(Some(json.get().to_owned().into()))
     };
-    let key = read(Part::Key, line.key.unwrap_or(RawValue::NULL), line.key_schema)?;
-    let value = read(Part::Value, line.value, line.value_schema)?;
+    let key = read(Part::Key, line.key.unwrap_or(RawValue::NULL), line.key_schema, line.key_as)?;
+    let value = read(Part::Value, line.value, line.value_schema, line.value_as)?;
     let partition = integer("partition", line.partition)?.filter(|&index: &i32| index >= 0).map(PartitionIndex);
     let timestamp = integer("timestamp", line.timestamp)?.filter(|&time_ms: &i64| time_ms >= 0);
     Ok(Imported { record: NewRecord { partition, timestamp, key, value, headers }, decoded })
@@ -115,6 +127,19 @@ fn bytes(json: &RawValue) -> Result<Option<Bytes>, &'static str> {
         }
         _ => json.to_owned().into(),
     }))
+}
+
+/// The bytes from which a decoder has made `json`, if they can be known.
+fn encoded(json: &RawValue, form: &str) -> Option<Vec<u8>> {
+    let text = json.get().trim_matches('"');
+    Some(match form {
+        "int8" => text.parse::<i8>().ok()?.to_be_bytes().to_vec(),
+        "int16" => text.parse::<i16>().ok()?.to_be_bytes().to_vec(),
+        "int32" => text.parse::<i32>().ok()?.to_be_bytes().to_vec(),
+        "int64" => text.parse::<i64>().ok()?.to_be_bytes().to_vec(),
+        "hex" | "uuid" => hex::literal(text)?,
+        _ => return None,
+    })
 }
 
 /// The caller knows the number of the line.

@@ -2,7 +2,7 @@
 //!
 //! A key or a value is a string if it is UTF-8, null if it is absent, and otherwise `{"base64": "..."}`, so
 //! that every written value can be recovered from the output. The same holds for header values; a header's name is text
-//! by Kafka's rule. A decoded key or value is its own JSON, and a field beside it names its schema.
+//! by Kafka's rule. A decoded key or value is its own JSON, and a field beside it names its schema or decoder.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -16,11 +16,14 @@ use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::{Header, Record};
 use weir_schema::frame::SchemaId;
 
+use super::decoder::Decoder;
 use super::payload::Decoded;
 use crate::text::base64;
 
 /// The start of the last line of an export that lacks records. It is no JSON, so no reader takes the file for whole.
 pub const BROKEN_OFF: &str = "THE EXPORT BROKE OFF";
+/// The start of the last line of an export whose filter could not judge all records.
+pub const WARNING: &str = r#"{"warning":"#;
 
 #[derive(Debug, Serialize)]
 struct JsonRecord<'a> {
@@ -36,6 +39,10 @@ struct JsonRecord<'a> {
     key_schema: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value_schema: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_as: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value_as: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -90,15 +97,23 @@ fn json<'a>(partition: &'a TopicPartition, record: &'a Record, decoded: Decoded)
         SchemaId::Number(number) => Value::from(number),
         SchemaId::Guid(guid) => Value::from(guid.to_string()),
     };
+    let gives_json = decoded.by_decoder.map(|it| it.is_some_and(|(decoder, _)| decoder.gives_json()));
+    let form = |(decoder, size_bytes): (Decoder, usize)| match decoder {
+        Decoder::Int => format!("{decoder}{}", 8 * size_bytes),
+        _ => decoder.to_string(),
+    };
+    let [key_as, value_as] = decoded.by_decoder.map(|it| it.map(form));
     JsonRecord {
         topic: &partition.topic,
         partition: partition.partition.get(),
         offset: record.offset,
         timestamp: Some(record.timestamp).filter(|&timestamp| timestamp >= 0),
-        key: record.key.as_ref().map(|key| part(key, decoded.key.is_some() || decoded.by_decoder[0])),
-        value: record.value.as_ref().map(|value| part(value, decoded.value.is_some() || decoded.by_decoder[1])),
+        key: record.key.as_ref().map(|key| part(key, decoded.key.is_some() || gives_json[0])),
+        value: record.value.as_ref().map(|value| part(value, decoded.value.is_some() || gives_json[1])),
         headers: record.headers.iter().map(json_header).collect(),
         key_schema: decoded.key.map(name),
         value_schema: decoded.value.map(name),
+        key_as,
+        value_as,
     }
 }

@@ -90,7 +90,9 @@ impl<'a> Reader<'a> {
             (TIMESTAMP, 12) => (signed(&data[4..]), unsigned(&data[..4])),
             _ => return Some(format!(r#"{{"extension":{kind},"data":"{}"}}"#, hex::pairs(data))),
         };
-        Some(quoted(&timestamp::format(seconds.checked_mul(1000)?.checked_add((nanos / 1_000_000).cast_signed())?)))
+        let time = timestamp::format(seconds.checked_mul(1000)?.checked_add((nanos / 1_000_000).cast_signed())?);
+        let finer = format!("{:06}", nanos % 1_000_000);
+        Some(format!("\"{}{}Z\"", time.trim_end_matches('Z'), finer.trim_end_matches("000")))
     }
 
     /// Bytes whose length precedes them, in `width` bytes.

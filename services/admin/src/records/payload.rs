@@ -86,8 +86,8 @@ pub struct Decoded {
     pub key: Option<SchemaId>,
     /// The schema of the value.
     pub value: Option<SchemaId>,
-    /// For the key and for the value, whether it is JSON without a schema.
-    pub by_decoder: [bool; 2],
+    /// For the key and for the value, the decoder that has replaced it, and its stored size in bytes.
+    pub by_decoder: [Option<(Decoder, usize)>; 2],
 }
 
 impl Decoded {
@@ -103,8 +103,10 @@ impl Decoded {
     pub fn apply(&mut self, record: &mut Record, part: Part, decoder: Decoder) -> Result<(), Misfit> {
         let place = if part == Part::Key { &mut record.key } else { &mut record.value };
         if let Some(bytes) = place {
-            *bytes = decoder.text(bytes)?.into();
-            self.by_decoder[part as usize] = decoder.gives_json();
+            let text = decoder.text(bytes)?;
+            let is_changed = decoder.gives_json() || *bytes != text;
+            self.by_decoder[part as usize] = is_changed.then_some((decoder, bytes.len()));
+            *bytes = text.into();
         }
         Ok(())
     }

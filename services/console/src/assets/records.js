@@ -123,7 +123,7 @@ class Follower {
     else this.#table.append(...rows);
     while (this.#isLive && this.#table.childElementCount > MAX_ROWS) this.#table.lastElementChild?.remove();
     decorate(rows);
-    for (const newer of page.querySelectorAll("#coverage, #nothing, #doubt")) {
+    for (const newer of page.querySelectorAll("#coverage, #nothing, #doubt, #defaults:not([hidden])")) {
       const older = document.getElementById(newer.id);
       if (!newer.isEqualNode(older)) older?.replaceWith(newer);
     }

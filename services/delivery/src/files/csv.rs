@@ -39,7 +39,7 @@ pub(super) fn write_record(
     let key = texts.of(entry, Part::Key)?;
     let value = texts.of(entry, Part::Value)?;
     let record = Record { key, value, headers: entry.headers(texts.mask())?.into_owned(), ..entry.record };
-    csv::write(out, from, &record, cells).expect("memory can be written");
+    csv::write(out, from, &record, &[], cells).expect("memory can be written");
     Ok(())
 }
 

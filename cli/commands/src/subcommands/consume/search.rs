@@ -144,8 +144,10 @@ pub(super) async fn run(
     mut writer: Writer,
 ) -> Result<(), CommandError> {
     arguments.selection().check(client).await?;
-    if let Some(doubt) = query.filter.query.as_deref().and_then(|text| outline(text).ok()?.doubt) {
-        remark(doubt);
+    if let Some(outline) = query.filter.query.as_deref().and_then(|text| outline(text).ok()) {
+        for sentence in outline.doubt.map(str::to_owned).into_iter().chain(outline.word_remark()) {
+            remark(&sentence);
+        }
     }
     let topic = query.topic.clone();
     let started = Search::start(client, query, arguments.search.position.as_ref()).await;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use maud::{Markup, html};
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::letter::{DELIVERY, Letter};
@@ -84,7 +85,7 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
         stored.push((found.partition, &found.record));
     }
     let standings = standings(&visit.admin(), topic, &stored).await;
-    let previews = records::previews(visit, topic, &all).await;
+    let previews = previews(visit, topic, &all).await;
     let rows: Vec<_> = (all.iter().zip(standings).zip(previews))
         .map(|((found, standing), preview)| Row { found, letter: Letter::of(&found.record), standing, preview })
         .filter(|row| row.letter.is_some() || may_lack_headers(row.found))
@@ -109,6 +110,19 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
             div.pages { a.button.small href=(visit.here().with("continue", search.position())) { "Older" } }
         }
     })
+}
+
+/// Decodes each value with the schemas of the topic that it was written for. In another context, its id means another schema.
+async fn previews(visit: &Visit, topic: &str, all: &[Found]) -> Vec<Markup> {
+    let mut runs = Vec::new();
+    for run in all.chunk_by(|a, b| origin_topic(a) == origin_topic(b)) {
+        runs.push(records::previews(visit, origin_topic(&run[0]).unwrap_or(topic), run));
+    }
+    join_all(runs).await.into_iter().flatten().collect()
+}
+
+fn origin_topic(found: &Found) -> Option<&str> {
+    Letter::of(&found.record)?.topic()
 }
 
 /// A record also counts as cut for a long key or value. It loses headers only when they have used up their own room.

@@ -1,14 +1,21 @@
-//! Fields as columns of the table: those that the search compares, and those that the user has added.
+//! Fields as columns of the table and of CSV: those that the search compares, and those that the user has added.
 
+use std::cell::LazyCell;
+
+use bytes::Bytes;
 use maud::{Markup, html};
+use weir_admin::records::csv;
+use weir_admin::records::decoder::guess;
 use weir_admin::records::payload::Part;
 use weir_admin::search::Found;
+use weir_client::timestamp;
 use weir_delivery::filter::query::{FieldPath, Outline, Typed};
 use weir_json::Json;
 use weir_protocol::records::Record;
 use weir_schema::{Branched, Format, Walker};
 
 use super::content::{Content, Kind};
+use super::schemas::Schemas;
 use super::selection::carried_to;
 use crate::link::Link;
 use crate::problem::Problem;
@@ -56,7 +63,51 @@ pub(super) fn of(visit: &Visit, query: &Outline) -> Result<Vec<Column>, Problem>
     Ok(columns)
 }
 
+/// A remark if the search compares a field that a consumer may see with a default.
+pub(super) fn default_remark(columns: &[Column], schemas: &Schemas) -> Option<String> {
+    let defaulted = LazyCell::new(|| schemas.fields_with_defaults());
+    let has_default = |column: &&Column| match &column.path {
+        FieldPath::Field(_, names) => names.iter().any(|it| defaulted.contains(it)),
+        FieldPath::Header(_) | FieldPath::Time => false,
+    };
+    let name = text::plain(&columns.iter().filter(|it| it.removal.is_none()).find(has_default)?.name);
+    Some(format!(
+        "A search applies no Avro defaults. Records from before the schema had this field are found by “{name} not exists”."
+    ))
+}
+
+/// The content of a record in a column.
+enum Cell {
+    Absent,
+    /// The key or the value is not decoded, so it may have the field.
+    Undecoded,
+    Time(i64),
+    Text(String),
+    /// The values of a header, or a whole key or value that is no JSON.
+    Bytes(Vec<Bytes>),
+}
+
 impl Column {
+    /// Its heading in CSV, which differs from the fixed ones. `None` if it is the whole key or value.
+    pub(super) fn csv_name(&self) -> Option<String> {
+        match &self.path {
+            FieldPath::Field(_, names) if names.is_empty() => None,
+            _ if csv::is_fixed_column(&self.name) => Some(format!("value.{}", self.name)),
+            _ => Some(self.name.clone()),
+        }
+    }
+
+    /// The whole text of its cell in CSV; `None` is null.
+    pub(super) fn csv_cell(&self, record: &Record, contents: [Option<&Content>; 2]) -> Option<Vec<u8>> {
+        let shown = |bytes: &Bytes| guess(bytes).map_or_else(|| bytes.to_vec(), |(_, text)| text.into_bytes());
+        match self.read(record, contents) {
+            Cell::Absent | Cell::Undecoded => None,
+            Cell::Time(time_ms) => Some(timestamp::format(time_ms).into_bytes()),
+            Cell::Text(text) => Some(text.into_bytes()),
+            Cell::Bytes(values) => Some(Vec::from_iter(values.iter().map(shown)).join(&b", "[..])),
+        }
+    }
+
     pub(super) fn heading(&self) -> Markup {
         let name = text::plain(&self.name);
         html! {
@@ -70,21 +121,21 @@ impl Column {
     /// `contents` are those of the record's key and value.
     pub(super) fn cell(&self, found: &Found, contents: [Option<&Content>; 2]) -> Markup {
         let record = &found.record;
-        let shown = match &self.path {
-            FieldPath::Time => (record.timestamp >= 0).then(|| figures::time(record.timestamp)),
-            FieldPath::Header(wanted) => {
-                let values =
-                    record.headers.iter().filter(|(name, _)| name == wanted.as_str()).filter_map(|it| it.1.clone());
-                let lines = values.take(MAX_HEADER_VALUES + 1).enumerate().map(|(index, value)| {
+        let cell = self.read(record, contents);
+        let shown = match &cell {
+            Cell::Absent | Cell::Undecoded => None,
+            Cell::Time(time_ms) => Some(figures::time(*time_ms)),
+            Cell::Text(whole) => Some(html! { code { (text::line(whole.as_bytes(), CELL_BYTES)) } }),
+            Cell::Bytes(values) => {
+                let lines = values.iter().take(MAX_HEADER_VALUES + 1).enumerate().map(|(index, value)| {
                     if index < MAX_HEADER_VALUES {
-                        Content::plain(value, Default::default()).line(CELL_BYTES)
+                        Content::plain(value.clone(), Default::default()).line(CELL_BYTES)
                     } else {
                         html! { "…" }
                     }
                 });
                 lines.reduce(|earlier, line| html! { (earlier) ", " (line) })
             }
-            FieldPath::Field(part, names) => contents[*part as usize].and_then(|it| field(record, *part, it, names)),
         };
         let may_be_cut_off = match &self.path {
             FieldPath::Time => false,
@@ -100,7 +151,32 @@ impl Column {
                     Some(shown) if self.is_matched => mark { (shown) },
                     Some(shown) => (shown),
                     None if may_be_cut_off => i.muted { "record too large" },
+                    None if matches!(cell, Cell::Undecoded) => i.muted { "not decoded" },
                     None => span.muted { (figures::NONE) },
+                }
+            }
+        }
+    }
+
+    fn read(&self, record: &Record, contents: [Option<&Content>; 2]) -> Cell {
+        match &self.path {
+            FieldPath::Time if record.timestamp < 0 => Cell::Absent,
+            FieldPath::Time => Cell::Time(record.timestamp),
+            FieldPath::Header(wanted) => {
+                let named = record.headers.iter().filter(|(name, _)| name == wanted.as_str());
+                let values = Vec::from_iter(named.filter_map(|it| it.1.clone()));
+                if values.is_empty() { Cell::Absent } else { Cell::Bytes(values) }
+            }
+            FieldPath::Field(part, names) => {
+                let Some(content) = contents[*part as usize] else { return Cell::Absent };
+                let inner = FieldPath::in_field_called_value(&self.name, names);
+                let may_be_encoded =
+                    content.remark.is_some() || matches!(content.kind, Kind::Binary) || part.frame(record).is_some();
+                match [names].into_iter().chain(&inner).find_map(|names| field(record, *part, content, names)) {
+                    Some(cell) => cell,
+                    None if names.is_empty() => Cell::Bytes(vec![content.bytes.clone()]),
+                    None if may_be_encoded && !content.is_json() => Cell::Undecoded,
+                    None => Cell::Absent,
                 }
             }
         }
@@ -108,7 +184,7 @@ impl Column {
 }
 
 /// The values of a field; `None` if the record has none.
-fn field(record: &Record, part: Part, content: &Content, names: &[String]) -> Option<Markup> {
+fn field(record: &Record, part: Part, content: &Content, names: &[String]) -> Option<Cell> {
     let types = types(record, part, content);
     let documents = match &types {
         Some(Types { walker, branched: Some(branched), .. }) => [None, Typed::of_branched(branched, walker)],
@@ -122,11 +198,11 @@ fn field(record: &Record, part: Part, content: &Content, names: &[String]) -> Op
     if let [value] = values[..]
         && let Some(time_ms) = value.meaning().and_then(|it| it.timestamp_ms())
     {
-        return Some(figures::time(time_ms));
+        return Some(Cell::Time(time_ms));
     }
     let shown = |value: &Typed<'_>| value.meaning().map_or_else(|| unquoted(value.json()), |it| it.to_string());
-    let texts: Vec<_> = values.iter().take(CELL_BYTES).map(shown).collect();
-    (!texts.is_empty()).then(|| html! { code { (text::line(texts.join(", ").as_bytes(), CELL_BYTES)) } })
+    let texts: Vec<_> = values.iter().map(shown).collect();
+    (!texts.is_empty()).then(|| Cell::Text(texts.join(", ")))
 }
 
 fn unquoted(json: Json<'_>) -> String {

@@ -2,7 +2,8 @@
 //!
 //! An export that lacks records never looks whole. Its connection breaks, so a browser calls the download failed. A proxy may
 //! hide the break, so a last line says the same, unless the connection has no room for it. Records that an open
-//! transaction hides are known at the start, so the name of the file tells of them.
+//! transaction hides are known at the start, so the name of the file tells of them. Records that the filter could not
+//! decode would fail each new attempt too, so the download succeeds, and its last line counts them.
 
 use std::collections::VecDeque;
 use std::io::{self, BufWriter, Write};
@@ -18,16 +19,19 @@ use weir_admin::records::{csv, line};
 use weir_admin::search::Found;
 use weir_client::host::Caller;
 use weir_protocol::ids::TopicPartition;
+use weir_protocol::records::Record;
 use weir_services::pool::{Lease, Purpose};
 use weir_services::threads::compute;
 use weir_services::web::{self, Memory, Response};
 
-use super::content::View;
+use super::columns::{self, Column};
+use super::content::{Content, View};
 use super::progress::{has_failure, lost_offsets};
 use super::reading::Reading;
 use super::schemas::Schemas;
 use super::selection::{self, Order};
 use crate::problem::Problem;
+use crate::ui::figures;
 use crate::visit::Visit;
 
 /// The most records that are taken from the search at a time.
@@ -41,7 +45,7 @@ enum Format {
     Lines,
     /// The same with `--decode`, the decoders of the address, and the integers and UUIDs that the page shows.
     DecodedLines,
-    /// Decoded in the same way.
+    /// Decoded in the same way, with the columns of the page.
     Csv,
 }
 
@@ -52,12 +56,13 @@ pub(crate) async fn download(visit: &Visit) -> Result<Response, Problem> {
         "csv" => Ok(Format::Csv),
         _ => Err("say jsonl, decoded or csv"),
     })?;
-    let (media_type, extension, heading) = match format {
-        Some(Format::Csv) => ("text/csv; charset=utf-8", "csv", csv::HEADING),
-        _ => ("application/jsonl", "jsonl", ""),
+    let (media_type, extension) = match format {
+        Some(Format::Csv) => ("text/csv; charset=utf-8", "csv"),
+        _ => ("application/jsonl", "jsonl"),
     };
     let export = Export::start(visit, format.unwrap_or(Format::Lines)).await?;
     let mark = if export.reading.search.coverage().hidden() > 0 { "-before-open-transaction" } else { "" };
+    let heading = export.heading().map_err(|error| Problem::coded(None, error))?;
     let chunks = stream::try_unfold(export, Export::next_chunk);
     let chunks = stream::iter([Ok(heading.into())]).chain(chunks);
     let last_words = |problem| format!("{}: {problem}\n", line::BROKEN_OFF).into();
@@ -75,6 +80,8 @@ pub(crate) fn attachment(mut response: Response, name: &str) -> Response {
 struct Export {
     format: Format,
     view: View,
+    /// The columns of CSV after the fixed ones.
+    columns: Vec<Column>,
     topic: Arc<str>,
     caller: Arc<dyn Caller>,
     memory: Memory,
@@ -84,6 +91,7 @@ struct Export {
     waiting: VecDeque<Found>,
     /// The offsets of the range that were deleted before the export began.
     lost_before: u64,
+    is_ended: bool,
     _lease: Lease,
 }
 
@@ -91,6 +99,10 @@ impl Export {
     async fn start(visit: &Visit, format: Format) -> Result<Self, Problem> {
         let (topic, caller, memory) = (visit.name("topic"), visit.caller.clone(), visit.memory.clone());
         let view = if format == Format::Lines { View([Decoder::Auto; 2]) } else { View::of(visit)? };
+        // An address of an earlier release has neither parameter, and keeps the fixed columns.
+        let has_columns = format == Format::Csv && visit.field("columns").or(visit.field("where")).is_some();
+        let mut columns = if has_columns { columns::of(visit, &selection::outline(visit)?)? } else { Vec::new() };
+        columns.retain(|column| column.csv_name().is_some());
         let lease = visit.node.pool.lease(&*caller, Purpose::Read).await?;
         let reading = Reading::start(lease.client(), &memory, selection::query(visit, Order::Oldest)?, None).await?;
         let (schemas, waiting) = (Schemas::new(visit, topic), VecDeque::new());
@@ -105,6 +117,7 @@ impl Export {
         Ok(Self {
             format,
             view,
+            columns,
             topic: topic.into(),
             caller,
             memory,
@@ -112,12 +125,35 @@ impl Export {
             reading,
             waiting,
             lost_before,
+            is_ended: false,
             _lease: lease,
         })
     }
 
+    fn heading(&self) -> io::Result<Vec<u8>> {
+        let mut heading = Vec::new();
+        if self.format == Format::Csv {
+            csv::write_heading(&mut heading, &Vec::from_iter(self.columns.iter().filter_map(Column::csv_name)))?;
+        }
+        Ok(heading)
+    }
+
+    /// The last line, if the filter has met `undecoded` records. It is valid in the file's format.
+    fn warning(&self, undecoded: u64) -> Bytes {
+        let records = figures::counted(undecoded, "record");
+        let text = format!("\"THE EXPORT MAY LACK MATCHES: the filter could not decode {records}\"");
+        if self.format == Format::Csv {
+            format!("{text}{}\r\n", ",".repeat(csv::HEADING.matches(',').count() + self.columns.len())).into()
+        } else {
+            format!("{}{text}}}\n", line::WARNING).into()
+        }
+    }
+
     /// The next chunk, which may be empty; `None` after the last.
     async fn next_chunk(mut self) -> Result<Option<(Bytes, Self)>, Problem> {
+        if self.is_ended {
+            return Ok(None);
+        }
         if !self.caller.is_logged_in() {
             return Err(Problem::new(StatusCode::UNAUTHORIZED, "The session has ended."));
         }
@@ -125,8 +161,11 @@ impl Export {
             let search = &mut self.reading.search;
             if search.is_done() {
                 let coverage = search.coverage();
-                let is_whole = coverage.is_complete() && lost_offsets(&coverage) == self.lost_before;
-                return if is_whole { Ok(None) } else { Err(Problem::coded(None, coverage)) };
+                if !coverage.is_complete() || lost_offsets(&coverage) != self.lost_before {
+                    return Err(Problem::coded(None, coverage));
+                }
+                self.is_ended = true;
+                return Ok((coverage.undecoded > 0).then(|| (self.warning(coverage.undecoded), self)));
             }
             self.waiting = search.next(STEP_RECORDS).await?.into();
             let decoded = self.waiting.iter().filter(|_| self.format != Format::Lines).map(|it| &it.record).collect();
@@ -149,8 +188,19 @@ impl Export {
         Ok(Bytes::from_owner(out.into_inner()?))
     }
 
+    fn cells(&self, record: &Record) -> Vec<Option<Vec<u8>>> {
+        if self.columns.is_empty() {
+            return Vec::new();
+        }
+        let content =
+            |part: Part| Content::of(record, part, part.of(record)?.len(), self.view.0[part as usize], &self.schemas);
+        let [key, value] = Part::BOTH.map(content);
+        self.columns.iter().map(|column| column.csv_cell(record, [key.as_ref(), value.as_ref()])).collect()
+    }
+
     fn write(&self, out: &mut impl Write, Found { partition, mut record, .. }: Found) -> io::Result<()> {
         let (partition, mut decoded) = (TopicPartition::new(self.topic.clone(), partition), Decoded::default());
+        let cells = self.cells(&record);
         for part in Part::BOTH {
             let decoder = self.view.0[part as usize];
             // As on the page, bytes that do not fit the chosen decoder are treated as if they had no schema.
@@ -168,7 +218,7 @@ impl Export {
             }
         }
         if self.format == Format::Csv {
-            return csv::write(out, &partition, &record, csv::Cells::Safe);
+            return csv::write(out, &partition, &record, &cells, csv::Cells::Safe);
         }
         line::write(out, &partition, &record, decoded)?;
         out.write_all(b"\n")

@@ -17,7 +17,7 @@ use super::selection::{self, Order, carried_to};
 use crate::link::Link;
 use crate::pages::topics;
 use crate::problem::Problem;
-use crate::ui::{Command, Page, Tone, figures, parts};
+use crate::ui::{Command, Page, Tone, figures, parts, text};
 use crate::visit::Visit;
 
 /// The most records of one step.
@@ -147,6 +147,7 @@ fn doubts(visit: &Visit, order: Order, until: Option<Bound>, outline: &Outline, 
         @if let Some(doubt) = outline.doubt { (parts::notice(Tone::Warning, doubt, "")) }
         @if is_held_up { (parts::notice(Tone::Warning, &hidden, remedy)) }
         @if let Some(hint) = mistaken_end { (parts::notice(Tone::Warning, &hint, "")) }
+        @if let Some(remark) = outline.word_remark() { p.muted { (text::plain(&remark)) } }
         @if assumes_utc {
             p.muted { "A time without a zone is taken as UTC. For local time, write it like 2026-01-02T03:04+01:00." }
         }
@@ -157,7 +158,7 @@ fn exports(visit: &Visit) -> Markup {
     let formats = [
         ("jsonl", "JSON lines", "The exact bytes, oldest first; weir produce --records imports them"),
         ("decoded", "Decoded", "JSON lines with keys and values decoded by their schemas or the chosen decoders"),
-        ("csv", "CSV", "Decoded, for a spreadsheet"),
+        ("csv", "CSV", "Decoded and with the columns of this table, for a spreadsheet"),
     ];
     html! {
         div.aside {
@@ -189,7 +190,7 @@ fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Markup {
     } else if !query.filter.is_empty() {
         let rules = "With =, all of a key or a field must match, in the same case. With contains, a part in any case is \
              enough. A header’s name must always match in case. A field that a record lacks does not take a later schema’s \
-             default. Binary data may need a decoder, under “Show”. A word after = is a text, never another field.";
+             default. Binary data may need a decoder, under “Show”.";
         parts::empty("No record matches", rules, "")
     } else if is_all {
         parts::empty("No records", "The topic has no committed record. This command writes one.", write)

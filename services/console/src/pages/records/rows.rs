@@ -52,7 +52,9 @@ impl Table {
 
     fn table(&self, found: &[Found], omission: Option<String>, schemas: &Schemas) -> Markup {
         let texts = serde_json::to_string(&self.texts).expect("texts are JSON");
+        let remark = columns::default_remark(&self.columns, schemas);
         html! {
+            p #defaults .muted hidden[remark.is_none()] { (remark.as_deref().unwrap_or_default()) }
             div #records .table.records tabindex="0" role="region" aria-label="Records" data-texts=(texts) {
                 table {
                     thead { tr {

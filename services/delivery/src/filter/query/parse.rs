@@ -56,6 +56,16 @@ pub struct Outline {
     pub assumes_utc: bool,
     /// A remark if it may have been read otherwise than it was meant.
     pub doubt: Option<&'static str>,
+    /// The first value without quotes that looks like the name of a field.
+    bare_word: Option<String>,
+}
+
+impl Outline {
+    /// A remark if the user may have meant to compare two fields.
+    pub fn word_remark(&self) -> Option<String> {
+        let word = self.bare_word.as_ref()?;
+        Some(format!("“{word:.40}” was taken for a text, as if it had quotes. To compare two fields, use SQL."))
+    }
 }
 
 /// Checks a query.
@@ -144,7 +154,12 @@ impl Parser<'_> {
         }
         // A header with a null value exists, and is null.
         let is_about_existence = self.rest.iter().find(|it| !it.is("not")).is_some_and(|it| it.is("exists"));
+        let before = self.rest;
         let (demand, is_negated) = self.comparison(&name)?;
+        let taken = &before[..before.len() - self.rest.len()];
+        if let Some(word) = taken.iter().find_map(|token| possible_field(token, &name)) {
+            self.outline.bare_word.get_or_insert_with(|| word.to_owned());
+        }
         let condition = self.on(&name, demand, is_about_existence)?;
         Ok(if is_negated { Condition::Not(condition.into()) } else { condition })
     }
@@ -250,9 +265,9 @@ impl Parser<'_> {
             FieldPath::Header(name) if is_about_existence => Condition::Header(name, None),
             FieldPath::Time => Condition::Time(demand.rule),
             FieldPath::Header(name) => Condition::Header(name, Some(demand.into())),
-            // A value may have a field that is called `value`.
-            FieldPath::Field(Part::Value, names) if name.split(['.', '[']).next() == Some("value") => {
-                let inside = ["value".to_owned()].into_iter().chain(names.iter().cloned()).collect();
+            FieldPath::Field(Part::Value, names)
+                if let Some(inside) = FieldPath::in_field_called_value(name, &names) =>
+            {
                 let on = |names| on_field(self.fields, Part::Value, names, demand.clone(), label);
                 Condition::Any([names, inside].map(on).into())
             }
@@ -291,6 +306,16 @@ impl Parser<'_> {
         let found = self.rest.first().map_or_else(|| "the end of the query".to_owned(), Token::to_string);
         Err(QueryError(format!("expected {wanted}, but found {found}")))
     }
+}
+
+/// The word of a token in a comparison, if it could name a field as `name` does. `PAID` beside `status` is a constant.
+fn possible_field<'a>(token: &Token<'a>, name: &str) -> Option<&'a str> {
+    const KEYWORDS: [&str; 9] = ["not", "in", "is", "contains", "like", "exists", "null", "true", "false"];
+    let Token::Word(word) = *token else { return None };
+    let is_name = word.trim_start_matches(['$', '.', '_', '@']).starts_with(char::is_alphabetic)
+        && word.parse::<FieldPath>().is_ok();
+    let is_constant = !word.contains(char::is_lowercase) && name.contains(char::is_lowercase);
+    (is_name && !is_constant && !KEYWORDS.iter().any(|it| token.is(it))).then_some(word)
 }
 
 /// Whether a rule compares only with times and numbers.

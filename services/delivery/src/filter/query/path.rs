@@ -18,6 +18,14 @@ pub enum FieldPath {
     Time,
 }
 
+impl FieldPath {
+    /// The second reading of a `text` such as `value.a`, whose first has these `names`: a field may be called `value` too.
+    pub fn in_field_called_value(text: &str, names: &[String]) -> Option<Vec<String>> {
+        let first = text.split(['.', '[']).next().filter(|first| *first == "value")?;
+        Some([first.to_owned()].into_iter().chain(names.iter().cloned()).collect())
+    }
+}
+
 impl FromStr for FieldPath {
     type Err = String;
 
