@@ -12,6 +12,7 @@ use tokio::sync::{SetOnce, oneshot};
 use tokio::time::Instant;
 use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopicsRequest, NewTopic};
 use weir_controller::image::MetadataImage;
+use weir_private::cost::BucketRequests;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex, TopicId};
 use weir_protocol::own_topics::USAGE_TOPIC;
@@ -40,6 +41,7 @@ use crate::link::Links;
 use crate::metering::clients::Clients;
 use crate::metering::telemetry::Telemetry;
 use crate::metering::usage::Stored;
+use crate::metering::zones::ZoneMeter;
 use crate::partition::fetch_session::FetchSessionCache;
 use crate::partition::log_dir_moves::LogDirMoves;
 use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionTable, until_flushed};
@@ -79,6 +81,7 @@ pub struct Broker {
     // Metering.
     pub(crate) telemetry: Telemetry,
     pub(crate) clients: Clients,
+    pub(crate) zones: ZoneMeter,
 
     // The cluster.
     pub(crate) departures: Arc<Departures>,
@@ -176,6 +179,14 @@ impl Broker {
             }
         }
         topics
+    }
+
+    /// The requests to the bucket since the start, without deletions, which stores do not charge.
+    pub(crate) fn bucket_requests(&self) -> BucketRequests {
+        let Some(figures) = self.durability.tiering().map(|it| &it.figures) else { return BucketRequests::default() };
+        let [puts, lists, gets] =
+            [&figures.puts, &figures.lists, &figures.gets].map(|requests| requests.count.load(Ordering::Relaxed));
+        BucketRequests { writes: puts + lists, reads: gets }
     }
 
     /// Whether this broker leads the partition as far as it knows, but has been unheard for so long that another may

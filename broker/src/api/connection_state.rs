@@ -3,7 +3,10 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::time::Instant;
 
+use weir_protocol::ids::BrokerId;
+
 use super::records::fetch::Watched;
+use super::zones::Tallies;
 use crate::metering::clients::Activity;
 use crate::metering::quota::ConnectionAccounts;
 use crate::metering::telemetry::Instance;
@@ -24,6 +27,10 @@ pub struct ConnectionState {
     pub(super) activity: RefCell<Activity>,
     /// The client id under which it is in that list.
     pub(super) client_id: RefCell<Option<Box<str>>>,
+    /// The counters of its traffic between zones.
+    pub(super) tallies: RefCell<Option<Box<Tallies>>>,
+    /// The broker that has passed the client on.
+    pub(super) passed_on_by: Cell<Option<BrokerId>>,
     /// Set by the ApiVersions handler.
     pub client_software: OnceCell<ClientSoftware>,
     /// Whether the client can connect again to the address that it has used, once that has been asked.
@@ -65,6 +72,8 @@ impl WithSession for ConnectionState {
             accounts: ConnectionAccounts::default(),
             activity: RefCell::new(Activity::new(Instant::now())),
             client_id: RefCell::new(None),
+            tallies: RefCell::new(None),
+            passed_on_by: Cell::new(None),
             client_software: OnceCell::new(),
             can_use_address_again: OnceCell::new(),
             has_asked_for_metadata: Cell::new(false),

@@ -17,6 +17,7 @@ use weir_controller::decide::ClusterLimits;
 use weir_private::numbers::LEADER_INCARNATION_TAG;
 use weir_protocol::api::ApiKey;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::RequestKind;
 use weir_protocol::own_topics::USAGE_TOPIC;
 
@@ -174,8 +175,13 @@ impl Call {
 
 /// Whether a client id has the form of those with which brokers dial each other.
 pub(super) fn is_client_id_of_broker(client_id: &str) -> bool {
-    let parts = client_id.strip_prefix("broker-").and_then(|rest| rest.split_once('-'));
-    parts.is_some_and(|(id, _)| id.parse::<u32>().is_ok())
+    broker_of_client_id(client_id).is_some()
+}
+
+/// The broker that such a client id names.
+pub(super) fn broker_of_client_id(client_id: &str) -> Option<BrokerId> {
+    let (id, _) = client_id.strip_prefix("broker-")?.split_once('-')?;
+    id.parse().ok().map(BrokerId)
 }
 
 /// The message for a group that [`Call::admit_group`] has refused.

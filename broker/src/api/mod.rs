@@ -16,7 +16,7 @@
 //! | `queues` | share groups |
 //! | `security` | logins, credentials, ACLs |
 //! | `settings` | settings, quotas |
-//! | `cluster` | versions, nodes, the quorum, features, scaling, usage, clients |
+//! | `cluster` | versions, nodes, the quorum, features, scaling, usage, cost, clients |
 //! | `copies` | the bucket, backups, links, deliveries |
 //!
 //! The files beside the folders serve all APIs.
@@ -48,6 +48,7 @@ mod table;
 mod throttling;
 mod topics;
 mod wire;
+mod zones;
 
 pub use call::Call;
 pub use connection_state::{ClientSoftware, ConnectionState};

@@ -195,6 +195,7 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(Backup, copies::backup::handle, [ClusterAction on Cluster]),
     private_api!(ShareState, queues::share_state::handle, [ClusterAction on Cluster]),
     private_api!(Topics, topics::topic_figures::handle, [Describe on Topic | Cluster]),
+    private_api!(Cost, cluster::cost::handle, [Describe on Cluster | Topic]),
     private_api!(Clients, cluster::clients::handle, [Describe on Cluster | Topic]),
     private_api!(
         Refusals,

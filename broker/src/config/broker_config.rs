@@ -1,5 +1,6 @@
 //! The settings of a node in typed form, from which the server is built.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use super::effective::Layers;
 use super::encryption::{Encryption, key_wrap};
 use super::key;
 use super::listener::{ListenerConfig, Listeners, listeners};
+use super::listener_zones::listener_zones;
 use super::quorum::QuorumConfig;
 use super::restore::{OVERLAY_FOLDER, RestoreOptions};
 use super::roles::Roles;
@@ -46,6 +48,8 @@ pub struct BrokerConfig {
     pub metadata_log_dir: PathBuf,
     /// The listeners for clients.
     pub listeners: Vec<ListenerConfig>,
+    /// The zone of the clients of some listeners.
+    pub(crate) listener_zones: BTreeMap<String, String>,
     /// The name of the listener that brokers use among themselves.
     pub inter_broker_listener: String,
     /// The address that serves metrics and health, as host:port.
@@ -109,6 +113,7 @@ impl BrokerConfig {
             metadata_log_dir,
             log_dirs,
             web: WebConfig::new(&settings, &broker, &inter_broker)?,
+            listener_zones: listener_zones(&settings, &broker)?,
             listeners: broker,
             inter_broker_listener: inter_broker,
             http_listener: (!http_listener.is_empty()).then(|| http_listener.to_owned()),
@@ -200,6 +205,15 @@ mod tests {
     fn more_threads_than_are_started_are_accepted() {
         assert_eq!(config(&["num.network.threads=2000"]).unwrap().network_threads, MAX_NETWORK_THREADS);
         assert!(config(&["log.cleaner.threads=2000", "log.cleaner.dedupe.buffer.size=4294967296"]).is_ok());
+    }
+
+    #[test]
+    fn a_listener_that_exists_has_one_zone() {
+        assert_eq!(config(&["listener.zone.map=plaintext: a"]).unwrap().listener_zones["PLAINTEXT"], "a");
+        for (map, reason) in [("PLAINTEXT:", "form"), ("PLAIN:a", "named PLAIN"), ("PLAINTEXT:a,PLAINTEXT:b", "twice")]
+        {
+            assert!(config(&[&format!("listener.zone.map={map}")]).unwrap_err().reason.contains(reason), "{map}");
+        }
     }
 
     #[test]

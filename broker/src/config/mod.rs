@@ -27,6 +27,7 @@ pub(crate) mod internal_topics;
 pub mod kafka_images;
 mod key;
 pub mod listener;
+mod listener_zones;
 pub mod properties;
 pub mod providers;
 pub mod quorum;

@@ -2,7 +2,7 @@
 //!
 //! - `quota`: the accounts of clients' quotas. `limits`, `usage`: in serverless mode, each tenant's limits and its bill.
 //! - `request_metrics`: the number and the duration of requests. `telemetry`: the metrics that clients push.
-//! - `clients`: the traffic of each connection, for the list of clients.
+//! - `clients`: the traffic of each connection, for the list of clients. `zones`: the traffic between zones.
 //!
 //! `api/throttling.rs` and `api/limiting.rs` charge them. Nothing here knows an API or a log.
 
@@ -12,3 +12,4 @@ pub(crate) mod quota;
 pub(crate) mod request_metrics;
 pub(crate) mod telemetry;
 pub(crate) mod usage;
+pub(crate) mod zones;

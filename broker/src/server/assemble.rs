@@ -35,6 +35,7 @@ use crate::coordinators::transactions::Transactions;
 use crate::metering::quota::Quotas;
 use crate::metering::request_metrics::RequestMetrics;
 use crate::metering::telemetry::Telemetry;
+use crate::metering::zones::ZoneMeter;
 use crate::net::BoundNetwork;
 use crate::partition::fetch_session::FetchSessionCache;
 use crate::partition::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
@@ -143,6 +144,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         leader_workers,
         telemetry: Telemetry::new(config.settings.get(key!("telemetry.max.bytes"))),
         clients: Default::default(),
+        zones: ZoneMeter::new(config),
         departures,
         retention_holds,
         surveys: Surveys::new(node.survey.clone(), surveyor),

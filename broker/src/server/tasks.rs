@@ -28,6 +28,7 @@ use crate::durability::backup::Backups;
 use crate::durability::scrub::{Scrub, ScrubParts};
 use crate::durability::tiering::{Tiering, TieringParts};
 use crate::link::{LinkParts, Links};
+use crate::metering::zones;
 use crate::net::NetworkMetrics;
 use crate::observe::audit_topic::AuditTopic;
 use crate::peers::{Peers, Purpose};
@@ -58,6 +59,7 @@ const TASKS: &[Task] = &[
     Task { name: "retention holds", ends: Stage::InService, start: holds },
     Task { name: "scrub", ends: Stage::InService, start: scrub },
     Task { name: "history", ends: Stage::InService, start: history },
+    Task { name: "zone periods", ends: Stage::InService, start: zone_periods },
     Task { name: "load sensor", ends: Stage::InService, start: sensor },
     // Added processes stop while the controller can still let them go.
     Task { name: "scaling", ends: Stage::InService, start: scaling },
@@ -318,6 +320,22 @@ fn history(inputs: &mut TaskInputs<'_>) -> Started {
     };
     let mut task = JoinSet::new();
     task.spawn_on(sampling, inputs.side);
+    Ok(Some(dropping(task)))
+}
+
+fn zone_periods(inputs: &mut TaskInputs<'_>) -> Started {
+    let broker = inputs.broker.clone();
+    if broker.zones.own.is_none() {
+        return Ok(None);
+    }
+    let periods = async move {
+        loop {
+            tokio::time::sleep(zones::PERIOD).await;
+            broker.zones.begin_period(broker.bucket_requests());
+        }
+    };
+    let mut task = JoinSet::<()>::new();
+    task.spawn_on(periods, inputs.side);
     Ok(Some(dropping(task)))
 }
 

@@ -11,6 +11,7 @@ pub mod act_for;
 pub mod backups;
 pub mod bucket_usage;
 pub mod clients;
+pub mod cost;
 pub mod disk_forecast;
 pub mod framing;
 pub mod groups;

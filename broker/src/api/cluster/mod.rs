@@ -3,6 +3,7 @@
 pub(super) mod api_versions;
 pub(super) mod autoscale;
 pub(super) mod clients;
+pub(super) mod cost;
 pub(super) mod describe_cluster;
 pub(super) mod describe_quorum;
 pub(super) mod history;

@@ -30,6 +30,7 @@ use weir_storage::log::Admission;
 use super::{produce_in_transaction, produced_batch};
 use crate::api::call::Call;
 use crate::api::topics::names::is_internal;
+use crate::api::zones::Transfer;
 use crate::coordinators::transactions::Enlistment;
 use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Frame, Response};
@@ -149,6 +150,9 @@ impl Appends {
                     }
                     (Err(refused), _) => rejection::note(call, name.as_str(), topic.id, part, &refused.error),
                     _ => {}
+                }
+                if let (Ok(partition), Some(records)) = (&part.partition, &part.records) {
+                    call.count_transfer(Transfer::Produce, partition.key().0, records.len());
                 }
                 answers.push(partition_answer(call, part, appended));
             }

@@ -7,6 +7,7 @@
 
 use weir_private::act_for::ActFor;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
 
 use crate::api::private_call::{PrivateCall, refuse_private};
 use crate::net::{Dispatch, User};
@@ -23,6 +24,7 @@ pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
     if let Err(code) = check_sender(&call, &request) {
         return Dispatch::Ready(call.reply(&code).then_close());
     }
+    state.passed_on_by.set(request.sender.map(BrokerId));
     match (request.user, request.address) {
         (Some(name), Some(address)) => state.session.act_for(&User { name, address }),
         (None, None) => state.session.act_as_node(),

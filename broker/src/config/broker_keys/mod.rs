@@ -24,6 +24,7 @@ mod tls;
 mod transaction;
 mod web;
 pub(super) mod why;
+mod zones;
 
 use std::sync::LazyLock;
 
@@ -35,7 +36,7 @@ use super::definition::Kind::{Boolean, List, Long, String};
 use super::definition::Update::{ClusterWide, ReadOnly};
 
 /// The tables of the listed keys.
-static FAMILIES: [&[Definition]; 19] = [
+static FAMILIES: [&[Definition]; 20] = [
     bucket::KEYS,
     cluster::KEYS,
     delivery::KEYS,
@@ -55,6 +56,7 @@ static FAMILIES: [&[Definition]; 19] = [
     tls::KEYS,
     transaction::KEYS,
     web::KEYS,
+    zones::KEYS,
 ];
 
 /// Every broker key that is listed, by name.

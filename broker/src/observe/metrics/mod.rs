@@ -22,6 +22,7 @@ mod security;
 mod table;
 mod tls;
 mod validation;
+mod zones;
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -138,6 +139,7 @@ impl Collector for Gathered {
         let Broker { partitions, logs, durability, .. } = &*self.exposition.broker;
         scrub::encode(&mut encoder, &durability.scrub_figures, durability.tiering().is_some())?;
         validation::encode(&mut encoder, &self.exposition.broker.validation.figures, self.detail)?;
+        zones::encode(&mut encoder, &self.exposition.broker.zones)?;
         if let Some(links) = self.exposition.broker.links.get() {
             links::encode(&mut encoder, links)?;
         }

@@ -309,6 +309,14 @@ metrics! {
         SCRUB_DAMAGED_OBJECTS = Gauge "weir_scrub_damaged_objects";
     }
 
+    /// Only on brokers with `broker.rack`. [Zone costs](../guides/zone-costs.md) says which bytes count.
+    "Zones" {
+        /// Bytes of batches to and from other zones. The cause is `replication`, `producers`, `consumers` or `services`.
+        CROSS_ZONE = Counter "weir_cross_zone_bytes_total" [cause];
+        /// Bytes of batches to and from clients and brokers whose zone is unknown.
+        UNKNOWN_ZONE = Counter "weir_unknown_zone_bytes_total" [cause];
+    }
+
     "Schema validation" {
         /// Invalid records that were rejected.
         VALIDATION_REFUSED_RECORDS = Counter "weir_validation_refused_records_total";

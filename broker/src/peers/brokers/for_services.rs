@@ -47,7 +47,8 @@ impl Peers {
                     InProcessClient::User(user) => (Some(user.name.clone()), Some(user.address)),
                     InProcessClient::Node => (None, None),
                 };
-                let request = ActFor { user, address, incarnation_id: incarnation_id.as_u128() };
+                let request =
+                    ActFor { user, address, incarnation_id: incarnation_id.as_u128(), sender: Some(self.id.get()) };
                 pass_on(&mut connection, &request).await.map_err(failed)?;
             }
             Ok::<_, ClientError>(connection.into_socket())

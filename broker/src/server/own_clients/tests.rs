@@ -192,7 +192,7 @@ fn only_a_client_with_cluster_action_that_knows_the_incarnation_passes_a_user_on
         Connection::connect_with(address(&cluster.nodes[0], "BROKERS").into(), &config).await.unwrap()
     };
     let act_for = async |connection: &Connection, user: &str, incarnation_id: u128| {
-        let request = ActFor { user: Some(user.to_owned()), address: HOME.parse().ok(), incarnation_id };
+        let request = ActFor { user: Some(user.to_owned()), address: HOME.parse().ok(), incarnation_id, sender: None };
         let body = serde_json::to_vec(&request).unwrap();
         let answer = connection.call_private(PrivateApi::ActFor, ActFor::VERSION, &body, PATIENCE).await.ok()?;
         Some(serde_json::from_slice::<ErrorCode>(&answer).unwrap())

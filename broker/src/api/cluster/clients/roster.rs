@@ -137,7 +137,7 @@ fn describe(broker: &Broker, connection: &Connection, now: (Instant, i64)) -> Cl
 }
 
 /// Any client can claim a client id, so that alone makes it neither a node nor the console.
-fn kind(broker: &Broker, connection: &Connection, client_id: &str) -> Kind {
+pub(in crate::api) fn kind(broker: &Broker, connection: &Connection, client_id: &str) -> Kind {
     let session = &connection.state.session;
     let access = Access::new(&broker.administration.security, connection, &(), None);
     let may_be_node = || access.allows(|| Some(broker.image()), Operation::ClusterAction, Resource::Cluster);

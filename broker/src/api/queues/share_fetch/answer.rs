@@ -12,6 +12,7 @@ use weir_protocol::messages::share_fetch_response::{AcquiredRecords, PartitionDa
 use crate::api::call::Call;
 use crate::api::leaders::node_endpoints;
 use crate::api::queues::share_call::{leader_for, leader_hint, on_wire, refusal};
+use crate::api::zones::Transfer;
 use crate::metering::clients::Direction;
 use crate::partition::{Partition, PartitionKey};
 use crate::queues::Taken;
@@ -52,6 +53,7 @@ impl Outcomes {
         let records = taken.acquired.iter().map(|it| (it.offsets.end - it.offsets.start) as u64).sum();
         partition.traffic().consumed.add(records, taken.size_bytes() as u64);
         call.count_records(Direction::Read, partition, records, taken.size_bytes() as u64);
+        call.count_transfer(Transfer::ShareFetch, partition.key().0, taken.size_bytes());
         if let Some(tenancy) = call.tenancy_in(partition) {
             tenancy.on_sent(partition.metered(), taken.size_bytes() as u64, Instant::now());
         }

@@ -9,10 +9,11 @@ use weir_protocol::messages::fetch_response::{
 };
 use weir_protocol::messages::{BrokerId, FetchResponse, ProducerId, StrBytes, TopicName};
 
-use super::FetchParams;
 use super::read_partitions::{FetchResults, PartitionResult};
+use super::{FetchParams, Requester};
 use crate::api::call::Call;
 use crate::api::leaders::{Leader, node_endpoints};
+use crate::api::zones::Transfer;
 use crate::durability::tiering::{FromBucket, WholeLog};
 use crate::metering::clients::Direction;
 use crate::net::{Chunk, FileSlice, Response};
@@ -139,6 +140,11 @@ fn with_read(
             tenancy.on_sent(partition.metered(), bytes, Instant::now());
         }
     }
+    let transfer = match &params.requester {
+        Requester::Consumer { rack } => Transfer::Fetch { rack },
+        Requester::Follower { broker, .. } => Transfer::Replica(*broker),
+    };
+    call.count_transfer(transfer, partition.key().0, records.as_ref().map_or(0, Chunk::len));
     let aborted = params.reader.sees_aborted().then(|| {
         let aborted = read.aborted_transactions.iter().map(|aborted| {
             AbortedTransaction::default()

@@ -325,7 +325,7 @@ fn read_partition(
                 });
             }
         }
-        Requester::Consumer { rack } if is_first && !rack.is_empty() => {
+        Requester::Consumer { rack } if !rack.is_empty() && may_redirect(call, log, wanted, params, is_first) => {
             if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
                 partition.check_leadership(wanted.current_leader_epoch)?;
                 let here = log.offsets()?;
@@ -351,6 +351,18 @@ fn read_partition(
         WholeRead::Disk(read) => Ok(PartitionResult::Read(partition, read)),
         WholeRead::Bucket(read, found) => Ok(PartitionResult::FromBucket(partition, read, found)),
     }
+}
+
+/// Whether a read may send its consumer to a closer replica. An application moves there at once. A node's service keeps
+/// waiting at the leader, and is sent on whenever there are records ([`weir_client::Client::fetch_batches_nearby`]).
+fn may_redirect(call: &Call, log: WholeLog<'_>, wanted: &FetchPartition, params: &FetchParams, is_first: bool) -> bool {
+    let session = &call.connection.state.session;
+    if !session.acts_for_user() && !session.is_node() {
+        return is_first;
+    }
+    log.offsets().is_ok_and(|here| {
+        wanted.fetch_offset < if params.reader.sees_aborted() { here.last_stable } else { here.high_watermark }
+    })
 }
 
 fn failed(code: ErrorCode) -> ReadFailure {

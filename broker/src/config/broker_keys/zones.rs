@@ -1,0 +1,22 @@
+//! The zones of clients, and the prices behind `weir cluster cost`. All keys are Weir's own.
+
+use super::super::definition::Definition;
+use super::super::definition::Kind::{self, Double, List, String};
+use super::super::definition::Update::{ClusterWide, ReadOnly};
+use super::row::key;
+
+const PRICE: Kind = Double(0.0, 1e6);
+
+#[rustfmt::skip]
+pub(super) static KEYS: &[Definition] = &[
+    key("cost.bucket.reads.per.million", PRICE, Some("0.4"), ClusterWide,
+        "Price of a million GET requests to the bucket."),
+    key("cost.bucket.writes.per.million", PRICE, Some("5.0"), ClusterWide,
+        "Price of a million PUT or LIST requests to the bucket."),
+    key("cost.cross.zone.per.gib", PRICE, Some("0.02"), ClusterWide,
+        "Price of a GiB between two zones, for sender and receiver together."),
+    key("cost.currency", String, Some("USD"), ClusterWide,
+        "Currency of the prices, as weir cluster cost and the console name it."),
+    key("listener.zone.map", List, Some(""), ReadOnly,
+        "Zone of the clients of each listener, as NAME:zone, unless a client names its own."),
+];
