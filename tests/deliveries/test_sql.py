@@ -241,3 +241,11 @@ def test_without_duckdb_it_says_how_to_get_it(shell):
     shell.variables["PATH"] = str(shell.home)
     failed = shell.run("select 1")
     assert failed.returncode == 1 and "pip install duckdb-cli" in failed.stderr
+
+
+def test_json_has_no_bare_nan_and_csv_tells_null_from_an_empty_string(shell):
+    query = r"""select 'nan'::double a, ['inf'::float, '-inf'] b, '":NaN\' c, 'nan'::float d from range(2)"""
+    assert shell.rows(query) == [("NaN", ["Infinity", "-Infinity"], '":NaN\\', "NaN")] * 2
+    query = "select '' a, null b, ',,\"\n\n,' c, '' d"
+    assert shell.run(query, "-o", "csv").stdout == 'a,b,c,d\n"",,",,""\n\n,",""\n'
+    assert shell.run("copy (select null a, 1 b) to '/dev/stdout'", "-o", "csv").stdout == "a,b\n,1\n"

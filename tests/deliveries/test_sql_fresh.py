@@ -482,7 +482,7 @@ def test_a_quiet_period_has_the_columns_of_earlier_records(laptop):
 
 def test_a_compacted_topic_tells_how_to_keep_the_newest_row_of_a_key(laptop):
     topic = laptop.topic(settings={"cleanup.policy": "compact"})
-    laptop.produce(topic, [{"key": "k", "value": json.dumps({"n": n})} for n in (1, 2)])
+    laptop.produce(topic, [{"key": "k", "value": json.dumps({"n": n})} for n in (1, 2)] + [{"key": "gone", "value": None}])
     _, remarks = sql(laptop, query := f'select n from "{topic}" ')
     assert sql(laptop, query + remarks.split("`")[1])[0] == [(2,)]
 
@@ -494,13 +494,39 @@ def test_empty_values_before_the_first_typed_one_are_not_null(laptop):
         assert sql(laptop, query)[0] == [(len(records) - 1, len(records))]
 
 
-def test_a_table_warns_that_an_empty_list_may_be_null(laptop):
+def test_empty_values_come_back_at_any_depth_or_fail_their_query(laptop):
     feed = Feed(laptop, partitions=1)
-    laptop.produce(feed.topic, ['{"items": []}', '{"items": [1]}'])
+    early = {"a-b": [], "box": {}, "lines": [{"n": 1, "tags": []}, None], "grid": [[], None], "kg": [], "o": {"n": 1, "w": {}}}
+    full = {"a-b": [1], "box": {"h": 1}, "lines": [{"n": 2, "tags": ["x"]}], "grid": [[1]], "kg": 1, "o": {"w": 1}, "s": "x"}
+    laptop.produce(feed.topic, [json.dumps(it) for it in (early, full, {"s": {}})])
     feed.create()
-    feed.wait()
-    assert "may have NULL for [] or {} in items" in sql(laptop, f"select avg(len(items)) from {feed.name}")[1]
-    assert sql(laptop, f"select max(items[1]) from {feed.name}") == ([(1,)], "")
+    eventually(lambda: feed.total() == 3)
+    expected = [([], {"h": None}, early["lines"], [[], None]), tuple(full.values())[:4], (None,) * 4]
+    for name in (feed.name, f'"{feed.topic}"'):
+        assert [row[0] for row in sql(laptop, f"select len(x) from (select a_b x from {name} order by _offset)")[0]] == [0, 1, None]
+        assert sql(laptop, f"select a_b, box, lines, grid from (from {name}) order by _offset")[0] == expected
+        assert sql(laptop, f"select count(lines[1].tags), count(o.n) from {name}")[0] == [(2, 1)]
+        for column in ("kg", "o.w", "s"):
+            assert "lacks values" in failure(laptop, f"select count({column}) from {name}")
+
+
+def test_a_whole_struct_warns_of_the_values_that_its_fields_lack(laptop):
+    topic = topic_with(laptop, [{"box": {"w": it}} for it in (1, 2, "n/a")])
+    assert "box.w lacks values" in sql(laptop, f"select count(distinct box) from {topic}")[1]
+
+
+def test_a_query_gets_the_columns_that_it_uses_without_naming_them(laptop):
+    topic = topic_with(laptop, [{"Ab": 7, "other": {"l": [1]}}])
+    for query in ("aB from {0}", "ab.abs() from {0}", "#1 from {0}", "columns('^A') from {0}", "{0}['Ab'] from {0}", "x from {0} t(x)"):
+        assert sql(laptop, "select " + query.format(topic))[0] == [(7,)]
+    assert '"other"' in failure(laptop, f"select othr from {topic}")
+
+
+def test_the_reads_of_a_query_have_their_own_client_id(laptop):
+    topic = topic_with(laptop, [{"n": 1}])
+    sql(laptop, f"from {topic}")
+    clients = laptop.weir("client", "list", "--topic", topic.strip('"'), "-o", "json")
+    assert "weir-sql" in clients and "delivery" not in clients and '"http"' not in clients
 
 
 def test_a_missing_column_is_explained_if_no_schema_is_known(laptop):

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use weir_table::types::names::{REST, is_ours, outer_field};
 use weir_table::types::{Field, Primitive, Type};
 
-use crate::syntax::{encoded_text, error, identifier, joined, text};
+use crate::syntax::{error, identifier, joined, one_line_text, pointer_step};
 use crate::words::Words;
 
 /// The most warnings about one view.
@@ -35,13 +35,7 @@ struct Gap<'a> {
 impl<'a> Gaps<'a> {
     /// Finds those that concern a query, or all if its `words` are unknown. A query that reads the other values has no gap.
     pub(crate) fn of(view: &'a str, columns: &'a [Field], words: Option<&'a Words>) -> Self {
-        let mut gaps = Self {
-            view,
-            words,
-            has_rest: columns.iter().any(|it| it.name == REST && is_ours(it.source())),
-            found: Vec::new(),
-            warnings: Vec::new(),
-        };
+        let mut gaps = Self { view, words, has_rest: has_rest(columns), found: Vec::new(), warnings: Vec::new() };
         gaps.collect(columns, &[]);
         if words.is_none() && gaps.has_rest && gaps.warnings.is_empty() {
             gaps.warnings.push(format!("{view} has values in {REST}, which its other columns may lack"));
@@ -103,8 +97,8 @@ impl<'a> Gaps<'a> {
         let field = *path.last()?;
         let is_outermost = path.len() == 1;
         let earlier: Vec<_> = siblings.iter().filter(|other| other.is_predecessor_of(field)).collect();
-        // A record that is kept whole in `_rest` leaves no note in the comments of its columns.
-        let is_of_record = is_outermost && !is_ours(field.source()) && !field.is_retired();
+        // A record that is kept whole in `_rest` leaves no note in the comments of its columns, nor does an early `[]`.
+        let is_of_record = !is_ours(path[0].source()) && !path.iter().any(|it| it.is_retired());
         let may_be_in_rest = self.has_rest && (field.has_misfits() || is_of_record);
         if earlier.is_empty() && !may_be_in_rest {
             return None;
@@ -126,7 +120,7 @@ impl<'a> Gaps<'a> {
                 }
                 others.any(|other| words.uses_without(&field.name, other))
             }
-            Some(words) => words.takes_all_columns(),
+            Some(words) => words.takes_all_columns() || path.iter().any(|outer| words.takes_whole(&outer.name)),
             None => true,
         };
         if may_be_wrong && (field.has_misfits() || !earlier.is_empty()) {
@@ -146,6 +140,10 @@ impl<'a> Gaps<'a> {
     }
 }
 
+pub(crate) fn has_rest(columns: &[Field]) -> bool {
+    columns.iter().any(|it| it.name == REST && is_ours(it.source()))
+}
+
 /// The SQL that finds a value of the field at `path` in each place that the query does not read: the `earlier` columns, and `_rest`.
 fn unread_values(words: &Words, path: &[&Field], earlier: &[&Field], may_be_in_rest: bool) -> Vec<String> {
     let Some(&field) = path.last() else { return Vec::new() };
@@ -154,7 +152,7 @@ fn unread_values(words: &Words, path: &[&Field], earlier: &[&Field], may_be_in_r
     let columns = unread.map(|other| identifier(if is_outermost { &other.name } else { &path[0].name }));
     let mut conditions = Vec::from_iter(columns.map(|column| format!("{column} IS NOT NULL")));
     let name = outer_field(field.source());
-    if may_be_in_rest && !words.reads_rest_of(name) && !words.reads_rest_of(&step(name)) {
+    if may_be_in_rest && !words.reads_rest_of(name) && !words.reads_rest_of(&pointer_step(name)) {
         let mut parts = Vec::new();
         let may_lack_items = field.kind.is_repeated() && field.has_misfits();
         // `_rest` also has the originals of some values that are in their columns.
@@ -162,24 +160,37 @@ fn unread_values(words: &Words, path: &[&Field], earlier: &[&Field], may_be_in_r
             let columns = earlier.iter().copied().chain([field]);
             parts.extend(columns.map(|it| format!("{} IS NULL", identifier(&it.name))));
         }
-        parts.push(format!("json_type({REST}, {}) <> 'NULL'", pointer(path)));
+        parts.push(if is_outermost || field.has_misfits() {
+            format!("json_type({REST}, {}) <> 'NULL'", pointer(path))
+        } else {
+            early_empty(field, &path[..path.len() - 1])
+        });
         conditions.push(parts.join(" AND "));
     }
     conditions
+}
+
+/// The SQL that finds a `[]` or `{}` of an inner field which later got a column of another type.
+fn early_empty(field: &Field, outer: &[&Field]) -> String {
+    let starts: &[&str] = match field.kind {
+        Type::List(_) => &["{}"],
+        Type::Struct(_) | Type::Map(_) => &["["],
+        Type::Primitive(_) => &["[", "{"],
+    };
+    let key = serde_json::Value::from(field.source());
+    let around = format!("json_extract({REST}, {})::VARCHAR", pointer(outer));
+    let tests = starts.iter().map(|start| format!("contains({around}, {})", one_line_text(&format!("{key}:{start}"))));
+    format!("({})", Vec::from_iter(tests).join(" OR "))
 }
 
 /// The SQL of the JSON pointer to a field in `_rest`, or to the first list or map around it. It has one line.
 fn pointer(path: &[&Field]) -> String {
     let mut pointer = String::new();
     for (depth, field) in path.iter().enumerate() {
-        pointer += &step(if depth == 0 { outer_field(field.source()) } else { field.source() });
+        pointer += &pointer_step(if depth == 0 { outer_field(field.source()) } else { field.source() });
         if field.kind.is_repeated() {
             break;
         }
     }
-    if pointer.contains(char::is_control) { encoded_text(&pointer) } else { text(&pointer) }
-}
-
-fn step(name: &str) -> String {
-    format!("/{}", name.replace('~', "~0").replace('/', "~1"))
+    one_line_text(&pointer)
 }

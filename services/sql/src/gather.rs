@@ -89,6 +89,7 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
     views.add_tables(&tables, known_words, s3_endpoint);
 
     let needs_content = !words.needs_only_positions();
+    let only_names = words.only_names();
     let mut left = topics.len() as u64;
     for (topic, mut view_names) in topics {
         if view_names.iter().any(|name| name.len() == 1) && may_mean_table(client, &topic).await? {
@@ -105,7 +106,8 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
         } else {
             (share_bytes, views.files.limit_name())
         };
-        let selection = Selection { since_ms: wanted.since_ms, max_bytes, limit, needs_content };
+        let selection =
+            Selection { since_ms: wanted.since_ms, max_bytes, limit, needs_content, only_names: only_names.as_ref() };
         left -= 1;
         if view_names.is_empty() {
             continue;

@@ -10,7 +10,7 @@
 //! | `scan` | the query that reads one table |
 //! | `key`, `latest` | the form in which keys are compared; the query of the newest row of each key |
 //! | `gaps` | the guards of columns that would give a wrong answer |
-//! | `empties` | the lists and structs that may have null for an empty value |
+//! | `empties` | the `[]` and `{}` from before a field had its column |
 //! | `namesakes` | the columns of a topic's fields with similar names |
 //! | `topic` | the newest records of a topic, within a budget |
 //! | `views` | the script that defines the views |
@@ -42,4 +42,4 @@ mod words;
 pub use files::Reader;
 pub use gather::{Extent, Wanted, gather};
 pub use views::Views;
-pub use words::has_dash_after_table;
+pub use words::{has_dash_after_table, prints_only_rows};

@@ -29,6 +29,16 @@ pub(crate) fn encoded_text(content: &str) -> String {
     format!("decode(from_hex('{digits}'))")
 }
 
+/// A text as an expression without a line break.
+pub(crate) fn one_line_text(content: &str) -> String {
+    if content.contains(char::is_control) { encoded_text(content) } else { text(content) }
+}
+
+/// The part of a JSON pointer that leads to a member.
+pub(crate) fn pointer_step(name: &str) -> String {
+    format!("/{}", name.replace('~', "~0").replace('/', "~1"))
+}
+
 /// Quotes a name.
 pub(crate) fn identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))

@@ -2,9 +2,9 @@
 //!
 //! The size of an offset is unknown until it is read. So reading goes back from the end in rounds, each sized by the
 //! records before it. Each round takes the same fraction of every partition, and a round that exceeds the budget is dropped.
-//! If a round changes the type or the name of a column, or adds a list or a struct, reading begins again with the new columns.
+//! If a round changes the type or the name of a column, reading begins again with the new columns.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use weir_admin::failure::reason;
 use weir_admin::search::Times;
@@ -19,7 +19,7 @@ use weir_table::types::names::{HEADERS, OURS, REST};
 use weir_table::types::{Field, Schema};
 
 use crate::files::Files;
-use crate::syntax::{identifier, joined, text};
+use crate::syntax::{error, identifier, joined, text};
 use crate::words::POSITION_COLUMNS;
 use crate::{empties, namesakes, scan};
 
@@ -33,7 +33,8 @@ const MAX_RESTARTS: usize = 8;
 const MAX_NAMED_PARTITIONS: usize = 8;
 /// The remark on a compacted topic.
 const VERSIONS: &str = "it is compacted, but a key may still have several rows, which sums and joins all count; \
-    `qualify row_number() over (partition by _kafka_partition, _key order by _offset desc) = 1` keeps the newest";
+    `qualify row_number() over (partition by _kafka_partition, _key order by _offset desc) = 1 and not _tombstone` \
+    keeps the current one, in a subquery before any filter or aggregate";
 /// The columns that a topic of dead letters has besides the others, with their headers and types.
 const LETTER_COLUMNS: [(&str, &str, &str); 4] = [
     ("_error", dead_letter::MESSAGE, "VARCHAR"),
@@ -44,12 +45,13 @@ const LETTER_COLUMNS: [(&str, &str, &str); 4] = [
 
 /// The part of a topic that is wanted.
 #[derive(Clone, Copy)]
-pub(crate) struct Selection {
+pub(crate) struct Selection<'a> {
     pub(crate) since_ms: Option<i64>,
     pub(crate) max_bytes: u64,
     /// The name of that limit, for the user.
     pub(crate) limit: &'static str,
     pub(crate) needs_content: bool,
+    pub(crate) only_names: Option<&'a BTreeSet<String>>,
 }
 
 /// A topic as a view.
@@ -79,7 +81,7 @@ struct Read {
 pub(crate) async fn view(
     client: &Client,
     topic: &str,
-    selection: Selection,
+    selection: Selection<'_>,
     files: &mut Files,
 ) -> Result<TopicView, String> {
     let withheld = api::withheld_offsets(client, topic).await.map_err(|error| reason(&error))?;
@@ -112,6 +114,8 @@ pub(crate) async fn view(
     }
     columns.retain(|column| selection.needs_content || POSITION_COLUMNS.contains(&column.name.as_str()));
     let mut query = scan::listed(&urls, &columns, files)?;
+    let omitted = Vec::from_iter(columns.extract_if(.., |it| !ExcerptRequest::wants(selection.only_names, it)));
+    query = with_failing_columns(empties::restored(query, &columns), &omitted);
     if read.summary.has_letters {
         query = with_letter_columns(&query, &columns);
     }
@@ -127,7 +131,7 @@ async fn is_compacted(client: &Client, topic: &str) -> bool {
 }
 
 /// The columns of the newest records, so that a query over a period without records still finds its names.
-async fn earlier_columns(client: &Client, topic: &str, selection: Selection) -> Option<Vec<Field>> {
+async fn earlier_columns(client: &Client, topic: &str, selection: Selection<'_>) -> Option<Vec<Field>> {
     let (all, request) = open(client, topic, Selection { since_ms: None, ..selection }).await.ok()?;
     let (read, _) = read_back(client, request, &newest(&all, FIRST_OFFSETS), selection.max_bytes).await.ok()?;
     Some(read.schema.fields.into_iter().filter(|field| field.name != REST).collect())
@@ -137,7 +141,7 @@ async fn earlier_columns(client: &Client, topic: &str, selection: Selection) -> 
 async fn open(
     client: &Client,
     topic: &str,
-    selection: Selection,
+    selection: Selection<'_>,
 ) -> Result<(OffsetRanges, ExcerptRequest), ClientError> {
     let metadata = client.metadata_of(topic).await?;
     let found = metadata.topics.get(topic);
@@ -152,6 +156,7 @@ async fn open(
         times: Times { from_ms: selection.since_ms, until_ms: None },
         schema: Schema::default(),
         needs_content: selection.needs_content,
+        only_names: selection.only_names.cloned(),
     };
     Ok((ranges.filter(|(_, range)| !range.is_empty()).collect(), request))
 }
@@ -224,8 +229,6 @@ async fn read_round(
             read.is_outdated |= wider.is_some();
             schema = wider.unwrap_or(schema);
             read.is_outdated |= namesakes::rename(&mut schema.fields);
-            read.is_outdated |=
-                empties::containers(&schema.fields).len() > empties::containers(&request.schema.fields).len();
         }
         request.schema = schema;
         request.ranges = unread;
@@ -276,7 +279,7 @@ fn range_remark(
     unread: &OffsetRanges,
     summary: &ExcerptSummary,
     complete_ms: Option<i64>,
-    selection: Selection,
+    selection: Selection<'_>,
 ) -> String {
     let records = if summary.rows == 1 { "1 record".to_owned() } else { format!("{} records", summary.rows) };
     if unread.is_empty() {
@@ -313,6 +316,16 @@ fn findings(read: &Read) -> impl Iterator<Item = String> {
     ]
     .into_iter()
     .flatten()
+}
+
+/// The columns that the files lack keep their names, for DuckDB's suggestions, but must never pass for null.
+fn with_failing_columns(query: String, omitted: &[Field]) -> String {
+    if omitted.is_empty() {
+        return query;
+    }
+    let failure = error("a column was not read: name each column that the query uses");
+    let columns = omitted.iter().map(|it| format!("{failure} AS {}", identifier(&it.name)));
+    format!("SELECT * REPLACE ({}) FROM ({query})", joined(columns))
 }
 
 /// A field of the same name keeps its column.

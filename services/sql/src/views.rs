@@ -51,11 +51,12 @@ impl Views {
             let columns = version.as_ref().map_or(&[][..], |version| &version.schema.fields[..]);
             let mut gaps = Gaps::of(name, if scan.is_ok() { columns } else { &[] }, words);
             self.remarks.append(&mut gaps.warnings);
-            self.remarks.extend(words.and_then(|words| empties::warning(name, columns, words)));
             let latest = format!("{name}{LATEST}");
             let (all, newest) = match scan {
                 Ok((Scan { query, secret }, version)) => {
                     self.script.extend(secret.map(|it| format!("CREATE OR REPLACE SECRET weir_{index} ({it});\n")));
+                    let query = empties::restored(query, columns);
+                    self.remarks.extend(empties::warning(name, &version.schema, words));
                     if let Some(cause) = &version.uncommitted.shortfall {
                         self.remarks.push(format!("table {name} may lack its newest records: {cause}"));
                         self.lacks_records = true;

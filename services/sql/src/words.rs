@@ -2,6 +2,8 @@
 //!
 //! No right depends on it: a missed name has no view, so the query fails, and a needless one costs only time.
 
+use std::collections::BTreeSet;
+
 use weir_table::types::names::{OFFSET, PARTITION, REST, TIMESTAMP};
 
 /// The suffix of the view with the newest row of each key.
@@ -26,12 +28,10 @@ const BEFORE_TABLE: [&str; 11] = [
 /// The words after which a comma no longer separates tables.
 const AFTER_TABLES: [&str; 10] =
     ["select", "where", "group", "order", "having", "qualify", "window", "limit", "values", "set"];
+const PIVOTS: [&str; 4] = ["pivot", "pivot_wider", "unpivot", "pivot_longer"];
 /// Reserved words, which cannot name a field.
 const RESERVED: [&str; 14] =
     ["select", "from", "where", "group", "order", "having", "limit", "as", "and", "or", "not", "all", "asc", "desc"];
-/// Common functions whose result for an empty list or struct differs from that for null.
-const MEASURES: [&str; 8] =
-    ["len", "length", "array_length", "list_count", "count", "contains", "list_contains", "to_json"];
 /// The characters that DuckDB takes for spaces, although Unicode does not.
 const INVISIBLE: [char; 5] = ['\u{feff}', '\u{200b}', '\u{200c}', '\u{200d}', '\u{2060}'];
 
@@ -137,7 +137,7 @@ impl Words {
         let tokens = self.0.strip_suffix(&[Token::Symbol(';')]).unwrap_or(&self.0);
         let is_harmless = |(place, token): (usize, &Token)| match token {
             Token::Text(_) | Token::Number => true,
-            Token::Symbol('*') => place > 1 && tokens[place - 2].is_any(&["count"]) && self.is_call(place - 2),
+            Token::Symbol('*') => self.is_counted(place),
             Token::Symbol(symbol) => "(),=<>!+-/%".contains(*symbol),
             Token::Name(parts, _) if self.is_call(place) => {
                 parts.len() == 1 && !parts[0].eq_ignore_ascii_case("columns")
@@ -148,11 +148,46 @@ impl Words {
                     || self.follows(place, &["from", "as", "group", "order"])
             }
         };
-        let count = |word| tokens.iter().filter(|token| token.is_any(&[word])).count();
-        tokens.first().is_some_and(|first| first.is_any(&["select"]))
-            && count("select") == 1
-            && count("from") == 1
-            && tokens.iter().enumerate().all(is_harmless)
+        self.is_plain_select() && tokens.iter().enumerate().all(is_harmless)
+    }
+
+    /// All its names in lower case, if it is one plain SELECT that can use no other column. In doubt it is not.
+    pub(crate) fn only_names(&self) -> Option<BTreeSet<String>> {
+        let tokens = self.0.strip_suffix(&[Token::Symbol(';')]).unwrap_or(&self.0);
+        let from = tokens.iter().position(|token| token.is_any(&["from"]))?;
+        let [Token::Name(table, _), after @ ..] = &tokens[from + 1..] else { return None };
+        let mut names = BTreeSet::<String>::new();
+        for (place, token) in tokens.iter().enumerate() {
+            match token {
+                Token::Name(parts, _) if place != from + 1 => {
+                    names.extend(parts.iter().map(|it| it.to_ascii_lowercase()))
+                }
+                Token::Symbol('*') if self.is_counted(place) => {}
+                Token::Symbol('*' | '#' | ';') => return None,
+                _ => {}
+            }
+        }
+        // The name or the alias of a table can stand for its whole row.
+        let is_plain = self.is_plain_select()
+            && self.count(&BEFORE_TABLE) == 1
+            && after.first().is_none_or(|next| next.is_any(&AFTER_TABLES))
+            && !names.contains(&table.last()?.to_ascii_lowercase())
+            && !names.contains("columns");
+        is_plain.then_some(names)
+    }
+
+    fn is_plain_select(&self) -> bool {
+        self.0.first().is_some_and(|first| first.is_any(&["select"]))
+            && self.count(&["select"]) == 1
+            && self.count(&["from"]) == 1
+    }
+
+    fn is_counted(&self, place: usize) -> bool {
+        place > 1 && self.0[place - 2].is_any(&["count"]) && self.is_call(place - 2)
+    }
+
+    fn count(&self, words: &[&str]) -> usize {
+        self.0.iter().filter(|token| token.is_any(words)).count()
     }
 
     /// Whether it begins with SHOW, which lists views without reading them.
@@ -190,28 +225,19 @@ impl Words {
             })
     }
 
-    /// Whether it measures, counts, compares or groups a list or struct as a whole.
-    pub(crate) fn tells_empty_from_null(&self, column: &str) -> bool {
+    /// Whether it may use a list or struct without naming a part of it, as in `unnest(box)` or `box.*`.
+    pub(crate) fn takes_whole(&self, column: &str) -> bool {
         let is_column = |parts: &[String]| parts.last().is_some_and(|last| last.eq_ignore_ascii_case(column));
-        let mut places =
-            (1..self.0.len()).filter(|place| matches!(&self.0[*place], Token::Name(parts, _) if is_column(parts)));
-        places.any(|place| match self.0.get(place + 1) {
-            Some(Token::Symbol('[')) => false,
-            Some(Token::Symbol('=' | '!' | '<' | '>')) => true,
-            Some(next) if next.is_any(&["is"]) => true,
-            _ if self.0[place - 1] == Token::Symbol('(') => self.follows(place - 1, &MEASURES),
-            _ => self.follows(place, &["by", "distinct"]),
-        })
+        self.0.iter().any(|token| matches!(token, Token::Name(parts, _) if is_column(parts)))
     }
 
-    /// Whether it has `SELECT *`, or no `SELECT`. It may then sort or group by a column without naming it.
+    /// Whether it has `SELECT *`, a pivot, or a `FROM` without `SELECT`. It may then sort or group by a column without naming it.
     pub(crate) fn takes_all_columns(&self) -> bool {
         let is_star = |pair: &[Token]| {
             pair[1] == Token::Symbol('*')
                 && (pair[0].is_any(&["select", "distinct"]) || matches!(pair[0], Token::Symbol(',' | '.')))
         };
-        let has = |word: &str| self.0.iter().any(|token| token.is_any(&[word]));
-        self.0.windows(2).any(is_star) || has("from") && !has("select")
+        self.0.windows(2).any(is_star) || self.count(&["from"]) > self.count(&["select"]) || self.count(&PIVOTS) > 0
     }
 
     /// Whether it reads `_rest` as a whole, or at a path that has `field` in it.
@@ -305,6 +331,13 @@ pub(crate) fn is_named_in(query: &str, table: &str) -> bool {
             !query[..start].ends_with(is_of_word)
                 && !after.strip_prefix(LATEST).unwrap_or(after).starts_with(is_of_word)
         })
+}
+
+/// Whether all its output is rows in the format that DuckDB was started with. In doubt it is not.
+pub fn prints_only_rows(query: &str) -> bool {
+    let words = Words::of(query);
+    let mut starts = words.0.split(|token| *token == Token::Symbol(';')).filter_map(<[Token]>::first);
+    !starts.any(|first| *first == Token::Symbol('.') || first.is_any(&["copy", "explain"]))
 }
 
 /// Whether a dash follows a name in the place of a table, as in `FROM page-views`.

@@ -21,6 +21,8 @@ use crate::http::Proxies;
 
 /// The `client.id` under which a delivery acts for its owner, for quotas and the audit log.
 pub const DELIVERY_CLIENT_ID: &str = "weir-delivery";
+/// The `client.id` under which a broker reads records for a user's SQL query.
+pub const SQL_CLIENT_ID: &str = "weir-sql";
 
 /// Whether a cluster is the only one of its id that writes outside of its disks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

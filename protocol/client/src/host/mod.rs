@@ -26,7 +26,7 @@ pub use caller::{Caller, Resource};
 pub use console::{ConsoleMode, ConsoleSetup, Proof, Resumed, Sessions, SignInError, SqlSetup};
 pub use delivery::{
     CopyStage, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DELIVERY_GROUP_PREFIX, DeliveryFigures, DeliveryHost,
-    DeliveryService, DeliverySettings, DeliveryState, Hold, Identity, Imported, Owner,
+    DeliveryService, DeliverySettings, DeliveryState, Hold, Identity, Imported, Owner, SQL_CLIENT_ID,
 };
 pub use web::{Entrance, Peer, Secured, Stream, WebListener};
 

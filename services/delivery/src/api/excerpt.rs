@@ -1,12 +1,12 @@
 //! The records of a topic as Parquet, for SQL over a topic without a table. The broker keeps nothing between two steps.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use weir_private::search::Times;
 use weir_protocol::ids::TopicId;
-use weir_table::types::Schema;
+use weir_table::types::{Field, Schema, names};
 
 use super::Content;
 
@@ -29,6 +29,17 @@ pub struct ExcerptRequest {
     pub schema: Schema,
     /// Whether the rows need more than partition, offset and timestamp.
     pub needs_content: bool,
+    /// The names in the query, in lower case, if the files may lack the columns of all other fields.
+    #[serde(default)]
+    pub only_names: Option<BTreeSet<String>>,
+}
+
+impl ExcerptRequest {
+    /// Whether the files for a request with `only_names` have this outermost column.
+    pub fn wants(only_names: Option<&BTreeSet<String>>, column: &Field) -> bool {
+        let is_named = |name: &str| only_names.is_none_or(|only| only.contains(&name.to_ascii_lowercase()));
+        names::is_ours(column.source()) || is_named(&column.name) || is_named(column.source())
+    }
 }
 
 /// The committed records at the start of the requested ranges, with the columns that a table would give them.

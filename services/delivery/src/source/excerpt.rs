@@ -2,6 +2,7 @@
 //!
 //! No delivery takes part, and nothing is stored. A record that a table would set aside keeps its value as bytes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,8 +11,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use weir_admin::queues::letter::Letter;
-use weir_client::host::Caller;
-use weir_client::{Client, Isolation};
+use weir_client::host::{Caller, SQL_CLIENT_ID};
+use weir_client::{Client, ClientConfig, Isolation};
 use weir_schema::frame::SchemaId;
 use weir_table::entry::{Entry, Part, content_bytes};
 use weir_table::mask::Mask;
@@ -34,8 +35,8 @@ const STEP_TIME: Duration = Duration::from_secs(2);
 
 /// Reads with the rights of `caller`.
 pub(crate) async fn excerpt(node: &Arc<Node>, caller: &dyn Caller, request: ExcerptRequest) -> Result<Excerpt, Halt> {
-    let ExcerptRequest { topic, topic_id, ranges, times, schema, needs_content } = request;
-    let log = Log::open(node, Client::new(caller.client()), &topic, topic_id, Isolation::ReadCommitted).await?;
+    let ExcerptRequest { topic, topic_id, ranges, times, schema, needs_content, only_names } = request;
+    let log = Log::open(node, query_client(caller), &topic, topic_id, Isolation::ReadCommitted).await?;
     let log = log.ok_or_else(|| Halt::wait(format!("topic {topic} was deleted"), "see `weir topic list`"))?;
     let _turn = node.query_turn().await;
     let memory = node.memory.share(1);
@@ -65,7 +66,12 @@ pub(crate) async fn excerpt(node: &Arc<Node>, caller: &dyn Caller, request: Exce
         unread.clone_from(&scan.unread);
     }
     builder.summary.is_schema_denied = registry.has_denied.into_inner();
-    Ok(Excerpt { unread, ..node.compute(move || builder.finish()).await? })
+    Ok(Excerpt { unread, ..node.compute(move || builder.finish(only_names.as_ref())).await? })
+}
+
+/// The client that reads for a query of `caller`.
+pub(crate) fn query_client(caller: &dyn Caller) -> Client {
+    Client::new(ClientConfig { client_id: SQL_CLIENT_ID.to_owned(), ..caller.client() })
 }
 
 /// Whether a value begins like the id of a schema, but has got none. Eight bytes may be a number.
@@ -142,7 +148,7 @@ impl Builder {
         }
     }
 
-    fn finish(mut self) -> Result<Excerpt, Halt> {
+    fn finish(mut self, only_names: Option<&BTreeSet<String>>) -> Result<Excerpt, Halt> {
         let unfit = |cause: String| Halt::wait(format!("the records fit no columns ({cause})"), "read another range");
         let mut schema = self.schema;
         let mut files = Vec::new();
@@ -151,9 +157,11 @@ impl Builder {
             schema = schema.union(&rows.schema(), 0).map_err(|cause| unfit(cause.to_string()))?;
         }
         let wider = self.decoded.wider(&schema);
+        let mut wanted = schema.clone();
+        wanted.fields.retain(|column| ExcerptRequest::wants(only_names, column));
         for rows in [self.decoded].into_iter().chain(self.raw) {
             for batch in rows.finish() {
-                let written = parquet::write(&schema, &batch, Codec::Zstd).map_err(|cause| unfit(cause.to_string()))?;
+                let written = parquet::write(&wanted, &batch, Codec::Zstd).map_err(|cause| unfit(cause.to_string()))?;
                 files.push(Content(written.bytes));
             }
         }

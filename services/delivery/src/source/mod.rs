@@ -52,7 +52,7 @@ use weir_protocol::ordered::Ordered;
 
 pub(crate) use self::chunk::Chunk;
 use self::cursor::Cursor;
-pub(crate) use self::excerpt::excerpt;
+pub(crate) use self::excerpt::{excerpt, query_client};
 use self::leaders::{Leaders, SILENCE, next_done};
 use self::piece::Piece;
 use self::replay::Replay;

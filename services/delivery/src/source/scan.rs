@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 use weir_admin::failure::reason;
-use weir_client::host::Caller;
 use weir_client::{Client, ClientError, FetchBounds, FetchPosition, Isolation, OffsetSpec};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{TopicId, TopicPartition};
@@ -40,15 +39,10 @@ impl Log {
         Self::open(node, Client::new(node.host.own_client()), topic, id, Isolation::ReadUncommitted).await
     }
 
-    /// Opens the topic of a delivery, with the rights of `caller`.
-    pub(crate) async fn of_delivery(
-        node: &Arc<Node>,
-        definition: &Definition,
-        caller: &dyn Caller,
-    ) -> Result<Self, Halt> {
+    /// Opens the topic of a delivery, with the rights of `client`.
+    pub(crate) async fn of_delivery(node: &Arc<Node>, definition: &Definition, client: Client) -> Result<Self, Halt> {
         let Definition { name, topic, topic_id, .. } = definition;
-        let log =
-            Self::open(node, Client::new(caller.client()), topic, Some(*topic_id), Isolation::ReadCommitted).await?;
+        let log = Self::open(node, client, topic, Some(*topic_id), Isolation::ReadCommitted).await?;
         let next = format!("deliver a new topic of that name with `weir delivery alter {name} --from beginning`");
         log.ok_or_else(|| Halt::wait(format!("topic {topic} was deleted"), next))
     }

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use tokio::time::timeout;
-use weir_client::Client;
 use weir_client::host::{Caller, Resource};
 use weir_protocol::acl::Operation;
 use weir_table::iceberg::inventory::Inventory;
@@ -25,6 +24,7 @@ use crate::halt::Halt;
 use crate::job::{Definition, Node};
 use crate::place;
 use crate::settings::Target;
+use crate::source::query_client;
 
 /// The time for one table's catalog and store.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -114,7 +114,7 @@ async fn extend(
     loaded: &Loaded,
     version: &mut TableVersion,
 ) -> Result<(), Halt> {
-    let withheld = match withheld_offsets(&Client::new(caller.client()), &entry.definition.topic).await {
+    let withheld = match withheld_offsets(&query_client(caller), &entry.definition.topic).await {
         Err(error) if error.is_unknown_topic() => return Ok(()),
         withheld => withheld?,
     };

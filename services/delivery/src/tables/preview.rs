@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_client::Client;
 use weir_client::host::Caller;
 use weir_protocol::clock::now_ms;
 use weir_table::iceberg::snapshot::Change;
@@ -29,7 +28,7 @@ use super::table::Table;
 use crate::halt::Halt;
 use crate::job::{Definition, Job, Node};
 use crate::position::Positions;
-use crate::source::Log;
+use crate::source::{Log, query_client};
 
 /// The most memory for the rows, if the preview's share of the node's memory is larger.
 const MAX_BYTES: usize = 64 << 20;
@@ -56,7 +55,8 @@ pub(super) async fn preview(
     loaded: &Loaded,
 ) -> Result<Option<Preview>, Halt> {
     let topic = &entry.definition.topic;
-    let topic_id = match Client::new(caller.client()).metadata_of(topic).await {
+    let client = query_client(caller);
+    let topic_id = match client.metadata_of(topic).await {
         Ok(metadata) => metadata.topics.get(&**topic).and_then(|it| it.id),
         Err(error) if error.is_unknown_topic() => return Ok(None),
         Err(error) => return Err(error.into()),
@@ -72,7 +72,7 @@ pub(super) async fn preview(
         let next = format!("see `weir delivery describe {}`", definition.name);
         Halt::wait("its delivery has not begun to write it", next)
     })?;
-    let log = Log::of_delivery(node, &definition, caller).await?;
+    let log = Log::of_delivery(node, &definition, client).await?;
     let mut ranges: BTreeMap<_, _> =
         log.ends.iter().map(|(&partition, &end)| (partition, ledger.position(partition).offset..end)).collect();
     if ranges.values().all(|range| range.is_empty()) {

@@ -1,6 +1,6 @@
 //! Reads masked JSON into a row. A field's column decides how it is read; a new field gets a column for its first value.
 //!
-//! `null`, `[]` and `{}` tell no type, and so make no column. A value that fits no column goes into `_rest`.
+//! `null`, `[]` and `{}` tell no type, and so make no column. Any value but `null` that fits no column goes into `_rest`.
 //! The depth of the columns bounds the recursion.
 
 use weir_json::Json;
@@ -102,7 +102,11 @@ impl Reader<'_, '_> {
             (b'{', Kind::Struct) => self.object(node),
             (b'{', Kind::Map) if self.takes_entries(node) => self.map(node),
             (b'[', Kind::List) => self.array(node),
-            _ if self.scanner.take_nothing() => Ok(()),
+            _ if self.scanner.take("null") => Ok(()),
+            _ if let Some(empty) = self.scanner.take_empty() => {
+                self.row.note(Misfit::Empty { node });
+                self.row.keep(node, empty)
+            }
             _ => self.misfit(node),
         }
     }
@@ -200,11 +204,14 @@ impl Reader<'_, '_> {
     }
 
     fn new_field(&mut self, parent: usize, source: &str) -> Result<(), BadRecord> {
-        if self.scanner.take_nothing() {
+        if self.scanner.take("null") {
             return Ok(());
         }
         if self.row.tree.is_dropped(parent, source) {
             return self.scanner.any().map(drop);
+        }
+        if let Some(empty) = self.scanner.take_empty() {
+            return self.row.keep_untyped(parent, source, empty);
         }
         if parent == ROW || self.row.tree[parent].children.len() < MAX_INNER_FIELDS {
             let start = self.scanner.position();
@@ -215,12 +222,12 @@ impl Reader<'_, '_> {
                 return Ok(());
             }
             self.row.go_back(mark);
+            self.scanner.go_back(start);
             if self.row.misfit_mark() == misfits {
-                return Ok(());
+                return self.row.keep_untyped(parent, source, self.scanner.any()?);
             }
             // Without the columns around them, its parts in `_rest` would not tell arrays from objects.
             self.row.forget_misfits(misfits);
-            self.scanner.go_back(start);
         }
         self.row.keep_field(parent, source, self.scanner.any()?)
     }

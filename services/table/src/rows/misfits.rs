@@ -15,6 +15,8 @@ const ADVISED_SCALE: u8 = 18;
 pub(super) enum Misfit {
     /// It is in `_rest`, and its column is null.
     Kept { node: usize, found: Kind },
+    /// The same for `[]` or `{}`, which has no say in the column's type.
+    Empty { node: usize },
     /// It is in its column of strings, as text.
     AsText { node: usize, found: Kind },
     /// It is in `_rest`, because it can get no column in this struct.
@@ -43,6 +45,7 @@ pub(super) struct Misfits(BTreeMap<usize, Count>);
 #[derive(Clone, Default)]
 struct Count {
     kept: u64,
+    empty: u64,
     as_text: u64,
     no_column: u64,
     /// The number of values of each other type. All numbers count as one type.
@@ -51,11 +54,15 @@ struct Count {
 
 impl Misfits {
     pub(super) fn add(&mut self, misfit: Misfit) {
-        let (Misfit::Kept { node, .. } | Misfit::AsText { node, .. } | Misfit::NoColumn { parent: node }) = misfit;
+        let (Misfit::Kept { node, .. }
+        | Misfit::AsText { node, .. }
+        | Misfit::Empty { node }
+        | Misfit::NoColumn { parent: node }) = misfit;
         let count = self.0.entry(node).or_default();
         let (total, found) = match misfit {
             Misfit::Kept { found, .. } => (&mut count.kept, found),
             Misfit::AsText { found, .. } => (&mut count.as_text, found),
+            Misfit::Empty { .. } => return count.empty += 1,
             Misfit::NoColumn { .. } => return count.no_column += 1,
         };
         *total += 1;
@@ -74,7 +81,7 @@ impl Misfits {
 
     /// Whether a value of this column has gone to `_rest` instead.
     pub(super) fn has_kept(&self, node: usize) -> bool {
-        self.0.get(&node).is_some_and(|count| count.kept > 0)
+        self.0.get(&node).is_some_and(|count| count.kept + count.empty > 0)
     }
 
     /// The type of a node's numbers that have not fitted.

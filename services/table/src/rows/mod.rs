@@ -20,8 +20,7 @@
 //!
 //! - `_timestamp` is null if the record has no time, or a time outside the years 1 to 9999.
 //! - With `auto`, broken JSON that begins with `{"` is a bad record, unless the table has held only bytes.
-//! - `[]` and `{}` are null in a column of another type. If an object has a key twice, the last counts, but `_rest` may
-//!   still have the first.
+//! - If an object has a key twice, the last counts, but `_rest` may still have the first.
 //! - The comment of `_offset` has the version of the mapping. Version 1 had no such comment, and gave Kafka Connect's
 //!   wrapper the columns `schema`, a string of JSON, and `payload`. A table that has them keeps filling them.
 //! - A record or message without fields is a struct with the boolean `_present`. A type that can only be null has no

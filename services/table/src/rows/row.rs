@@ -173,6 +173,11 @@ impl<'a> Row<'a> {
         self.keep_at(parent, Some(source), json)
     }
 
+    /// Keeps a field whose value tells no type, such as `[]`. It is not counted, because it calls for no remedy.
+    pub(super) fn keep_untyped(&mut self, parent: usize, source: &str, json: &str) -> Result<(), BadRecord> {
+        self.keep_at(parent, Some(source), json)
+    }
+
     /// Keeps the record's whole value in `_rest`, and counts it.
     pub(super) fn keep_all(&mut self, json: &str) -> Result<(), BadRecord> {
         self.note(Misfit::NoColumn { parent: ROW });

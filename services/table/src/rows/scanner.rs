@@ -59,13 +59,13 @@ impl<'a> Scanner<'a> {
         if self.take(token) { Ok(()) } else { Err(invalid(self.at)) }
     }
 
-    /// Takes the next value, if it is `null`, `[]` or `{}`.
-    pub(super) fn take_nothing(&mut self) -> bool {
+    /// Takes the next value, if it is `[]` or `{}`.
+    pub(super) fn take_empty(&mut self) -> Option<&'static str> {
         let start = self.at;
-        let is_nothing =
-            if self.take("[") { self.take("]") } else { self.take("null") || self.take("{") && self.take("}") };
-        self.at = if is_nothing { self.at } else { start };
-        is_nothing
+        let empty = if self.peek() == b'[' { "[]" } else { "{}" };
+        let is_empty = self.take(&empty[..1]) && self.take(&empty[1..]);
+        self.at = if is_empty { self.at } else { start };
+        is_empty.then_some(empty)
     }
 
     /// Checks that only space is left.

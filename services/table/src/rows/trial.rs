@@ -50,7 +50,7 @@ impl Rows {
         let is_inferred = |node: usize| self.tree[node].origin == Origin::Inferred;
         let doubted = self.scratch.misfits.iter().filter_map(|misfit| match *misfit {
             Misfit::Kept { node, found } | Misfit::AsText { node, found } => is_inferred(node).then_some((node, found)),
-            Misfit::NoColumn { .. } => None,
+            Misfit::Empty { .. } | Misfit::NoColumn { .. } => None,
         });
         let has_doubt = doubted.clone().next().is_some();
         let needs_trial = (mark.nodes..self.tree.mark().nodes).any(is_inferred)

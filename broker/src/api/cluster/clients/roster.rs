@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use weir_client::host::{CONSOLE_CLIENT_ID, DELIVERY_CLIENT_ID};
+use weir_client::host::{CONSOLE_CLIENT_ID, DELIVERY_CLIENT_ID, SQL_CLIENT_ID};
 use weir_private::Refused;
 use weir_private::clients::{Client, Identity, Kind};
 use weir_protocol::api::ApiKey;
@@ -145,6 +145,8 @@ pub(in crate::api) fn kind(broker: &Broker, connection: &Connection, client_id: 
         match client_id {
             CONSOLE_CLIENT_ID => Kind::Console,
             DELIVERY_CLIENT_ID => Kind::Delivery,
+            // An earlier release could not decode a new kind.
+            SQL_CLIENT_ID => Kind::Kafka,
             _ => Kind::Http,
         }
     } else if session.is_node() || is_client_id_of_broker(client_id) && may_be_node() {

@@ -1,17 +1,20 @@
 //! The `duckdb` process: its start script, its signals and its exit status.
 
 use std::ffi::OsString;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::{Command, ExitStatus, Stdio};
 use std::{env, fs};
 
 use clap::ValueEnum;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use tokio::signal::unix::SignalKind;
+use weir_sql::prints_only_rows;
 
+use super::values::Correction;
 use crate::error::{CommandError, Failure};
 use crate::process::interrupted::{end_by, signalled};
 
@@ -33,6 +36,8 @@ pub(super) enum DuckDbError {
     Process(io::Error),
     #[error("cannot write DuckDB's start script: {0}")]
     Script(io::Error),
+    #[error("cannot write the result: {0}")]
+    Output(io::Error),
 }
 
 impl Failure for DuckDbError {
@@ -43,6 +48,7 @@ impl Failure for DuckDbError {
                  --duckdb names one outside the PATH"
             }
             Self::Script(_) => "TMPDIR names another folder for it",
+            Self::Output(_) => return None,
         };
         Some(hint.to_owned())
     }
@@ -103,6 +109,13 @@ impl DuckDb {
     pub(super) async fn run(&self, scripts: &Scripts) -> Result<ExitStatus, DuckDbError> {
         let mut command = Command::new(&self.program);
         command.arg("-init").arg(scripts.start()).args(self.mode());
+        let correction = self.correction();
+        if let Some(Correction::Csv { null }) = &correction {
+            command.arg("-nullvalue").arg(null);
+        }
+        if correction.is_some() {
+            command.stdout(Stdio::piped());
+        }
         // A view that fails must not end the run, as it would in the start script. A failed statement of the user's script must.
         command.args(["-cmd", &scripts.read_views(), "-cmd", if self.is_prompt { ".bail off" } else { ".bail on" }]);
         command.args(self.query.iter().flat_map(|query| ["-c", query]));
@@ -111,11 +124,14 @@ impl DuckDb {
             _ => DuckDbError::Process(error),
         })?;
         let process = Pid::from_child(&child);
+        let copying = correction.zip(child.stdout.take());
+        let copying =
+            copying.map(|(correction, rows)| tokio::task::spawn_blocking(move || correction.copy(rows, io::stdout())));
         let mut ended = tokio::task::spawn_blocking(move || child.wait());
-        loop {
+        let status = loop {
             let signal = tokio::select! {
                 biased;
-                status = &mut ended => return status.unwrap_or_else(|error| Err(error.into())).map_err(DuckDbError::Process),
+                status = &mut ended => break status.unwrap_or_else(|error| Err(error.into())).map_err(DuckDbError::Process)?,
                 signal = signalled() => if signal == SignalKind::interrupt() { Signal::INT } else { Signal::TERM },
             };
             // At the prompt, DuckDB has had Ctrl-C from the terminal, and ends only its query.
@@ -123,6 +139,27 @@ impl DuckDb {
                 // It may just have ended.
                 let _ = kill_process(process, signal);
             }
+        };
+        // A launcher that was killed may have left DuckDB running, with the pipe open.
+        let is_killed = status.signal().is_some_and(|signal| SignalKind::from_raw(signal) != SignalKind::pipe());
+        let Some(copying) = copying.filter(|_| !is_killed) else { return Ok(status) };
+        tokio::select! {
+            copied = copying => match copied.unwrap_or_else(|error| Err(error.into())) {
+                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(DuckDbError::Output(error)),
+                _ => Ok(status),
+            },
+            signal = signalled() => Ok(ExitStatus::from_raw(signal.as_raw_value())),
+        }
+    }
+
+    /// CSV stays as it is if a script may send rows elsewhere, or print other text.
+    fn correction(&self) -> Option<Correction> {
+        match self.output {
+            Output::Json | Output::Jsonl if !self.is_prompt => Some(Correction::Json),
+            Output::Csv if self.query.as_deref().is_some_and(prints_only_rows) => {
+                Some(Correction::Csv { null: format!("null{:x}", RandomState::new().hash_one(0_u8)) })
+            }
+            _ => None,
         }
     }
 

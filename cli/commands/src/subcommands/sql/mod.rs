@@ -1,6 +1,8 @@
-//! `weir sql`: hands over to DuckDB, with the views that `weir_sql` gathers. The file `duckdb` owns the process.
+//! `weir sql`: hands over to DuckDB, with the views that `weir_sql` gathers. The file `duckdb` owns the process, and
+//! `values` corrects its output.
 
 mod duckdb;
+mod values;
 
 use std::convert::Infallible;
 use std::ffi::OsString;

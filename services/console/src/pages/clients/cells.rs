@@ -31,8 +31,7 @@ pub(super) fn badges(client: &Client) -> Markup {
         Kind::Kafka => None,
         Kind::Http => Some("HTTP"),
         Kind::Console => Some("console"),
-        // The service of deliveries also reads topics for queries, under the same client id.
-        Kind::Delivery => Some("delivery or SQL"),
+        Kind::Delivery => Some("delivery"),
         Kind::Node => Some("node"),
     };
     html! {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use weir_client::OffsetSpec;
 use weir_client::host::Caller;
+use weir_client::{Client, OffsetSpec};
 
 use crate::api::FoundLetters;
 use crate::halt::Halt;
@@ -20,7 +20,7 @@ pub(crate) async fn add_rescan(
     redrive: &mut Redrive,
     found: &mut FoundLetters,
 ) -> Result<(), Halt> {
-    let log = Log::of_delivery(node, definition, caller).await?;
+    let log = Log::of_delivery(node, definition, Client::new(caller.client())).await?;
     let start = if since_ms > 0 { OffsetSpec::Timestamp(since_ms) } else { OffsetSpec::Earliest };
     for (partition, start) in log.offsets(start).await? {
         let end = redrive.until.offsets.get(&partition).min(log.ends.get(&partition)).copied().unwrap_or(0);

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use weir_admin::queues::later::{LaterRecords, Standing};
-use weir_client::OffsetSpec;
 use weir_client::host::Caller;
+use weir_client::{Client, OffsetSpec};
 use weir_protocol::records::Record;
 use weir_table::entry::content_bytes;
 
@@ -267,7 +267,7 @@ impl Selector<'_> {
     }
 
     async fn open_topic(&self) -> Result<Log, Halt> {
-        Log::of_delivery(self.node, self.definition, self.caller).await
+        Log::of_delivery(self.node, self.definition, Client::new(self.caller.client())).await
     }
 }
 

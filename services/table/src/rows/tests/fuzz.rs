@@ -41,7 +41,7 @@ fn nested_values_come_back_whole_from_between_broken_ones() {
     let entries =
         Vec::from_iter(texts.flat_map(|text| [plain(&text.as_bytes()[..random.usize(..text.len())]), plain(text)]));
     let mut table = Table { mode: Mode::Json, ..Table::default() };
-    // An empty list is null until its column exists.
+    // An empty list is in `_rest` until its column exists.
     table.write(&entries);
     assert_eq!(table.write(&entries), json!(values));
 }

@@ -79,13 +79,17 @@ fn a_time_keeps_its_text_if_its_column_cannot_tell_all() {
 }
 
 #[test]
-fn a_value_that_tells_no_type_makes_no_column_and_fits_any() {
+fn a_value_that_tells_no_type_makes_no_column_and_is_kept() {
     let mut table = Table::default();
     let empty = r#"{"a":null,"b":[ ],"c":{},"d":[null,{"e":[[]]}]}"#;
-    assert_eq!((table.write_plain(&[empty]), table.columns()), (json!([{}]), String::new()));
+    let kept = json!({"_rest": {"b": [], "c": {}, "d": [null, {"e": [[]]}]}});
+    assert_eq!((table.write_plain(&[empty]), table.columns()), (json!([kept]), String::new()));
     let rows =
         table.write_plain(&[empty, r#"{"b":[null,[],["x"]],"c":{"x":true},"d":"x"}"#, r#"{"b":[],"c":{},"d":[]}"#]);
-    assert_eq!(rows, json!([{}, {"b": [null, [], ["x"]], "c": {"x": true}, "d": "x"}, {"b": [], "c": {}}]));
+    assert_eq!(
+        rows,
+        json!([kept, {"b": [null, [], ["x"]], "c": {"x": true}, "d": "x"}, {"b": [], "c": {}, "_rest": {"d": []}}])
+    );
 }
 
 #[test]
