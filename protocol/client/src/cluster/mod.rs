@@ -25,7 +25,7 @@ use crate::{Address, ClientConfig, ClientError, Connection};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::future::Future;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The kind of a coordinator (FindCoordinator's key type).
@@ -53,6 +53,8 @@ struct Inner {
     config: ClientConfig,
     connections: Mutex<HashMap<Address, Slot>>,
     known: Mutex<Known>,
+    /// See [`Client::spare`].
+    spare: OnceLock<Client>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -73,7 +75,8 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Client {
     /// A client that dials no broker until its first request.
     pub fn new(config: ClientConfig) -> Self {
-        Self { inner: Arc::new(Inner { config, connections: Mutex::default(), known: Mutex::default() }) }
+        let inner = Inner { config, connections: Mutex::default(), known: Mutex::default(), spare: OnceLock::new() };
+        Self { inner: Arc::new(inner) }
     }
 
     /// Asks the bootstrap list, in order, for the cluster's brokers.
@@ -87,8 +90,14 @@ impl Client {
     /// connection.
     pub fn dedicated(&self) -> Self {
         let known = Mutex::new(lock(&self.inner.known).clone());
-        let inner = Inner { config: self.inner.config.clone(), connections: Mutex::default(), known };
+        let inner =
+            Inner { config: self.inner.config.clone(), connections: Mutex::default(), known, spare: OnceLock::new() };
         Self { inner: Arc::new(inner) }
+    }
+
+    /// A second set of connections, for brief requests that must not wait behind a long fetch.
+    pub(crate) fn spare(&self) -> &Self {
+        self.inner.spare.get_or_init(|| self.dedicated())
     }
 
     /// Its settings.

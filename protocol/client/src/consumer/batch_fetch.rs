@@ -11,7 +11,7 @@ use weir_protocol::ids::{BrokerId, TopicId};
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use weir_protocol::messages::fetch_response::PartitionData;
 use weir_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use weir_protocol::messages::{FetchRequest, OffsetForLeaderEpochRequest};
+use weir_protocol::messages::{FetchRequest, FetchResponse, OffsetForLeaderEpochRequest};
 use weir_protocol::records::batches;
 
 use crate::cluster::topic_name;
@@ -51,6 +51,13 @@ pub struct FetchedBatches {
     pub error_code: i16,
     /// The batches or the error of each partition.
     pub partitions: Vec<PartitionData>,
+}
+
+impl From<FetchResponse> for FetchedBatches {
+    fn from(response: FetchResponse) -> Self {
+        let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions).collect();
+        Self { error_code: response.error_code, partitions }
+    }
 }
 
 /// The result of [`Client::check_epochs`] for one partition.
@@ -101,11 +108,7 @@ impl Client {
         bounds: FetchBounds,
     ) -> BoxFuture<'_, Result<FetchedBatches, ClientError>> {
         let request = bounds.request(vec![bounds.topic(positions).with_topic_id(topic_id)]);
-        Box::pin(async move {
-            let response = self.ask_broker(leader, &request).await?;
-            let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions).collect();
-            Ok(FetchedBatches { error_code: response.error_code, partitions })
-        })
+        Box::pin(async move { self.ask_broker(leader, &request).await.map(FetchedBatches::from) })
     }
 
     /// OffsetForLeaderEpoch: whether the log of `leader` still has the records before each position. Each position needs

@@ -11,6 +11,7 @@
 //! While a partition has no leader, or its leader does not answer, the others are read on.
 
 pub(crate) mod batch_fetch;
+mod nearby;
 pub(crate) mod record_time;
 pub(crate) mod visible;
 

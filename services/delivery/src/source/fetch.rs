@@ -122,7 +122,8 @@ impl Fetch {
             max_bytes: self.max_bytes as i32,
             max_partition_bytes: CHUNK_BYTES as i32,
         };
-        Ok(self.client.fetch_batches(self.leader, self.job.definition.topic_id, &positions, bounds).await?.partitions)
+        let fetched = self.client.fetch_batches_nearby(self.leader, self.job.definition.topic_id, &positions, bounds);
+        Ok(fetched.await?.partitions)
     }
 
     /// Tells on which side of the log a position lies that the leader has refused.

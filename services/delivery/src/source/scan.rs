@@ -111,7 +111,7 @@ impl Log {
         let leader_epoch = known.leader_epoch.get();
         let position = FetchPosition { partition, leader_epoch, offset: from.offset, last_epoch: None };
         let bounds = FetchBounds::of_partition(self.isolation, PAUSE, CHUNK_BYTES as i32);
-        let mut answer = self.client.fetch_batches(leader, self.id, &[position], bounds).await?;
+        let mut answer = self.client.fetch_batches_nearby(leader, self.id, &[position], bounds).await?;
         let Some(data) = answer.partitions.pop() else { return Ok(Err(ErrorCode::RequestTimedOut)) };
         Ok(match ErrorCode::from_code(data.error_code) {
             ErrorCode::None => {

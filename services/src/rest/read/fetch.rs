@@ -60,7 +60,7 @@ pub(super) async fn send(
     request: Request,
     memory: &Memory,
 ) -> Result<Fetched, Refusal> {
-    let fetched = client.fetch_batches(leader, request.topic_id, &request.positions, request.bounds).await;
+    let fetched = client.fetch_batches_nearby(leader, request.topic_id, &request.positions, request.bounds).await;
     let FetchedBatches { error_code, partitions } = fetched.map_err(|error| of_client(&error))?;
     refusals::check(error_code, None)?;
     let bytes = partitions.iter().flat_map(|data| &data.records).map(|records| records.len()).sum();
