@@ -8,6 +8,7 @@
 //! | `records` | records as JSON lines and CSV; payloads by their schemas |
 //! | `access`, `clients` | users, ACLs and quotas as people name them; the clients and refusals of all brokers |
 //! | `brokers` | puts a question to one broker, or to all |
+//! | `cost` | the monthly cost of traffic between zones and of the bucket's requests |
 //! | `failure`, `finding` | a failed request in words; the outcome of a check |
 //! | `setting` | a setting with its value and its source |
 //! | `log_position` | points in a log as people write them, and their offsets |
@@ -24,6 +25,7 @@
 pub mod access;
 pub mod brokers;
 pub mod clients;
+pub mod cost;
 pub mod dependents;
 pub mod failure;
 pub mod finding;

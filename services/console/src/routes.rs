@@ -30,6 +30,7 @@ routes! {
     View "brokers/{broker}/settings" Cluster(DescribeConfigs) => cluster::broker::settings;
     View "moves" Cluster(Describe) => cluster::moves::list;
     Action "moves/{topic}/{partition}/cancel" Cluster(Alter) => cluster::cancel_move::form;
+    View "cost" Cluster(Describe) => cluster::cost::show;
 
     // Links.
     View "links" Cluster(DescribeConfigs) => links::list::show;

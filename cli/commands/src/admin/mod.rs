@@ -1,5 +1,6 @@
 //! Queries and changes of a cluster that several commands share, over the Kafka protocol.
 
+pub(crate) mod answers;
 mod copies;
 pub(crate) mod deliveries;
 pub(crate) mod ends;

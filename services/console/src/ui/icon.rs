@@ -13,6 +13,7 @@ pub(crate) const SCHEMAS: &str = "M6 2C2 2 6 8 2 8c4 0 0 6 4 6M10 2c4 0 0 6 4 6-
 pub(crate) const CLIENTS: &str = "M6 2v3M10 2v3M4 5h8v2a4 4 0 0 1-8 0zM8 11v3";
 pub(crate) const BROKERS: &str = "M2 3h12v10H2zM2 8h12M4.5 5.5h1M4.5 10.5h1";
 pub(crate) const MOVES: &str = "M2 5h11l-3-3M14 11H3l3 3";
+pub(crate) const COST: &str = "M3.5 2h9v12l-2.25-1.5L8 14l-2.25-1.5L3.5 14zM6 5.5h4M6 8.5h4";
 pub(crate) const LINKS: &str = "M6.5 4.5H5a3.5 3.5 0 0 0 0 7h1.5M9.5 4.5H11a3.5 3.5 0 0 1 0 7H9.5M5.5 8h5";
 pub(crate) const USERS: &str = "M5.5 5a2.5 2.5 0 1 0 5 0 2.5 2.5 0 1 0-5 0M3 14c0-5 10-5 10 0";
 pub(crate) const ACLS: &str = "M8 2l5 2v4c0 3-2 5-5 6-3-1-5-3-5-6V4z";

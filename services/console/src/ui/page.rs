@@ -34,6 +34,7 @@ const NAVIGATION: &[(&str, &[Section])] = &[
             ("brokers", "Brokers", icon::BROKERS),
             ("moves", "Moves", icon::MOVES),
             ("links", "Links", icon::LINKS),
+            ("cost", "Cost", icon::COST),
         ],
     ),
     ("Access", &[("users", "Users", icon::USERS), ("acls", "ACLs", icon::ACLS), ("quotas", "Quotas", icon::QUOTAS)]),

@@ -4,12 +4,12 @@ mod list;
 mod refusals;
 
 use clap::{Args, Subcommand};
-use weir_admin::brokers::{self, Answers, Unanswered};
+use weir_admin::brokers::{self, Answers};
 use weir_private::refusals::ListRefusals;
-use weir_protocol::ids::BrokerId;
 
+use crate::admin::answers::require_all;
 use crate::connection::ClusterOptions;
-use crate::error::{CommandError, Failure};
+use crate::error::CommandError;
 use crate::input::help::examples;
 
 /// Show the connected clients, and which requests were rejected.
@@ -32,17 +32,6 @@ enum Action {
     Refusals,
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("cannot query broker {0}: {1}")]
-struct Missing(BrokerId, Unanswered);
-
-impl Failure for Missing {
-    fn hint(&self) -> Option<String> {
-        let is_unreached = !matches!(self.1, Unanswered::Closed | Unanswered::Refused(_));
-        is_unreached.then(|| "`weir health` shows the state of the brokers".to_owned())
-    }
-}
-
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let (format, client) = (arguments.cluster.output, arguments.cluster.connect().await?);
     let failed = |error| CommandError::client("find the brokers", error);
@@ -58,11 +47,10 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     }
 }
 
-/// Prints the answers that came. Then fails if any is missing, so that no script takes a part for the whole.
+/// Prints the answers that came. Then fails if any is missing.
 fn report<A>(all: Answers<A>, print: impl FnOnce(Vec<A>) -> Result<(), CommandError>) -> Result<(), CommandError> {
     if !all.answers.is_empty() {
         print(all.answers.into_values().collect())?;
     }
-    let errors = Vec::from_iter(all.missing.into_iter().map(|(broker, cause)| Missing(broker, cause).into()));
-    if errors.is_empty() { Ok(()) } else { Err(CommandError::Several(errors)) }
+    require_all(all.missing)
 }

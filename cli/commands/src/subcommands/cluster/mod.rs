@@ -2,6 +2,7 @@
 
 mod autoscale;
 mod balance;
+mod cost;
 mod describe;
 mod dirs;
 mod drain;
@@ -54,6 +55,8 @@ enum Action {
     Unregister(unregister::Arguments),
     /// End the hold on deletions that follows a restore, a disk snapshot or recover-quorum.
     ResumeDeletions(resume_deletions::Arguments),
+    /// Show the monthly cost of traffic between zones and of bucket requests, and what would lower it.
+    Cost(cost::Arguments),
     /// Show the limits of serverless mode and their use, or the usage over a period.
     Usage(usage::Arguments),
 }
@@ -76,6 +79,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::ResumeDeletions(resume) => {
             resume_deletions::run(&arguments.cluster.connect().await?, &resume, format).await
         }
+        Action::Cost(cost) => cost::run(&arguments.cluster.connect().await?, &cost, format).await,
         Action::Usage(usage) => usage::run(&arguments.cluster, &usage).await,
     }
 }

@@ -7,10 +7,12 @@
 //! | `rankings`, `scaling` | the busiest topics and the most lagging groups; the size of a serverless cluster |
 //! | `overview` | the first page, which is made of the four above |
 //! | `moves`, `cancel_move` | replicas on their way; the way back |
+//! | `cost` | the monthly cost of traffic between zones and of the bucket's requests |
 
 pub(crate) mod broker;
 pub(crate) mod brokers;
 pub(crate) mod cancel_move;
+pub(crate) mod cost;
 mod findings;
 pub(crate) mod moves;
 pub(crate) mod overview;

@@ -1,0 +1,74 @@
+//! The change that would lower the cost of each flow.
+
+use serde::Serialize;
+use weir_private::cost::{Cause, Flow, Via};
+
+use super::Amount;
+
+/// A change, with the traffic that it concerns. It may save less than that traffic costs.
+#[derive(Debug, Serialize)]
+pub struct Advice {
+    /// The traffic in words.
+    pub finding: &'static str,
+    /// The change.
+    pub remedy: &'static str,
+    /// The traffic.
+    #[serde(flatten)]
+    pub amount: Amount,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Remedy {
+    ShrinkReplication,
+    ShrinkWrites,
+    NameZone,
+    SetRack,
+    AddReplica,
+    ShrinkQueues,
+}
+
+impl Remedy {
+    pub(super) fn of(flow: &Flow) -> Option<Self> {
+        if flow.cause == Cause::Replication {
+            return Some(Self::ShrinkReplication);
+        }
+        Some(match (flow.cause, flow.client.as_ref()?.via) {
+            (_, Via::ShareFetch) => Self::ShrinkQueues,
+            (Cause::Services, _) => return None,
+            (_, Via::Produce) if flow.is_certain => Self::ShrinkWrites,
+            (_, Via::Produce) => Self::NameZone,
+            (_, Via::Fetch) => Self::SetRack,
+            (_, Via::FetchWithRack) => Self::AddReplica,
+        })
+    }
+
+    pub(super) fn advice(self, amount: Amount) -> Advice {
+        let (finding, remedy) = match self {
+            Self::ShrinkReplication => (
+                "Followers copy batches from leaders in other zones",
+                "If the producers do not compress, set their compression.type=zstd, and raise linger.ms.",
+            ),
+            Self::ShrinkWrites => (
+                "Producers write to leaders in other zones",
+                "If they do not compress, set their compression.type=zstd, and raise linger.ms.",
+            ),
+            Self::NameZone => (
+                "Producers name no zone of this cluster",
+                "Add zone=ZONE to their client.id, after a comma. A measurement then replaces the estimate.",
+            ),
+            Self::SetRack => (
+                "Consumers read from leaders in any zone",
+                "Set their client.rack to their zone, spelt as in broker.rack. They then read from a replica there.",
+            ),
+            Self::AddReplica => (
+                "Consumers with client.rack read from other zones",
+                "Keep an in-sync replica of their topics in each zone. That pays if several groups read there.",
+            ),
+            Self::ShrinkQueues => (
+                "Share consumers read from leaders, as they must",
+                "If the producers do not compress, set their compression.type=zstd.",
+            ),
+        };
+        Advice { finding, remedy, amount }
+    }
+}

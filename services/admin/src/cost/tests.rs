@@ -1,0 +1,46 @@
+//! Reports from literal answers.
+
+use super::*;
+use crate::brokers::Unanswered;
+
+/// A broker that has moved this many GiB in a number of hours.
+fn broker(hours: u64, gib: u64, cause: Cause, is_certain: bool) -> Measurement {
+    Measurement {
+        zone: Some("a".into()),
+        zones: vec!["a".into(), "b".into(), "c".into()],
+        window_ms: hours * 3_600_000,
+        flows: vec![(Flow { cause, is_certain, topic: Some(cause.name().into()), client: None }, gib << 30)],
+        requests: Some(BucketRequests { writes: 1000 * hours, reads: 10_000 * hours }),
+        prices: Prices {
+            currency: "USD".into(),
+            cross_zone_per_gib: 0.02,
+            writes_per_million: 5.0,
+            reads_per_million: 0.4,
+        },
+    }
+}
+
+fn report(answers: Vec<Measurement>) -> Report {
+    let answers = (1..).map(BrokerId).zip(answers).collect();
+    Report::new(&Answers { answers, missing: [(BrokerId(9), Unanswered::Closed)].into() }, 1).unwrap()
+}
+
+#[test]
+fn each_broker_counts_by_its_own_window_and_an_unknown_zone_by_its_share() {
+    let report = report(vec![broker(1, 100, Cause::Replication, true), broker(2, 30, Cause::Producers, false)]);
+    assert_eq!(Vec::from_iter(report.causes.values().map(Amount::money)), ["1,460.00", "~146.00", "0.00", "0.00"]);
+    assert_eq!(Vec::from_iter(report.bucket.iter().map(|it| money(it.per_month, false))), ["7.30", "5.84"]);
+    assert_eq!(report.total().unwrap(), "~1,619.14");
+    assert_eq!(report.window(), "1h to 2h");
+    assert_eq!(Vec::from_iter(report.topics.iter().map(|it| &*it.topic)), ["replication"]);
+    assert!(report.missing_brokers[&9].contains("earlier release"));
+}
+
+#[test]
+fn a_broker_without_a_zone_or_with_other_prices_is_named() {
+    let first = broker(1, 1, Cause::Replication, true);
+    let mut second = Measurement { zone: None, flows: Vec::new(), ..first.clone() };
+    second.prices.cross_zone_per_gib = 0.01;
+    let warnings = report(vec![first, second]).warnings;
+    assert!(warnings[0].contains("not counted on broker 2") && warnings[1].contains("prices of broker 2"));
+}
