@@ -1,0 +1,76 @@
+"""A node's services read in their own zone, and the rest of their traffic shows in `weir cluster cost`."""
+
+import json
+import os
+
+import pytest
+from harness import Cluster, eventually, metric, unique
+
+
+@pytest.fixture(scope="module")
+def trio(module_cluster, s3):
+    return module_cluster(nodes=3, settings=s3.settings())
+
+
+def fill(cluster, topic, text):
+    cluster.produce(topic, [{"value": json.dumps({"text": text}), "partition": index} for index in range(3)])
+
+
+def of_services(cluster, topic):
+    rows = cluster.json("cluster", "cost", "--top", 1000)["topics"]
+    return next(row["causes"].get("services") for row in rows if row["topic"] == topic)
+
+
+def over_http(cluster, topic, offset=0):
+    pages = [cluster.visitor().get(f"/topics/{topic}/partitions/{index}/records", offset=offset, timeout=0) for index in range(3)]
+    return [record["value"]["text"] for page in pages for record in json.loads(page.body)]
+
+
+def test_http_sql_and_deliveries_read_in_their_zone_and_miss_no_new_record(trio, endpoint):
+    topic = trio.topic(partitions=3)
+    trio.weir("delivery", "create", unique("near"), "--topic", topic, "--http", endpoint.url)
+    for offset, text in enumerate(["first", "second"]):
+        fill(trio, topic, text)
+        assert over_http(trio, topic, offset) == [text] * 3
+        eventually(lambda text=text: sum(call.body.count(f'"{text}"'.encode()) for call in endpoint.calls) == 3)
+    assert trio.weir("sql", f'SELECT text FROM topics."{topic}"').count("second") == 3
+    # Four of the six batches of 85 bytes would cross for HTTP alone. On a busy machine a follower may be late for a few.
+    crossed = of_services(trio, topic)
+    assert crossed is None or crossed["measured_bytes"] < 300
+
+
+def test_records_without_a_replica_in_the_zone_come_from_their_leader(trio):
+    topic = unique("single")
+    trio.weir("topic", "create", topic, "--partitions", 3, "--replication-factor", 1)
+    trio.settle()
+    fill(trio, topic, "far")
+    assert over_http(trio, topic) == ["far"] * 3
+    crossed = of_services(trio, topic)
+    assert (crossed["measured_bytes"], crossed["unknown_zone_bytes"]) == (2 * 83, 0)
+
+
+def test_the_requests_to_the_bucket_have_their_price(trio):
+    def writes():
+        return [sum(metric(node, "bucket_requests_total", kind) for kind in ("put", "list")) for node in trio.brokers]
+
+    def cost(counts):
+        return sum(count / ms for count, ms in zip(counts, report["window_ms"].values())) * 730 * 3.6 * 5
+
+    eventually(lambda: any(writes()))
+    before = writes()
+    report = trio.json("cluster", "cost")
+    assert cost(before) * 0.999 <= report["bucket"][0]["per_month"] <= cost(writes()) * 1.001
+
+
+def test_a_leader_of_an_earlier_release_is_read_and_named(tmp_path):
+    cluster = Cluster(tmp_path, nodes=3)
+    current, cluster.binary = cluster.binary, os.environ["WEIR_EARLIER_BINARY"]
+    with cluster:
+        cluster.nodes[1].stop()
+        cluster.binary = current
+        cluster.nodes[1].start()
+        topic = cluster.topic(partitions=3)
+        fill(cluster, topic, "old")
+        assert over_http(cluster, topic) == ["old"] * 3 and over_http(cluster, topic, 1) == []
+        missing = json.loads(cluster.weir("cluster", "cost", "-o", "json", check=False).stdout)["missing_brokers"]
+        assert list(missing) == ["2", "3"] and "earlier release" in missing["2"]
