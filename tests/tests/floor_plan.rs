@@ -249,7 +249,7 @@ fn services_are_only_clients_and_schemas_need_only_json() {
         dependencies("services/console"),
         ["protocol", "json", "client", "schema", "private", "admin", "delivery", "sql", "services"]
     );
-    assert_eq!(dependencies("services/sql"), ["protocol", "client", "table", "admin", "delivery"]);
+    assert_eq!(dependencies("services/sql"), ["protocol", "client", "bucket", "table", "admin", "delivery"]);
     assert_eq!(
         dependencies("services/delivery"),
         ["protocol", "json", "client", "bucket", "schema", "table", "private", "admin"]

@@ -8,6 +8,7 @@ use std::io::{self, Write};
 use std::os::fd::AsRawFd;
 
 use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
+use weir_bucket::Provider;
 use weir_client::host::Caller;
 use weir_delivery::service::Deliveries;
 
@@ -19,9 +20,9 @@ const MAX_IN_MEMORY: usize = 900;
 /// The process that reads the files.
 #[derive(Clone, Copy)]
 pub enum Reader<'a> {
-    /// The user's own DuckDB, with the user's access to folders and to S3.
+    /// The user's own DuckDB, with the user's access to folders and to buckets.
     User {
-        /// The address of S3 from this machine, if not the one that the nodes use.
+        /// The address of the object store from this machine, if not the one that the nodes use.
         s3_endpoint: Option<&'a str>,
     },
     /// A confined DuckDB on a node. It has no network and no extension, so the node downloads files for it.
@@ -92,7 +93,7 @@ impl Files {
         if let Some(path) = self.kept.get(url) {
             return Ok(path);
         }
-        if is_in_s3(url) && !self.is_confined {
+        if is_in_bucket(url) && !self.is_confined {
             return Ok(url);
         }
         let path = url.strip_prefix("file://").or(url.strip_prefix("file:")).unwrap_or(url);
@@ -113,8 +114,8 @@ impl Files {
     }
 }
 
-pub(crate) fn is_in_s3(url: &str) -> bool {
-    url.starts_with("s3")
+pub(crate) fn is_in_bucket(url: &str) -> bool {
+    Provider::of(url).is_some()
 }
 
 fn sealed(content: &[u8]) -> io::Result<File> {

@@ -11,7 +11,7 @@ use weir_delivery::settings::NAMESPACE;
 use weir_delivery::tables::served::DataFiles;
 use weir_protocol::error_code::ErrorCode;
 
-use crate::files::{Files, Reader, is_in_s3};
+use crate::files::{Files, Reader, is_in_bucket};
 use crate::gaps::Gaps;
 use crate::syntax;
 use crate::topic::{self, Selection};
@@ -212,7 +212,7 @@ async fn keep_files(table: &mut TableListing, reader: Reader<'_>, files: &mut Fi
     }
     let urls = stored_urls(version);
     let Reader::Confined { deliveries, caller } = reader else { return Ok(()) };
-    if urls.is_empty() || !is_in_s3(&version.metadata_url) {
+    if urls.is_empty() || !is_in_bucket(&version.metadata_url) {
         return Ok(());
     }
     let opened = deliveries.node().map(|node| DataFiles::open(&node, caller, &table.namespace, &table.name));

@@ -8,6 +8,7 @@
 //! | `words` | the names that a query reads, and whether it needs the content of records |
 //! | `files` | the paths under which DuckDB opens files, on disk and in memory |
 //! | `scan` | the query that reads one table |
+//! | `secret` | the user's access to a table's store |
 //! | `key`, `latest` | the form in which keys are compared; the query of the newest row of each key |
 //! | `gaps` | the guards of columns that would give a wrong answer |
 //! | `empties` | the `[]` and `{}` from before a field had its column |
@@ -34,6 +35,7 @@ mod latest;
 mod namesakes;
 pub mod relations;
 mod scan;
+mod secret;
 pub mod syntax;
 mod topic;
 mod views;

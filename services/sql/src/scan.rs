@@ -1,20 +1,18 @@
-//! The query that reads one table, and the user's access to S3.
+//! The query that reads one table.
 //!
 //! Listed files are read as plain Parquet, which needs no extension, and so are their position deletes. Any other table goes to `iceberg_scan`.
 
 use weir_delivery::api::{FileWithDeletes, TableVersion};
 use weir_table::types::Field;
 
-use crate::files::{Files, is_in_s3};
+use crate::files::{Files, is_in_bucket};
+use crate::secret::secret;
 use crate::syntax::{identifier, joined, text, type_of};
-
-const KEY_ID: &str = "AWS_ACCESS_KEY_ID";
-const SECRET_KEY: &str = "AWS_SECRET_ACCESS_KEY";
 
 /// The way to a table's rows.
 pub(crate) struct Scan {
     pub(crate) query: String,
-    /// The parameters of DuckDB's secret, for a table in S3. They name the variables with the keys, not the keys.
+    /// The parameters of DuckDB's secret, for a table in a bucket. They name the variables with the keys, not the keys.
     pub(crate) secret: Option<String>,
 }
 
@@ -45,7 +43,7 @@ impl Scan {
                 }
             }
         };
-        let needs_secret = is_in_s3(&table.metadata_url) && !files.is_confined;
+        let needs_secret = is_in_bucket(&table.metadata_url) && !files.is_confined;
         let secret = needs_secret.then(|| secret(table, s3_endpoint)).transpose()?;
         Ok(Self { query: one_line(query)?, secret: secret.map(one_line).transpose()? })
     }
@@ -113,30 +111,6 @@ fn live_rows(all: &[FileWithDeletes], columns: &[Field], files: &mut Files) -> R
     }
     let names = joined(columns.iter().map(|column| format!("c{} AS {}", column.id, identifier(&column.name))));
     Ok(format!("SELECT {names} FROM ({})", parts.join(" UNION ALL ")))
-}
-
-/// DuckDB's `credential_chain` is not used, because it ends at the metadata service.
-fn secret(table: &TableVersion, s3_endpoint: Option<&str>) -> Result<String, String> {
-    let url = &table.metadata_url;
-    if [KEY_ID, SECRET_KEY].iter().any(|name| std::env::var_os(name).is_none_or(|value| value.is_empty())) {
-        return Err(format!(
-            "it is in S3: set {KEY_ID} and {SECRET_KEY} to your own keys, which \
-             `aws configure export-credentials --format env` prints"
-        ));
-    }
-    // The longest scope wins, so two stores may have buckets of the same name.
-    let bucket: String = url.split_inclusive('/').take(3).collect();
-    let folder = url.rfind("/metadata/").map_or(&*bucket, |end| &url[..=end]);
-    let mut parameters = vec![
-        format!("TYPE s3, SCOPE [{}, {}]", text(&bucket), text(folder)),
-        format!("KEY_ID getenv('{KEY_ID}'), SECRET getenv('{SECRET_KEY}'), SESSION_TOKEN getenv('AWS_SESSION_TOKEN')"),
-    ];
-    parameters.extend(table.region.iter().map(|region| format!("REGION {}", text(region))));
-    if let Some(endpoint) = s3_endpoint.or(table.endpoint.as_deref()) {
-        let (scheme, host) = endpoint.trim_end_matches('/').split_once("://").unwrap_or(("https", endpoint));
-        parameters.push(format!("ENDPOINT {}, URL_STYLE 'path', USE_SSL {}", text(host), scheme != "http"));
-    }
-    Ok(parameters.join(", "))
 }
 
 #[cfg(test)]

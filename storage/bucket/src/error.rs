@@ -1,5 +1,7 @@
 //! The errors of a bucket. Each message names the cause and the remedy, and none holds a secret.
 
+use crate::config::Provider;
+
 /// The reason why an operation on the bucket has failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BucketError {
@@ -52,7 +54,7 @@ pub enum BucketError {
     #[error("{0}")]
     Invalid(String),
     /// The store, or the way to it, has failed.
-    #[error("{url}: {cause}; {}", fault.remedy())]
+    #[error("{url}: {cause}; {}", fault.remedy(url))]
     Store {
         /// The bucket.
         url: String,
@@ -101,7 +103,7 @@ pub enum Fault {
     Archived,
     /// The store accepts no upload without a checksum header, as with Object Lock.
     NeedsChecksum,
-    /// The answer is not one that S3 would give.
+    /// The answer is not one that the store should give.
     Unexpected,
     /// A read or a listing does not show an earlier write or deletion.
     Stale,
@@ -112,8 +114,32 @@ pub enum Fault {
 }
 
 impl Fault {
-    /// The advice to an operator.
-    pub fn remedy(self) -> &'static str {
+    /// The advice to the operator of the bucket at `url`.
+    pub fn remedy(self, url: &str) -> &'static str {
+        match (Provider::of(url), self) {
+            (Some(Provider::Azure), Self::WrongCredentials) => {
+                "check the account in bucket.url, and bucket.azure.key or the source in bucket.credentials; a SAS expires"
+            }
+            (Some(Provider::Azure), Self::Denied) => {
+                "grant the role Storage Blob Data Contributor, or use a SAS with the permissions rwdl; check the account's \
+                 firewall, that it allows the key, and that the container has no immutability policy"
+            }
+            (Some(Provider::Azure), Self::NoBucket) => "create the container, or correct bucket.url",
+            (Some(Provider::Google), Self::WrongCredentials) => {
+                "check that the service account and its key are enabled, or the source in bucket.credentials"
+            }
+            (Some(Provider::Google), Self::Denied) => {
+                "grant roles/storage.objectUser on the bucket; check the machine's access scopes, and that the bucket has \
+                 no retention policy"
+            }
+            (Some(Provider::Azure | Provider::Google), Self::Unexpected | Self::WrongRegion | Self::NeedsChecksum) => {
+                "check the proxies, and that bucket.endpoint is unset or the address of this cloud's store"
+            }
+            _ => self.usual_remedy(),
+        }
+    }
+
+    fn usual_remedy(self) -> &'static str {
         match self {
             Self::Away => "check that the store runs, and bucket.endpoint, the network and the proxies",
             Self::Busy => "wait for the store to recover; if this lasts, check its health and its limits on requests",

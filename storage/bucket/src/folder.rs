@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use bytes::{Bytes, BytesMut};
 use weir_client::http::HttpClient;
 
-use crate::config::{BucketConfig, S3Config};
+use crate::config::{BucketConfig, CloudBucket};
 use crate::error::BucketError;
 use crate::store::{Entry, MAX_DELETED, Store, check_name, retrying};
 
@@ -17,7 +17,7 @@ pub const TABLES_FOLDER: &str = "tables";
 /// The folder of delivered files below `bucket.url`.
 pub const FILES_FOLDER: &str = "files";
 
-/// A folder in S3 or in a directory. Cheap to clone. Names are relative to it, and cannot lead out of it.
+/// A folder in an object store or in a directory. Cheap to clone. Names are relative to it, and cannot lead out of it.
 #[derive(Clone, Debug)]
 pub struct Folder {
     store: Arc<Store>,
@@ -44,8 +44,8 @@ impl Folder {
     }
 
     /// The same with the caller's client, whose trust, proxies and timeout take the place of those in `config`.
-    pub fn open_over(config: &S3Config, client: HttpClient) -> Result<Self, BucketError> {
-        Store::open_over(config, client).map(Self::top_of)
+    pub fn open_over(config: &BucketConfig, client: HttpClient) -> Result<Self, BucketError> {
+        Store::open_over(config, Some(client)).map(Self::top_of)
     }
 
     fn top_of(store: Store) -> Self {
@@ -59,7 +59,7 @@ impl Folder {
         Ok(Self { store: self.store.clone(), prefix, url: self.url_of(name).into() })
     }
 
-    /// `s3://bucket/folder` or `file:///folder`, without a slash at its end. Nothing is escaped, as in Iceberg.
+    /// Such as `s3://bucket/folder` or `file:///folder`, without a final slash. Nothing is escaped, as in Iceberg.
     pub fn url(&self) -> &str {
         &self.url
     }
@@ -71,10 +71,16 @@ impl Folder {
 
     /// The name of the object at `url`, if that lies below this folder. Hadoop's spellings are understood too.
     pub fn name_of<'a>(&self, url: &'a str) -> Option<&'a str> {
-        let (scheme, own) = self.url.split_once("://")?;
-        let spellings = if scheme == "file" { ["file://", "file:", ""] } else { ["s3://", "s3a://", "s3n://"] };
-        let path = spellings.into_iter().find_map(|start| url.strip_prefix(start))?;
-        path.strip_prefix(own)?.strip_prefix('/').filter(|name| check_name(name).is_ok())
+        let name = if let Some((bucket, own)) = CloudBucket::split(&self.url).ok()? {
+            let (_, path) = CloudBucket::split(url).ok()?.filter(|(other, _)| *other == bucket)?;
+            if own.is_empty() { path } else { path.strip_prefix(own)?.strip_prefix('/')? }
+        } else {
+            let (scheme, own) = self.url.split_once("://")?;
+            let spellings = if scheme == "file" { ["file://", "file:", ""] } else { ["s3://", "s3a://", "s3n://"] };
+            let path = spellings.into_iter().find_map(|start| url.strip_prefix(start))?;
+            path.strip_prefix(own)?.strip_prefix('/')?
+        };
+        check_name(name).is_ok().then_some(name)
     }
 
     /// Stores an object durably. A reader sees all of it or nothing. After an error it may exist all the same.

@@ -7,7 +7,7 @@
 //! | `blocks` | the stored form of an object: blocks that verify by themselves, in the clear or encrypted |
 //! | `buffers` | memory for large objects, which is used again |
 //! | `ring` | the keys under `keys/`, from which the key of each object is derived |
-//! | `store` | bytes under names, in S3 or in a directory; the sources of credentials |
+//! | `store` | bytes under names, in S3, Azure, Google Cloud or a directory; the sources of credentials |
 //! | `check` | the trial of a store behind `weir bucket check` |
 //! | [`layout`] | the names of objects that hold logs, and the formats of their content |
 //! | `config`, `error` | where the bucket is; what can go wrong, with the remedy |
@@ -40,7 +40,9 @@ pub use bucket::{Bucket, Listed};
 pub use buffers::Buffers;
 pub use check::{Step, TRIAL_BYTES, Trial};
 pub use config::{
-    Authorization, BucketConfig, CredentialSource, KeyLookup, Keys, PayloadCheck, S3Config, ServerEncryption,
+    Authorization, AzureKey, AzureSource, BucketConfig, CloudBucket, CloudConfig, CloudSource, CredentialSource,
+    Federation, GoogleFile, GoogleKey, GoogleSource, KeyLookup, Keys, MalformedUrl, PayloadCheck, Provider, S3Config,
+    ServerEncryption,
 };
 pub use error::{BucketError, Fault};
 pub use folder::{FILES_FOLDER, Folder, Stored, TABLES_FOLDER};

@@ -14,7 +14,7 @@ pub(super) const SOURCE: Key<Text> = key!("bucket.credentials");
 pub(super) const KEY_ID: Key<Text> = key!("bucket.access.key.id");
 pub(super) const SECRET: Key<Text> = key!("bucket.secret.access.key");
 pub(super) const TOKEN: Key<Text> = key!("bucket.session.token");
-const ENDPOINT: Key<Text> = key!("bucket.credentials.endpoint");
+pub(super) const ENDPOINT: Key<Text> = key!("bucket.credentials.endpoint");
 
 const ECS_AGENT: &str = "http://169.254.170.2";
 const INSTANCE_METADATA: &str = "http://169.254.169.254";
@@ -65,6 +65,20 @@ fn keys(sources: Sources<'_>) -> Found {
         }
         _ => Err(incomplete(sources, &format!("The keys are incomplete: set both {} and {}", names[0], names[1]))),
     }
+}
+
+/// Parses the secret that is `given`, and again at each call if a config provider supplies it.
+pub(super) fn secret_lookup<K: Clone + Send + Sync + 'static>(
+    sources: Sources<'_>,
+    given: &Given,
+    parse: fn(&str) -> Result<K, String>,
+) -> Result<KeyLookup<K>, ConfigError> {
+    let settings = sources.settings;
+    let key = parse(&given.value).map_err(|cause| given.unusable(&cause))?;
+    let reference = settings.passed_on(given.name).filter(|written| Some(*written) != settings.set(given.name));
+    let Some(reference) = reference.map(str::to_owned) else { return Ok(KeyLookup::fixed(key)) };
+    let providers = settings.providers().clone();
+    Ok(KeyLookup(Arc::new(move || parse(&providers.resolve(&reference).map_err(|error| format!("a key {error}"))?))))
 }
 
 /// Resolves the keys again at each call; `None` unless a config provider supplies one of them.
@@ -124,17 +138,22 @@ fn instance_role(sources: Sources<'_>) -> Found {
     if sources.variable("AWS_EC2_METADATA_DISABLED").is_some_and(|it| it.value.eq_ignore_ascii_case("true")) {
         return Ok(None);
     }
-    let usual = || Given { name: ENDPOINT.name(), value: INSTANCE_METADATA.to_owned() };
-    let endpoint = sources.get(ENDPOINT, &["AWS_EC2_METADATA_SERVICE_ENDPOINT"]).unwrap_or_else(usual).address()?;
+    let endpoint = metadata_service(sources, &["AWS_EC2_METADATA_SERVICE_ENDPOINT"])?;
     Ok(Some(CredentialSource::InstanceRole { endpoint }))
 }
 
-fn private_address(given: &Given) -> Result<Url, ConfigError> {
+/// The only way to the address of the metadata service, which all three clouds share.
+pub(super) fn metadata_service(sources: Sources<'_>, variables: &[&'static str]) -> Result<Url, ConfigError> {
+    let usual = || Given { name: ENDPOINT.name(), value: INSTANCE_METADATA.to_owned() };
+    sources.get(ENDPOINT, variables).unwrap_or_else(usual).address()
+}
+
+pub(super) fn private_address(given: &Given) -> Result<Url, ConfigError> {
     private(given, given.address()?)
 }
 
 /// `url`, unless tokens and keys would cross a network in the clear.
-fn private(given: &Given, url: Url) -> Result<Url, ConfigError> {
+pub(super) fn private(given: &Given, url: Url) -> Result<Url, ConfigError> {
     let host = url.host_str().unwrap_or_default();
     let is_loopback =
         host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
@@ -145,6 +164,6 @@ fn private(given: &Given, url: Url) -> Result<Url, ConfigError> {
     }
 }
 
-fn incomplete(sources: Sources<'_>, reason: &str) -> ConfigError {
+pub(super) fn incomplete(sources: Sources<'_>, reason: &str) -> ConfigError {
     ConfigError { key: SOURCE.to_string(), value: sources.settings.text(SOURCE).to_owned(), reason: reason.to_owned() }
 }

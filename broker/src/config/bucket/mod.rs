@@ -1,12 +1,16 @@
-//! The bucket of a node, from the `bucket.*` keys and the variables of AWS. A key wins over its variable.
+//! The bucket of a node, from the `bucket.*` keys and the variables of its cloud. A key wins over its variable.
 //!
 //! | file | owns |
 //! |---|---|
-//! | `credentials` | the choice of one source of credentials |
+//! | `cloud` | a bucket in Azure Blob Storage or Google Cloud Storage |
+//! | `credentials`, `azure`, `google` | the choice of one source of credentials, for AWS and for those two |
 //! | `plugin` | the `rsm.config.*` keys of Aiven's plug-in for Kafka |
 //! | `rules` | the rules for the keys of tiered topics |
 
+mod azure;
+mod cloud;
 mod credentials;
+mod google;
 pub(super) mod plugin;
 pub(crate) mod rules;
 #[cfg(test)]
@@ -58,7 +62,10 @@ impl BucketSettings {
             Some((scheme, place)) if scheme.eq_ignore_ascii_case("s3://") => {
                 BucketConfig::S3(Box::new(s3(sources, &url, place)?))
             }
-            _ => BucketConfig::directory(directory(&url)?),
+            _ => match cloud::read(sources, &url)? {
+                Some(config) => BucketConfig::Cloud(Box::new(config)),
+                None => BucketConfig::directory(directory(&url)?),
+            },
         };
         Ok(Some(Self {
             bucket,
@@ -114,6 +121,15 @@ impl Given {
         ConfigError { key: self.name.to_owned(), value, reason: reason.to_owned() }
     }
 
+    /// The error for a value that is a secret, or may be one by mistake.
+    fn unusable(&self, cause: &str) -> ConfigError {
+        ConfigError {
+            key: self.name.to_owned(),
+            value: secrets::HIDDEN.to_owned(),
+            reason: format!("It cannot be used, as {cause}"),
+        }
+    }
+
     /// The value as the address of a service.
     fn address(&self) -> Result<Url, ConfigError> {
         let url = http_url(&self.value).filter(|_| self.value.contains("://") && !self.value.contains(['@', '?', '#']));
@@ -131,8 +147,8 @@ fn directory(url: &Given) -> Result<PathBuf, ConfigError> {
     };
     path.ok_or_else(|| {
         url.wrong(
-            "It must be s3://name/prefix, or a directory as /path, ./path or file:///path. The address of another store \
-             than Amazon S3 belongs in bucket.endpoint",
+            "It must be s3://name/prefix, gs://name/prefix, abfss://container@account.dfs.core.windows.net/prefix, or a \
+             directory as /path, ./path or file:///path. The address of another store belongs in bucket.endpoint",
         )
     })
 }
@@ -205,6 +221,10 @@ fn name_and_prefix<'a>(url: &Given, place: &'a str) -> Result<(&'a str, &'a str)
              belong in bucket.endpoint and the other bucket.* keys",
         ));
     }
+    Ok((bucket, checked_prefix(url, prefix)?))
+}
+
+fn checked_prefix<'a>(url: &Given, prefix: &'a str) -> Result<&'a str, ConfigError> {
     let prefix = prefix.trim_matches('/');
     let is_word = |word: &str| !["", ".", ".."].contains(&word) && !word.contains(char::is_control);
     if prefix.len() > MAX_PREFIX_BYTES || !(prefix.is_empty() || prefix.split('/').all(is_word)) {
@@ -212,7 +232,7 @@ fn name_and_prefix<'a>(url: &Given, place: &'a str) -> Result<(&'a str, &'a str)
             format!("The prefix must be words with single slashes between them, of at most {MAX_PREFIX_BYTES} bytes");
         return Err(url.wrong(&reason));
     }
-    Ok((bucket, prefix))
+    Ok(prefix)
 }
 
 fn region(sources: Sources<'_>) -> Result<String, ConfigError> {

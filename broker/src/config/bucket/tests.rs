@@ -51,6 +51,19 @@ fn assert_refused<T: std::fmt::Debug>(outcome: Result<T, String>, words: &str) {
 }
 
 #[test]
+fn azure_and_google_use_the_machines_identity_only_if_the_setting_names_it() {
+    for url in ["gs://lake/p", "abfss://lake@firm.dfs.core.windows.net/p"] {
+        let settings = format!("bucket.url={url} bucket.credentials.endpoint=http://127.0.0.1:1");
+        assert_refused(read(&settings, &format!("{KEYS} AZURE_CLIENT_ID=id")), "has no credentials");
+        let asked = format!("{settings} bucket.credentials=instance-role");
+        assert_eq!(read(&asked, "").unwrap().url(), url);
+        assert_refused(read(&format!("{asked} bucket.endpoint=http://store.test"), ""), "need https");
+        assert_refused(read(&format!("{asked} bucket.endpoint="), ""), "It is empty");
+        assert_refused(read(&format!("{asked} bucket.kms.key.id=k"), ""), "only to S3");
+    }
+}
+
+#[test]
 fn a_url_names_a_bucket_or_a_directory_in_one_spelling() {
     assert!(BucketSettings::new(&load("bucket.url=").0).unwrap().is_none());
     for (written, url) in [

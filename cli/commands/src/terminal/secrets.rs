@@ -112,7 +112,11 @@ fn login_in(word: &str, is_user: bool) -> Option<(&str, &str)> {
     let end = word.rfind('@').or(is_user.then_some(word.len()))?;
     let start = word[..end].find("://").map(|at| at + "://".len());
     let colon = word[start.unwrap_or(0)..end].find(':').map(|at| start.unwrap_or(0) + at + 1);
-    let at = colon.or(start)?;
+    // Azure's URLs have the container's name in the place of a login.
+    let names_container = |start: usize| {
+        ["abfss://", "abfs://", "wasbs://", "wasb://"].iter().any(|scheme| word[..start].ends_with(scheme))
+    };
+    let at = colon.or(start.filter(|&start| !names_container(start)))?;
     // A message may quote the value of a setting without its name.
     let from = word[..at].rfind(['=', ',']).map_or(0, |separator| separator + 1);
     Some((&word[from..at], &word[at..end])).filter(|(_, login)| !login.is_empty())

@@ -61,7 +61,8 @@ where
     }
 
     fn has_credentials(&self) -> bool {
-        self.request.headers().contains_key(AUTHORIZATION)
+        // Azure's shared access signature is part of the query.
+        self.request.headers().contains_key(AUTHORIZATION) || self.url.query_pairs().any(|(name, _)| name == "sig")
     }
 
     /// Only a URL of `https` has two routes, and an answer through a tunnel is the server's.

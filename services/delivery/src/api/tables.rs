@@ -27,7 +27,7 @@ pub struct TableVersion {
     pub metadata_url: String,
     /// Its columns.
     pub schema: Schema,
-    /// The URLs of its data files, if they need no reader of Iceberg. Those in S3 are listed only on request.
+    /// The URLs of its data files, if they need no reader of Iceberg. Those in a bucket are listed only on request.
     pub files: Option<Vec<String>>,
     /// The same for a mirror that has delete files, in place of `files`.
     #[serde(default)]
@@ -35,7 +35,7 @@ pub struct TableVersion {
     /// Whether it has only the current row of each key.
     #[serde(default)]
     pub is_mirror: bool,
-    /// The endpoint of its store, if that is S3.
+    /// The endpoint of its store, unless that is a directory.
     pub endpoint: Option<String>,
     /// The region of its store.
     pub region: Option<String>,

@@ -7,7 +7,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use weir_admin::failure::reason;
 use weir_admin::setting;
-use weir_bucket::{BucketConfig, Folder, S3Config};
+use weir_bucket::{BucketConfig, CloudConfig, Folder, S3Config};
 use weir_client::host::DeliveryHost;
 use weir_client::http::Proxies;
 use weir_client::{Admin, Client};
@@ -41,13 +41,22 @@ impl Node {
         self.query_turns.acquire().await.expect("the semaphore is never closed")
     }
 
-    /// The node's bucket if that is in S3, also in a read-only restore.
+    /// The node's bucket if that is in S3.
     pub(crate) fn s3_bucket(&self) -> Option<&S3Config> {
-        let mut bucket = self.bucket.as_ref()?;
-        if let BucketConfig::ReadOnly { bucket: original, .. } = bucket {
-            bucket = original;
+        if let BucketConfig::S3(config) = self.original_bucket()? { Some(config) } else { None }
+    }
+
+    /// The node's bucket if that is at Azure or Google.
+    pub(crate) fn cloud_bucket(&self) -> Option<&CloudConfig> {
+        if let BucketConfig::Cloud(config) = self.original_bucket()? { Some(config) } else { None }
+    }
+
+    /// The node's bucket, without the overlay of a read-only restore.
+    fn original_bucket(&self) -> Option<&BucketConfig> {
+        match self.bucket.as_ref()? {
+            BucketConfig::ReadOnly { bucket, .. } => Some(bucket),
+            bucket => Some(bucket),
         }
-        if let BucketConfig::S3(config) = bucket { Some(config) } else { None }
     }
 
     pub(crate) fn proxies(&self) -> Result<Proxies, Halt> {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use weir_bucket::{FILES_FOLDER, TABLES_FOLDER};
+use weir_bucket::{CloudBucket, FILES_FOLDER, TABLES_FOLDER};
 
 use crate::halt::Halt;
 
@@ -13,12 +13,14 @@ const MAX_LOCATION_BYTES: usize = 400;
 pub(super) enum Location<'a> {
     Directory(&'a Path),
     S3 { bucket: &'a str, prefix: &'a str },
+    Cloud { bucket: CloudBucket, prefix: &'a str },
 }
 
 impl<'a> Location<'a> {
     /// Also reads Hadoop's spellings, which catalogs use. An error does not repeat `url`, which may hold a password.
     pub(super) fn parse(url: &'a str) -> Result<Self, Halt> {
-        let wrong = |cause| Halt::wait(cause, "use s3://BUCKET/PATH, or the absolute path of a folder on the nodes");
+        let wrong =
+            |cause| Halt::wait(cause, "use a URL of s3, gs or abfss, or the absolute path of a folder on the nodes");
         if url.len() > MAX_LOCATION_BYTES {
             return Err(Halt::wait(
                 format!("the location has more than {MAX_LOCATION_BYTES} bytes"),
@@ -26,7 +28,14 @@ impl<'a> Location<'a> {
             ));
         }
         let after = |starts: [&str; 3]| starts.into_iter().find_map(|it| url.trim_end_matches('/').strip_prefix(it));
-        let (location, names) = if let Some(names) = after(["s3://", "s3a://", "s3n://"]) {
+        let cloud = CloudBucket::split(url.trim_end_matches('/'))
+            .map_err(|form| Halt::wait("the location names no bucket", form.to_string()))?;
+        let (location, names) = if let Some((bucket, prefix)) = cloud {
+            if prefix.is_empty() {
+                return Ok(Self::Cloud { bucket, prefix });
+            }
+            (Self::Cloud { bucket, prefix }, prefix)
+        } else if let Some(names) = after(["s3://", "s3a://", "s3n://"]) {
             let (bucket, prefix) = names.split_once('/').unwrap_or((names, ""));
             if !bucket.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte)) {
                 return Err(wrong("the bucket's name has more than letters, digits, dots and hyphens"));
@@ -34,7 +43,7 @@ impl<'a> Location<'a> {
             (Self::S3 { bucket, prefix }, names)
         } else {
             let path = after(["file://", "file:", ""]).filter(|path| path.starts_with('/'));
-            let path = path.ok_or_else(|| wrong("the location is neither in S3 nor in a folder"))?;
+            let path = path.ok_or_else(|| wrong("the location is neither in a bucket nor in a folder"))?;
             (Self::Directory(Path::new(path)), &path[1..])
         };
         if names.split('/').any(|name| matches!(name, "" | "." | "..")) || names.contains(char::is_control) {
@@ -76,7 +85,7 @@ mod tests {
             assert_eq!(Location::parse(url), Ok(Location::Directory(Path::new("/a/b"))));
         }
         let odd = ["", "/", "a", "s3://", "s3:///a", "s3://../a", "s3://k:hunter2@b", "s3://b//a", "/a/../b", "/a\n"];
-        for url in odd.into_iter().chain(["gs://b/a", "file://host/a", &"/a".repeat(201)]) {
+        for url in odd.into_iter().chain(["gs://lake/../a", "hdfs://lake/a", "file://host/a", &"/a".repeat(201)]) {
             assert!(!Location::parse(url).unwrap_err().to_string().contains("hunter2"));
         }
     }

@@ -1,28 +1,18 @@
 //! The store and the credentials for a place in S3. The node's credentials go only to its own store, under its own trust.
 
-use std::time::Duration;
-
 use weir_bucket::{BucketConfig, CredentialSource, Folder, Keys, PayloadCheck, S3Config};
-use weir_client::http::{Limits, Proxies, Url, http_url};
+use weir_client::http::{Proxies, Url, http_url};
 
-use super::Access;
+use super::{Access, STORE_TIMEOUT, connect};
 use crate::halt::Halt;
 use crate::job::Node;
-use crate::outbound;
 use crate::settings::Aws;
 
 const DEFAULT_REGION: &str = "us-east-1";
-/// The longest silence of a store within a request, unless the node has `bucket.request.timeout.ms` for its own.
-const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn open(node: &Node, bucket: &str, prefix: &str, access: Access<'_>) -> Result<Folder, Halt> {
     let config = config(node.s3_bucket(), access.aws, bucket, prefix, &node.proxies()?)?;
-    if access.aws.endpoint.is_none() {
-        return Ok(Folder::open(&BucketConfig::S3(config.into()))?);
-    }
-    // The folder bounds each answer itself.
-    let limits = Limits { max_body_bytes: usize::MAX, timeout: config.timeout };
-    Ok(Folder::open_over(&config, outbound::client(node, access.ca_pem, limits)?)?)
+    connect(node, config.timeout, &BucketConfig::S3(config.into()), access)
 }
 
 /// The endpoint and the region: the delivery's, else those of the node's bucket, else Amazon's.
@@ -48,7 +38,7 @@ fn config(own: Option<&S3Config>, aws: &Aws, bucket: &str, prefix: &str, proxies
     let (endpoint, region) = address(own, aws);
     let endpoint = http_url(&endpoint)
         .ok_or_else(|| Halt::wait("the store has no valid URL", "correct --endpoint or --region"))?;
-    let timeout = own.map_or(TIMEOUT, |own| own.timeout);
+    let timeout = own.map_or(STORE_TIMEOUT, |own| own.timeout);
     let own = own.filter(|_| aws.endpoint.is_none());
     let credentials = match (&aws.keys, own) {
         (Some(keys), _) => {

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use weir_bucket::CloudBucket;
+
 use super::Kind::{Files, Http, Lambda, Search, Table};
 use super::values::{DAY_SECONDS, Values, seconds, word};
 use super::{Address, Flag, Kind, Section, Takes};
@@ -15,7 +17,7 @@ pub(super) const PLACE_SECTION: Section = Section {
             "to",
             Takes::One("URL"),
             &[Table, Files],
-            "s3://BUCKET/PATH, or a folder of the nodes; by default in Weir's bucket",
+            "s3://BUCKET/PATH, gs://…, abfss://…, or a folder of the nodes; by default in Weir's bucket",
         )
         .fixed(),
         Flag::new("interval", Takes::One("DURATION"), &[Table, Files], "Longest wait of a record for its commit")
@@ -40,10 +42,20 @@ pub(super) const SECTION: Section = Section {
             &[Table, Search],
             "Sign requests for this service of AWS: glue, s3tables, es, aoss",
         ),
-        Flag::new("endpoint", Takes::Address, &[Table, Files, Lambda], "The address of S3 or Lambda, if not AWS's")
-            .steering(),
+        Flag::new(
+            "endpoint",
+            Takes::Address,
+            &[Table, Files, Lambda],
+            "The address of the store or Lambda, if not the cloud's",
+        )
+        .steering(),
         Flag::new("region", Takes::One("NAME"), SIGNED, "The region of AWS"),
-        Flag::new("access-key-id", Takes::One("ID"), SIGNED, "The id of the access key"),
+        Flag::new(
+            "access-key-id",
+            Takes::One("ID"),
+            SIGNED,
+            "The id of the access key, or the account at Azure or Google",
+        ),
         Flag::new("secret-key-file", Takes::Secret, SIGNED, "The secret of the access key"),
     ],
 };
@@ -55,11 +67,15 @@ pub struct Secret(String);
 impl Secret {
     /// Reads the content of a secret's file, without the white space and the byte order mark that editors leave.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let line = text.trim_start_matches('\u{feff}').trim();
+        let mut line = text.trim_start_matches('\u{feff}').trim().to_owned();
+        // Google's key file is JSON on several lines.
+        if line.starts_with('{') && line.contains("\"private_key\"") {
+            line = line.replace(['\r', '\n', '\t'], " ");
+        }
         if line.is_empty() || line.contains(char::is_control) {
             return Err("the file must hold one line of text".to_owned());
         }
-        Ok(Self(line.to_owned()))
+        Ok(Self(line))
     }
 
     /// Returns the secret: for a request, never for a message.
@@ -68,7 +84,7 @@ impl Secret {
     }
 }
 
-/// The access to S3, Lambda or another service that takes SigV4.
+/// The access to a store, or to Lambda or another service that takes SigV4.
 #[derive(Clone, Default)]
 pub struct Aws {
     /// The address, if not AWS's. It always comes with `keys`.
@@ -123,10 +139,14 @@ pub(super) fn interval(values: &Values<'_>) -> Result<Duration, String> {
 /// Reads `--to`. Whether a node may write there is judged by `place`.
 pub(super) fn to(values: &Values<'_>) -> Result<Option<String>, String> {
     values.optional("to", |text| {
-        let is_bucket = text.starts_with("s3://") && !text.contains(['@', '?']);
+        let cloud = CloudBucket::split(text).map_err(|form| form.to_string())?;
+        let is_bucket = cloud.is_some() || (text.starts_with("s3://") && !text.contains(['@', '?']));
         if !(is_bucket || text.starts_with('/') || text.starts_with("file:///")) || text.contains(char::is_control) {
-            return Err("write s3://BUCKET/PATH, or the absolute path of a folder on the nodes".to_owned());
+            return Err(
+                "write s3://BUCKET/PATH, gs://…, abfss://…, or the absolute path of a folder on the nodes".to_owned()
+            );
         }
-        Ok(text.to_owned())
+        // Two deliveries to one folder are found by comparing this text.
+        Ok(cloud.map_or_else(|| text.to_owned(), |(bucket, path)| format!("{bucket}/{path}")))
     })
 }

@@ -188,9 +188,8 @@ async fn version(
     let Some(loaded) = entry.load(node).await? else { return Ok(None) };
     let settings = entry.definition.settings(&*node.host)?;
     let store = Identity::of(&loaded).store(node, &settings)?;
-    let is_in_s3 = store.folder.url().starts_with("s3:");
-    let (endpoint, region) = is_in_s3.then(|| place::s3_address(node, &table_of(&settings).aws)).unzip();
-    let lists_files = lists_bucket || !is_in_s3;
+    let (endpoint, region) = place::address(node, &store.folder, &table_of(&settings).aws);
+    let lists_files = lists_bucket || endpoint.is_none();
     let files = if lists_files { plain_files(&store, &loaded.metadata).await? } else { None };
     let is_mirror = table_of(&settings).is_mirror;
     let has_deletes = is_mirror && lists_files && files.is_none();

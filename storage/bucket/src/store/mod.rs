@@ -1,12 +1,12 @@
-//! Bytes under names, in S3 or in a directory. Knows nothing of blocks and keys, and tries each request once.
+//! Bytes under names, in an object store or in a directory. Knows nothing of blocks and keys, and tries each request once.
 //!
 //! | file | owns |
 //! |---|---|
-//! | `s3` | a store with S3's API, through `object_store` |
+//! | `remote` | S3, Azure Blob Storage and Google Cloud Storage, through `object_store` |
 //! | `directory` | files below a directory |
 
 mod directory;
-mod s3;
+mod remote;
 
 use std::ops::Range;
 use std::time::{Duration, SystemTime};
@@ -17,11 +17,11 @@ use futures_util::{StreamExt, TryStreamExt};
 use object_store::path::Path;
 use weir_client::http::HttpClient;
 
-use crate::config::{BucketConfig, S3Config};
+use crate::config::BucketConfig;
 use crate::error::{BucketError, Fault, StoreError};
 use directory::Directory;
-use s3::S3;
-pub use s3::Signer;
+use remote::Remote;
+pub use remote::Signer;
 
 /// The most objects that one listing keeps in memory. It may pass any number of others.
 const MAX_LISTED: usize = 10_000_000;
@@ -45,7 +45,7 @@ struct Stream {
 #[derive(Debug)]
 enum Kind {
     Directory(Directory),
-    S3(S3),
+    Remote(Remote),
 }
 
 #[derive(Debug)]
@@ -58,18 +58,20 @@ pub(crate) struct Store {
 
 impl Store {
     pub(crate) fn open(config: &BucketConfig) -> Result<Self, BucketError> {
+        Self::open_over(config, None)
+    }
+
+    /// A `client` takes the place of the trust, the proxies and the timeout in `config`.
+    pub(crate) fn open_over(config: &BucketConfig, client: Option<HttpClient>) -> Result<Self, BucketError> {
         let kind = match config {
             BucketConfig::Directory(path) => Kind::Directory(Directory::new(path)),
-            BucketConfig::S3(config) => Kind::S3(S3::open(config)?),
+            BucketConfig::S3(config) => Kind::Remote(Remote::of_s3(config, client)?),
+            BucketConfig::Cloud(config) => Kind::Remote(Remote::of_cloud(config, client)?),
             BucketConfig::ReadOnly { bucket, overlay } => {
-                return Ok(Self { overlay: Some(Directory::new(overlay)), ..Self::open(bucket)? });
+                return Ok(Self { overlay: Some(Directory::new(overlay)), ..Self::open_over(bucket, client)? });
             }
         };
         Ok(Self { url: config.url(), kind, overlay: None })
-    }
-
-    pub(crate) fn open_over(config: &S3Config, client: HttpClient) -> Result<Self, BucketError> {
-        Ok(Self { url: config.url(), kind: Kind::S3(S3::open_over(config, client)?), overlay: None })
     }
 
     pub(crate) fn url(&self) -> &str {
@@ -80,7 +82,7 @@ impl Store {
     pub(crate) fn clock_ahead_s(&self) -> Option<i64> {
         match &self.kind {
             Kind::Directory(_) => None,
-            Kind::S3(s3) => s3.clock_ahead_s(),
+            Kind::Remote(remote) => remote.clock_ahead_s(),
         }
     }
 
@@ -88,7 +90,7 @@ impl Store {
         check_name(name)?;
         let outcome = match (&self.overlay, &self.kind) {
             (Some(directory), _) | (None, Kind::Directory(directory)) => directory.put(name, stored).await,
-            (None, Kind::S3(s3)) => s3.put(name, stored).await,
+            (None, Kind::Remote(remote)) => remote.put(name, stored).await,
         };
         outcome.map_err(|error| self.explain(name, error))
     }
@@ -106,7 +108,7 @@ impl Store {
         };
         let outcome = match (in_overlay, &self.kind) {
             (Err(StoreError::Missing), Kind::Directory(directory)) => directory.get(name, range).await,
-            (Err(StoreError::Missing), Kind::S3(s3)) => s3.get(name, range).await,
+            (Err(StoreError::Missing), Kind::Remote(remote)) => remote.get(name, range).await,
             (found, _) => found,
         };
         let Stream { size, chunks } = outcome.map_err(|error| self.explain(name, error))?;
@@ -122,7 +124,7 @@ impl Store {
         check_folder(folder)?;
         let outcome = match &self.kind {
             Kind::Directory(directory) => directory.list(folder, pick.clone()).await,
-            Kind::S3(s3) => s3.list(folder, pick.clone()).await,
+            Kind::Remote(remote) => remote.list(folder, pick.clone()).await,
         };
         let mut listed = outcome.map_err(|error| self.explain(folder, error))?;
         if let Some(overlay) = &self.overlay {
@@ -136,7 +138,7 @@ impl Store {
         check_folder(folder)?;
         let outcome = match &self.kind {
             Kind::Directory(directory) => directory.folders(folder).await,
-            Kind::S3(s3) => s3.folders(folder).await,
+            Kind::Remote(remote) => remote.folders(folder).await,
         };
         outcome.map_err(|error| self.explain(folder, error))
     }
@@ -146,7 +148,7 @@ impl Store {
         names.iter().try_for_each(|name| check_name(name))?;
         let outcome = match (&self.overlay, &self.kind) {
             (Some(directory), _) | (None, Kind::Directory(directory)) => directory.delete(names).await,
-            (None, Kind::S3(s3)) => s3.delete(names).await,
+            (None, Kind::Remote(remote)) => remote.delete(names).await,
         };
         match outcome {
             Ok(()) | Err(StoreError::Missing) => Ok(()),

@@ -96,13 +96,15 @@ pub(super) async fn run(arguments: Arguments) -> Result<(), CommandError> {
 impl Report {
     /// `own_cluster` is the id in the node's directories.
     fn new(config: &BucketConfig, trial: &Trial, own_cluster: Option<&str>) -> Self {
-        let s3 = match config {
-            BucketConfig::S3(s3) => Some(s3),
-            BucketConfig::Directory(_) | BucketConfig::ReadOnly { .. } => None,
+        let (endpoint, region, credentials) = match config {
+            BucketConfig::S3(s3) => (Some(&s3.endpoint), Some(s3.region.clone()), Some(s3.credentials.name())),
+            BucketConfig::Cloud(cloud) => (Some(&cloud.endpoint), None, Some(cloud.credentials.name())),
+            BucketConfig::Directory(_) | BucketConfig::ReadOnly { .. } => (None, None, None),
         };
         let mut checks: Vec<_> = trial.steps.iter().map(|step| Checked::new(step.name, of_step(step, trial))).collect();
         checks.extend(trial.clock_ahead_s.map(|ahead_s| Checked::new("clock", clock(ahead_s))));
-        checks.extend(trial.is_listing_sorted.filter(|_| s3.is_some()).map(|it| Checked::new("order", order(it))));
+        checks
+            .extend(trial.is_listing_sorted.filter(|_| endpoint.is_some()).map(|it| Checked::new("order", order(it))));
         let times = trial.steps.iter().filter_map(|step| Some((step.name, *step.outcome.as_ref().ok()?)));
         let range_time = times.clone().find(|(name, _)| *name == "range");
         checks.extend(range_time.map(|(_, time)| Checked::new("latency", latency(time))));
@@ -110,9 +112,9 @@ impl Report {
         Self {
             usable: checks.iter().all(|check| check.verdict != "problem"),
             url: config.url(),
-            endpoint: s3.map(|s3| s3.endpoint.as_str().trim_end_matches('/').to_owned()),
-            region: s3.map(|s3| s3.region.clone()),
-            credentials: s3.map(|s3| s3.credentials.name()),
+            endpoint: endpoint.map(|url| url.as_str().trim_end_matches('/').to_owned()),
+            region,
+            credentials,
             clusters: trial.clusters.clone(),
             times_ms: times.map(|(name, time)| (name, time.as_micros() as f64 / 1000.0)).into_map(),
             clock_ahead_s: trial.clock_ahead_s,
@@ -127,8 +129,9 @@ impl Report {
         } else {
             format!("{}: {}", counted(problems, "problem"), self.url)
         };
-        if let (Some(endpoint), Some(region), Some(credentials)) = (&self.endpoint, &self.region, self.credentials) {
-            text += &format!("\n  store: {endpoint}, region {region}, credentials: {credentials}");
+        if let (Some(endpoint), Some(credentials)) = (&self.endpoint, self.credentials) {
+            let region = self.region.as_ref().map(|region| format!(", region {region}")).unwrap_or_default();
+            text += &format!("\n  store: {endpoint}{region}, credentials: {credentials}");
         }
         if let [Some(write), Some(read), Some(range)] = ["write", "read", "range"].map(|step| self.times_ms.get(step)) {
             let mebibytes = TRIAL_BYTES >> 20;
@@ -164,7 +167,7 @@ fn of_step(step: &Step, trial: &Trial) -> Outcome {
     };
     let problem = |cause: &str, next: &str| found(Severity::Problem, format!("cannot {doing}: {cause}"), effect, next);
     match &step.outcome {
-        Err(BucketError::Store { fault, cause, .. }) => problem(cause, fault.remedy()),
+        Err(BucketError::Store { url, fault, cause }) => problem(cause, fault.remedy(url)),
         Err(error) => {
             let message = error.to_string();
             let (cause, next) = message.split_once("; ").unwrap_or((&message, "check the bucket's settings"));
@@ -185,7 +188,7 @@ fn clock(ahead_s: i64) -> Outcome {
         return Outcome::Well;
     }
     let what = format!("the clocks of this machine and of the store differ by {} s", ahead_s.abs());
-    found(Severity::Note, what, "At 15 minutes, S3 rejects every request.", "set both clocks, as by NTP")
+    found(Severity::Note, what, "At 15 minutes, the store rejects every request.", "set both clocks, as by NTP")
 }
 
 fn order(is_sorted: bool) -> Outcome {

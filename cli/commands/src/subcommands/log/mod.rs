@@ -47,7 +47,7 @@ enum Action {
 /// The files that an action reads.
 #[derive(Debug, Args)]
 struct Paths {
-    /// Files, folders of partitions, or log directories; or a bucket, as a directory or s3://name/prefix, or its objects.
+    /// Files, folders of partitions, or log directories; or a bucket, as a directory or a URL such as s3://name/prefix, or its objects.
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! Finds and reads the objects of a bucket for `weir log`: in a directory, or in a store with S3's API.
+//! Finds and reads the objects of a bucket for `weir log`: in a directory, or in an object store.
 //!
 //! The checksums of an object cover its name, `CLUSTER_ID/FOLDER/NAME`. So a file is read only below these two folders.
 
@@ -11,7 +11,7 @@ use tokio::runtime::Runtime;
 use weir_broker::config::BrokerConfig;
 use weir_broker::config::encryption::key_wrap;
 use weir_bucket::layout::{Contained, HEADER_BYTES, LayoutError, Manifest, contents_range, decode_contents};
-use weir_bucket::{Bucket, BucketConfig, BucketError, FILES_FOLDER, Fault, TABLES_FOLDER};
+use weir_bucket::{Bucket, BucketConfig, BucketError, FILES_FOLDER, Fault, Provider, TABLES_FOLDER};
 use weir_client::one_thread_runtime;
 use weir_protocol::bucket::ObjectId;
 
@@ -75,12 +75,13 @@ impl Failure for Unusable {
 }
 
 impl Place {
-    /// The place of `s3://name/prefix`, or of an object below that; `None` for any other text.
+    /// The place of a URL such as `s3://name/prefix`, or of an object below that; `None` for any other text.
     pub(super) fn in_store(url: &str) -> Option<Self> {
-        let words: Vec<_> = url.strip_prefix("s3://")?.trim_end_matches('/').split('/').collect();
+        let (scheme, place) = Provider::of(url).and(url.split_once("://"))?;
+        let words: Vec<_> = place.trim_end_matches('/').split('/').collect();
         let is_object = matches!(words[..], [_, .., _, DATA | MANIFESTS, name] if ObjectId::parse(name).is_some());
         let (root, name) = words.split_at(words.len() - if is_object { 3 } else { 0 });
-        Some(Self { root: format!("s3://{}", root.join("/")), name: name.join("/"), is_object })
+        Some(Self { root: format!("{scheme}://{}", root.join("/")), name: name.join("/"), is_object })
     }
 
     /// The place of a bucket's directory, of a folder in it or of an object; `None` if `path` is none of these.
@@ -103,7 +104,7 @@ impl Place {
     pub(super) fn open(self, config: Option<&Path>, keys: &Keys) -> Result<Objects, CommandError> {
         let mut keys = keys.get()?.cloned().map(key_wrap);
         let mut bucket = BucketConfig::directory(PathBuf::from(&self.root));
-        if self.root.starts_with("s3://") {
+        if Provider::of(&self.root).is_some() {
             let options = NodeOptions::new(config.map(Path::to_owned), vec![format!("bucket.url={}", self.root)]);
             let (settings, _) = options.settings().map_err(CommandError::Serve)?;
             let node = BrokerConfig::new(settings).map_err(|error| CommandError::Serve(error.to_string()))?;

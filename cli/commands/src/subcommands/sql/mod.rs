@@ -56,7 +56,7 @@ pub(crate) struct Arguments {
     /// DuckDB's program.
     #[arg(long, value_name = "PATH", default_value = "duckdb")]
     duckdb: OsString,
-    /// The address of S3 from this machine, if not the one that the nodes use.
+    /// The address of the object store from this machine, if not the one that the nodes use.
     #[arg(long, value_name = "URL", value_parser = |url: &str| Address::parse(url).map(|_| url.to_owned()))]
     s3_endpoint: Option<String>,
     #[command(flatten)]

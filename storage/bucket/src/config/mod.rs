@@ -1,4 +1,15 @@
 //! Where the bucket is, and how a node proves its right to it. Nothing here reads a setting or a variable.
+//!
+//! | file | owns |
+//! |---|---|
+//! | `address` | the URLs of Azure and Google |
+//! | `cloud` | a bucket at either, and the sources of its credentials |
+//! | `azure_key`, `google_file` | their keys, as users supply them |
+
+mod address;
+mod azure_key;
+mod cloud;
+mod google_file;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -7,6 +18,11 @@ use std::time::Duration;
 
 use weir_client::http::{Proxies, Url};
 
+pub use address::{CloudBucket, MalformedUrl, Provider};
+pub use azure_key::AzureKey;
+pub use cloud::{AzureSource, CloudConfig, CloudSource, Federation, GoogleSource};
+pub use google_file::{GoogleFile, GoogleKey};
+
 /// The place of the bucket.
 #[derive(Clone, Debug)]
 pub enum BucketConfig {
@@ -14,6 +30,8 @@ pub enum BucketConfig {
     Directory(PathBuf),
     /// A store with S3's API.
     S3(Box<S3Config>),
+    /// Azure Blob Storage or Google Cloud Storage.
+    Cloud(Box<CloudConfig>),
     /// A bucket that is only read. New objects go to a directory, which is read first, and nothing is deleted from the bucket.
     ReadOnly {
         /// The bucket.
@@ -42,6 +60,7 @@ impl BucketConfig {
                 format!("file://{}", whole.display())
             }
             Self::S3(config) => config.url(),
+            Self::Cloud(config) => config.url(),
             Self::ReadOnly { bucket, .. } => bucket.url(),
         }
     }
@@ -165,7 +184,14 @@ impl fmt::Debug for Keys {
 
 /// Reads the present keys. An error is a cause in words, and holds no key. Only clones are equal.
 #[derive(Clone)]
-pub struct KeyLookup(pub Arc<dyn Fn() -> Result<Keys, String> + Send + Sync>);
+pub struct KeyLookup<K = Keys>(pub Arc<dyn Fn() -> Result<K, String> + Send + Sync>);
+
+impl<K: Clone + Send + Sync + 'static> KeyLookup<K> {
+    /// A lookup that always finds `key`.
+    pub fn fixed(key: K) -> Self {
+        Self(Arc::new(move || Ok(key.clone())))
+    }
+}
 
 impl PartialEq for KeyLookup {
     fn eq(&self, other: &Self) -> bool {
@@ -175,13 +201,13 @@ impl PartialEq for KeyLookup {
 
 impl Eq for KeyLookup {}
 
-impl fmt::Debug for KeyLookup {
+impl<K> fmt::Debug for KeyLookup<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("KeyLookup").finish_non_exhaustive()
     }
 }
 
-/// The token for a container's agent. `Debug` does not show it.
+/// The token for a container's agent or an identity provider. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Authorization {
     /// The token itself.

@@ -5,22 +5,22 @@ use object_store::client::HttpRequest;
 use weir_client::http::Request;
 
 use super::credentials::Credentials;
-use crate::config::{Keys, S3Config};
+use crate::config::{CredentialSource, Keys, S3Config};
 use crate::error::BucketError;
 
 /// Signs requests with the keys of one source. It keeps temporary keys, so a caller keeps its signer.
 #[derive(Debug)]
-pub struct Signer(Credentials);
+pub struct Signer(Credentials<CredentialSource>);
 
 impl Signer {
     /// A signer with fixed keys.
     pub fn with_keys(keys: Keys) -> Self {
-        Self(Credentials::fixed(keys))
+        Self(Credentials::fixed(CredentialSource::Keys(keys)))
     }
 
     /// A signer with the source of credentials that the node has for its bucket.
     pub fn of_node(config: &S3Config) -> Result<Self, BucketError> {
-        Credentials::new(config).map(Self)
+        Credentials::new(config.credentials.clone(), config.ca_file.as_deref(), &config.proxies).map(Self)
     }
 
     /// The present keys, for a signature of another kind. An error is a cause in words.

@@ -1,5 +1,5 @@
 //! Sends the requests of `object_store` with the node's HTTP client. Every answer but a good one becomes a
-//! [`StoreError`] here, where its status, headers and body are at hand.
+//! [`StoreError`] here, where its status, headers and body are at hand. A request for another host than the store's is not sent.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use object_store::client::{
     self, HttpConnector, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
 };
 use parking_lot::Mutex;
-use weir_client::http::{HttpClient, HttpError, Incoming, Method};
+use weir_client::http::{HttpClient, HttpError, Incoming, Method, Url};
 
 use super::refusal::{self, Refusal};
-use crate::config::S3Config;
+use crate::config::Provider;
 use crate::error::{Fault, StoreError};
 
 /// Enough for the ranges that readers fetch at once.
@@ -28,18 +28,21 @@ pub(super) struct Connector(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     client: HttpClient,
-    /// Host and port, for messages.
+    provider: Provider,
+    /// The store's scheme, host and port.
     address: String,
+    /// Empty unless the store has S3's API.
     region: String,
     clock_ahead_s: Mutex<Option<i64>>,
 }
 
 impl Connector {
-    pub(super) fn new(config: &S3Config, client: HttpClient) -> Self {
+    pub(super) fn new(provider: Provider, endpoint: &Url, region: &str, client: HttpClient) -> Self {
         Self(Arc::new(Shared {
             client: client.keeping_idle(MAX_IDLE_CONNECTIONS),
-            address: config.endpoint.origin().ascii_serialization(),
-            region: config.region.clone(),
+            provider,
+            address: endpoint.origin().ascii_serialization(),
+            region: region.to_owned(),
             clock_ahead_s: Mutex::new(None),
         }))
     }
@@ -48,12 +51,21 @@ impl Connector {
         *self.0.clock_ahead_s.lock()
     }
 
-    async fn exchange(&self, request: &HttpRequest) -> Result<HttpResponse, StoreError> {
+    pub(super) async fn exchange(&self, request: &HttpRequest) -> Result<HttpResponse, StoreError> {
+        if !is_at(&self.0.address, &request.uri().to_string()) {
+            let cause = format!("a request is not for the store at {}, and was not sent", self.0.address);
+            return Err(StoreError::Failed(Fault::Unexpected, cause));
+        }
         let answer = self.0.client.transfer(request).await.map_err(|error| self.unanswered(&error))?;
         let (head, body) = answer.into_parts();
         let clock_ahead_s = refusal::clock_ahead_s(&head.headers);
         *self.0.clock_ahead_s.lock() = clock_ahead_s;
-        let is_for_object = request.uri().query().is_none();
+        let query = request.uri().query();
+        let (is_for_object, listing_element) = match self.0.provider {
+            // With a SAS, every request has a query.
+            Provider::Azure => (query.is_none_or(|query| !query.contains("restype=container")), "EnumerationResults"),
+            Provider::S3 | Provider::Google => (query.is_none(), "ListBucketResult"),
+        };
         if head.status.is_success() && is_for_object {
             let connector = self.clone();
             let body = body.map_err(move |error| pack(connector.unanswered(&error)));
@@ -83,7 +95,7 @@ impl Connector {
             return Err(error);
         }
         // `object_store` would take any other document for an empty listing.
-        if request.method() == Method::GET && !text.contains("ListBucketResult") {
+        if request.method() == Method::GET && !text.contains(listing_element) {
             return Err(StoreError::Failed(Fault::Unexpected, "the answer to a listing is no listing".into()));
         }
         Ok(HttpResponse::from_parts(head, document.clone().into()))
@@ -96,7 +108,7 @@ impl Connector {
             HttpError::Protocol(_) | HttpError::Late(_) => (Fault::Away, "does not answer"),
             HttpError::Tls(_) => (Fault::Tls, "fails in the TLS handshake"),
             HttpError::BrokenOff | HttpError::Stalled => (Fault::CutBody, "has sent only a part of its answer"),
-            HttpError::Redirection(_) | HttpError::TooLong(_) => (Fault::Unexpected, "does not answer as S3 does"),
+            HttpError::Redirection(_) | HttpError::TooLong(_) => (Fault::Unexpected, "does not answer as a store does"),
         };
         StoreError::Failed(fault, format!("the store at {address} {what} ({error})"))
     }
@@ -115,6 +127,10 @@ impl HttpService for Connector {
     }
 }
 
+fn is_at(address: &str, url: &str) -> bool {
+    url.strip_prefix(address).is_some_and(|rest| rest.starts_with('/'))
+}
+
 fn pack(error: StoreError) -> client::HttpError {
     client::HttpError::new(HttpErrorKind::Unknown, error)
 }
@@ -128,4 +144,17 @@ async fn read(mut body: Incoming) -> Result<Bytes, HttpError> {
         }
     }
     Ok(document.freeze())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_scheme_host_and_port_of_the_store_are_dialled() {
+        assert!(is_at("https://a.test", "https://a.test/b?c"));
+        for url in ["http://a.test/", "https://a.test:1/", "https://a.test.test/", "https://a.test@b.test/"] {
+            assert!(!is_at("https://a.test", url), "{url}");
+        }
+    }
 }

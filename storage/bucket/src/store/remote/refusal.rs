@@ -8,7 +8,7 @@ use weir_client::http::header::{DATE, HeaderMap};
 
 use crate::error::{Fault, StoreError};
 
-/// S3 refuses a signature whose time differs by more than this from its own.
+/// S3 and Azure refuse a signature whose time differs by more than this from their own.
 const MAX_CLOCK_DIFFERENCE_S: i64 = 15 * 60;
 const MAX_SHOWN_CHARS: usize = 200;
 
@@ -30,21 +30,27 @@ impl Refusal<'_> {
         let wrong_clock_s = self.clock_ahead_s.filter(|ahead_s| ahead_s.abs() > MAX_CLOCK_DIFFERENCE_S);
         let (fault, meaning) = match (code, status) {
             // A 404 without this code may be a proxy's, and proves nothing about the object.
-            ("NoSuchKey", _) => return StoreError::Missing,
+            ("NoSuchKey" | "BlobNotFound", _) => return StoreError::Missing,
             (_, 416) => return StoreError::BeyondEnd,
-            ("NoSuchBucket" | "InvalidBucketName", _) => (Fault::NoBucket, "the bucket does not exist".into()),
-            ("InvalidObjectState", _) => (Fault::Archived, "an object is archived".into()),
+            ("NoSuchBucket" | "InvalidBucketName" | "ContainerNotFound" | "ContainerBeingDeleted", _) => {
+                (Fault::NoBucket, "the bucket does not exist".into())
+            }
+            ("InvalidObjectState" | "BlobArchived" | "BlobBeingRehydrated", _) => {
+                (Fault::Archived, "an object is archived".into())
+            }
             ("RequestTimeTooSkewed", _) => (Fault::Clock, clocks(wrong_clock_s)),
-            (_, 403) if wrong_clock_s.is_some() => (Fault::Clock, clocks(wrong_clock_s)),
+            (_, 401 | 403) if wrong_clock_s.is_some() => (Fault::Clock, clocks(wrong_clock_s)),
             ("PermanentRedirect" | "IllegalLocationConstraintException" | "InvalidRegion", _) => {
                 self.regions(other_region)
             }
             ("AuthorizationHeaderMalformed", _) if self.body.contains("region") => self.regions(other_region),
             (_, 301 | 307 | 400) if other_region.is_some() => self.regions(other_region),
-            ("InvalidAccessKeyId" | "SignatureDoesNotMatch" | "InvalidToken" | "ExpiredToken", _) | (_, 401) => {
-                (Fault::WrongCredentials, "the store does not accept the credentials".into())
+            ("InvalidAccessKeyId" | "SignatureDoesNotMatch" | "InvalidToken" | "ExpiredToken", _)
+            | ("AuthenticationFailed" | "InvalidAuthenticationInfo", _)
+            | (_, 401) => (Fault::WrongCredentials, "the store does not accept the credentials".into()),
+            ("AccessDenied" | "BlobImmutableDueToPolicy" | "BlobImmutableDueToLegalHold", _) | (_, 403) => {
+                (Fault::Denied, "the store denies access".into())
             }
-            ("AccessDenied", _) | (_, 403) => (Fault::Denied, "the store denies access".into()),
             ("BadDigest" | "IncompleteBody" | "RequestTimeout" | "XAmzContentSHA256Mismatch", _) | (_, 408) => {
                 (Fault::CutBody, "an upload did not arrive as it was sent".into())
             }
@@ -78,9 +84,11 @@ fn clocks(ahead_s: Option<i64>) -> String {
     }
 }
 
-/// Status, code and message of an error of AWS.
+/// Status, code and message of an error in XML.
 pub(super) fn quoted(status: StatusCode, body: &str) -> String {
-    let words = ["Code", "Message"].into_iter().filter_map(|name| element(body, name)).map(printable);
+    let words = ["Code", "Message"].into_iter().filter_map(|name| element(body, name));
+    // Azure appends an id and the time, which would make each repetition look like a new error.
+    let words = words.map(|text| printable(text.split_once("\nRequestId:").map_or(text, |(message, _)| message)));
     std::iter::once(status.as_str().to_owned()).chain(words).collect::<Vec<_>>().join(": ")
 }
 
