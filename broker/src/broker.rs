@@ -47,6 +47,7 @@ use crate::partition::log_dir_moves::LogDirMoves;
 use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionTable, until_flushed};
 use crate::peers::other_metadata_than;
 use crate::queues::Queues;
+use crate::relay::Relay;
 use crate::replication::Replicas;
 use crate::validation::Validation;
 
@@ -92,6 +93,8 @@ pub struct Broker {
 
     // Features with a module of their own.
     pub(crate) durability: Durability,
+    /// Set once the cluster has had a relayed topic.
+    pub(crate) relay: OnceLock<Arc<Relay>>,
     pub(crate) validation: Validation,
     pub(crate) console: Console,
 

@@ -1,8 +1,8 @@
 //! The server: listeners, one file per API, partitions, replication, metrics.
 //!
 //! A room imports only rooms before it in this list: `net`, `config`, `process`, `security`, `metering`, `partition`,
-//! `peers`, `coordinators`, `replication`, `cluster`, `durability`, `queues`, `validation`, `console`, `deliveries`,
-//! `link`, `broker`, `api`, `observe`, `serverless`, `server`.
+//! `peers`, `coordinators`, `replication`, `cluster`, `durability`, `relay`, `queues`, `validation`, `console`,
+//! `deliveries`, `link`, `broker`, `api`, `observe`, `serverless`, `server`.
 
 pub mod api;
 pub mod broker;
@@ -20,6 +20,7 @@ pub mod partition;
 pub mod peers;
 pub mod process;
 mod queues;
+pub mod relay;
 mod replication;
 pub mod security;
 pub mod server;

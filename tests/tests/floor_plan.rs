@@ -33,7 +33,7 @@ const CRATES: [&str; 19] = [
 ];
 
 /// The broker's rooms. Each imports only those before it.
-const BROKER_ROOMS: [&str; 21] = [
+const BROKER_ROOMS: [&str; 22] = [
     "net",
     "config",
     "process",
@@ -45,6 +45,7 @@ const BROKER_ROOMS: [&str; 21] = [
     "replication",
     "cluster",
     "durability",
+    "relay",
     "queues",
     "validation",
     "console",

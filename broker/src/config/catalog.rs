@@ -105,7 +105,9 @@ impl ConfigCatalog for Catalog {
     ) -> Result<(), ApiError> {
         let now = layers(BrokerId::NONE, &self.settings, image);
         match resource.resource_type {
-            ConfigResourceType::Topic => rules::check_topic(image, now, &resource.name, configs).map_err(invalid),
+            ConfigResourceType::Topic => rules::check_topic(image, now, &resource.name, configs)
+                .and_then(|()| super::relay::check_topic(image, &self.settings, &resource.name, configs))
+                .map_err(invalid),
             ConfigResourceType::Broker => {
                 let (before, after) = match resource.name.parse() {
                     Ok(id) => (layers(BrokerId(id), &self.settings, image), Layers { broker: configs, ..now }),

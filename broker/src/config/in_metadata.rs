@@ -17,6 +17,7 @@ pub(crate) fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataIm
     let layers = layers(id, settings, image);
     let mut config = TopicConfig::new(layers, set);
     config.log.internal = is_internal(topic);
+    config.is_relayed = image.is_relayed(topic);
     // A dead letter is larger than its record, whose topic may have the same default limit.
     if takes_dead_letters(set) && !set.contains_key("max.message.bytes") {
         config.log.max_message_bytes = config.log.max_message_bytes.saturating_add(LETTER_HEADERS_BYTES);

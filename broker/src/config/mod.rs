@@ -33,6 +33,7 @@ pub mod providers;
 pub mod quorum;
 #[cfg(test)]
 pub(crate) mod reference;
+mod relay;
 pub(crate) mod restore;
 pub mod roles;
 pub(crate) mod secrets;

@@ -28,6 +28,8 @@ pub struct TopicConfig {
     pub follower_throttled: ThrottledReplicas,
     /// Set if its records are uploaded: it is tiered, and `remote.log.copy.disable` is not set.
     pub copying: Option<Copying>,
+    /// Whether its records travel between zones through the bucket: `replication.path`.
+    pub is_relayed: bool,
     /// `schema.validation.*`.
     pub schema_rules: SchemaRules,
     /// Set while only a link appends to it.
@@ -69,6 +71,7 @@ impl TopicConfig {
             leader_throttled,
             follower_throttled,
             copying: None,
+            is_relayed: false,
             schema_rules,
             link: None,
             dropped: Vec::new(),
@@ -170,6 +173,7 @@ impl Reader<'_> {
         TopicConfig {
             log,
             copying,
+            is_relayed: false,
             link: None,
             dropped: Vec::new(),
             schema_rules: SchemaRules::read(|name| self.topic.contains_key(name).then(|| self.text(name).into_owned())),

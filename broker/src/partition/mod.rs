@@ -60,6 +60,7 @@ pub(crate) mod presence;
 pub mod purgatory;
 mod read;
 mod refusals;
+mod relayed;
 mod replica;
 mod replicate;
 mod role;

@@ -173,7 +173,7 @@ impl Partition {
 
     /// The CRC of the batch on disk at `offset`, or of the next one. May wait for the disk.
     pub(crate) fn batch_crc(&self, offset: Offset) -> Option<u32> {
-        Some(header_at(&*self.opened_log()?, offset)?.crc)
+        Some(self.batch_header(offset)?.crc)
     }
 
     /// The end offset of the epoch `asked` on the leader's disk. `believed` is the leader epoch that the client names.

@@ -22,6 +22,9 @@ impl Partition {
         image: &MetadataImage,
         patience: Duration,
     ) -> Option<RoleChange> {
+        if self.is_relayed() {
+            self.on_rerouted();
+        }
         let change = self.replica.change_tenure(patience, |tenure| {
             let change = tenure.take(registration, self.local.role_holder(image, self.is_gone()));
             if let Some(log) = self.opened_log().filter(|_| change != RoleChange::None) {

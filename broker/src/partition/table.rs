@@ -220,6 +220,9 @@ impl PartitionTable {
         let entry = self.topics.read().get(&topic).filter(|entry| **entry.state.config.load() != config).cloned();
         let Some(entry) = entry else { return Vec::new() };
         let log_config = Arc::new(config.log.clone());
+        if entry.state.config.load().is_relayed != config.is_relayed {
+            entry.partitions.iter().flatten().for_each(|partition| partition.on_rerouted());
+        }
         entry.state.config.store(Arc::new(config));
         for partition in entry.partitions.iter().flatten().filter(|partition| partition.opened_log().is_some()) {
             self.local.logs.set_config(&partition.topic_partition(), log_config.clone());

@@ -41,6 +41,7 @@ pub(crate) enum Purpose {
     Backup,
     Queues,
     Link,
+    Relay,
     /// The login of a connection that then acts for a user.
     Service,
 }
@@ -58,6 +59,7 @@ impl Purpose {
             Self::Backup => "backup",
             Self::Queues => "queues",
             Self::Link => "link",
+            Self::Relay => "relay",
             Self::Service => "service",
         }
     }
@@ -66,7 +68,7 @@ impl Purpose {
     pub(crate) fn connect_timeout(self) -> Duration {
         Duration::from_secs(match self {
             Self::Cleaner | Self::Lag => 1,
-            Self::Fetcher | Self::Scrub | Self::Queues | Self::Link => 2,
+            Self::Fetcher | Self::Scrub | Self::Queues | Self::Link | Self::Relay => 2,
             Self::Transactions | Self::Audit | Self::Usage | Self::Backup | Self::Service => 5,
         })
     }

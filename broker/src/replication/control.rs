@@ -10,7 +10,7 @@ use weir_controller::image::MetadataImage;
 use super::fetchers::{Fetchers, Shared};
 use super::log_reports::LogReports;
 use super::roles::WaitingRoles;
-use super::{LostLeaders, ReplicaDependencies, ReplicaMetrics, Task};
+use super::{LostLeaders, RelaySlot, ReplicaDependencies, ReplicaMetrics, Task};
 use crate::partition::LeaderWork;
 use crate::partition::decide::RoleChange;
 use crate::partition::{Partition, PartitionKey, TableChange};
@@ -33,10 +33,11 @@ impl Control {
         tasks: Sender<Task>,
         metrics: Arc<ReplicaMetrics>,
         lost_leaders: Arc<LostLeaders>,
+        relay: RelaySlot,
     ) -> Self {
         let (local, image) = (dependencies.partitions.local().clone(), dependencies.image.clone());
         let (settings, peers) = (dependencies.settings.clone(), dependencies.peers.clone());
-        let fetchers = Fetchers::new(Shared { settings, local, image, peers, tasks, metrics, lost_leaders });
+        let fetchers = Fetchers::new(Shared { settings, local, image, peers, tasks, metrics, lost_leaders, relay });
         Self {
             dependencies,
             fetchers,
@@ -53,6 +54,7 @@ impl Control {
                 Task::Metadata(change, image) => self.on_metadata(change, &image),
                 Task::Settings(partitions, image) => {
                     partitions.iter().for_each(|partition| partition.refresh_leadership(&image));
+                    partitions.iter().for_each(|partition| self.fetchers.on_settings(partition));
                 }
                 Task::Registered => {
                     let image = (self.dependencies.image)();

@@ -22,6 +22,7 @@ use weir_protocol::messages::{BrokerId as WireBrokerId, FetchRequest, FetchRespo
 use super::fetchers::Shared;
 use super::followed::FollowedPartitions;
 use super::lane::Lane;
+use super::relayed::{self, RelayedRecords};
 use super::session::Session;
 use crate::partition::decide::{FollowerState, NO_RECORDS, NextFetch};
 use crate::partition::{Partition, PartitionKey};
@@ -151,7 +152,10 @@ impl Fetcher {
             Ok(version) => version.max(FIRST_VERSION),
             Err(error) => return Ok(Some(Err(error))),
         };
-        let request = self.request(positions);
+        let mut request = self.request(positions);
+        if let Some(relay) = self.relay() {
+            relayed::ask_for_extents(&*relay, &mut request);
+        }
         let within = self.shared.settings.max_wait + self.shared.settings.socket_timeout;
         self.shared.metrics.fetches.fetch_add(1, Ordering::Relaxed);
         let arrived_bytes = connection.arrived_bytes();
@@ -256,7 +260,12 @@ impl Fetcher {
         }
     }
 
-    async fn on_response(&mut self, response: FetchResponse) {
+    /// The relay, if this is its lane and it runs.
+    fn relay(&self) -> Option<Arc<dyn RelayedRecords>> {
+        if self.lane == Lane::Relayed { self.shared.relay.get()?.upgrade() } else { None }
+    }
+
+    async fn on_response(&mut self, mut response: FetchResponse) {
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {}
             ErrorCode::FetchSessionIdNotFound
@@ -277,6 +286,9 @@ impl Fetcher {
             tracing::info!(leader = self.leader.get(), "fetching again");
         }
         let has_session = self.session.on_answer(response.session_id);
+        if let Some(relay) = self.relay() {
+            relayed::download(relay, &mut response).await;
+        }
         self.apply_response(response).await;
         if !has_session {
             self.followed.forget_sent_positions();

@@ -18,7 +18,7 @@ use weir_controller::image::PartitionRegistration;
 use weir_protocol::ids::BrokerId;
 
 use super::fetcher::{Command, Fetcher};
-use super::{Lane, LostLeaders, ReplicaMetrics, ReplicaSettings, Task};
+use super::{Lane, LostLeaders, RelaySlot, ReplicaMetrics, ReplicaSettings, Task, crosses_zones};
 use crate::partition::decide::FollowerState;
 use crate::partition::{LocalBroker, Partition, PartitionKey};
 use crate::peers::{ImageSource, Peers};
@@ -46,6 +46,7 @@ pub(super) struct Shared {
     pub(super) tasks: std::sync::mpsc::Sender<Task>,
     pub(super) metrics: Arc<ReplicaMetrics>,
     pub(super) lost_leaders: Arc<LostLeaders>,
+    pub(super) relay: RelaySlot,
 }
 
 /// All fetchers and their threads.
@@ -87,8 +88,22 @@ impl Fetchers {
         }
     }
 
+    /// Moves a partition to or from the relay's lane, if `replication.path` has changed.
+    pub(super) fn on_settings(&mut self, partition: &Arc<Partition>) {
+        if let Some(&((leader, (_, _, lane)), _)) = self.assigned.get(&partition.key())
+            && self.by_path(lane, partition, leader) != lane
+        {
+            self.change_lane(partition, lane);
+        }
+    }
+
+    fn by_path(&self, lane: Lane, partition: &Partition, leader: BrokerId) -> Lane {
+        lane.by_path(partition.is_relayed() && crosses_zones(&(self.shared.image)(), self.shared.local.id(), leader))
+    }
+
     fn assign(&mut self, partition: &Arc<Partition>, registration: &PartitionRegistration, lane: Lane) {
         let key = partition.key();
+        let lane = self.by_path(lane, partition, registration.leader);
         let index = self.hasher.hash_one(key) as usize % self.shared.settings.fetchers;
         let fetcher = (registration.leader, (partition.log_directory(), index, lane));
         if self.assigned.get(&key).is_some_and(|(before, _)| *before != fetcher) {
@@ -179,6 +194,7 @@ impl FetchThread {
         };
         let name = match lane {
             Lane::InSync => "fetch",
+            Lane::Relayed => "relayed",
             Lane::CatchingUp => "catchup",
         };
         let thread = std::thread::Builder::new().name(format!("weir-{name}-{index}")).stack_size(STACK_BYTES);

@@ -91,7 +91,7 @@ impl FollowedPartitions {
         session: &mut Session,
     ) {
         let key = partition.key();
-        let has_caught_up = lane == Lane::InSync;
+        let has_caught_up = lane != Lane::CatchingUp;
         let followed = Followed::new(partition, state, has_caught_up);
         // Unless the next request names the partition again, the leader must drop the old position: it would refuse that at
         // once in every answer.

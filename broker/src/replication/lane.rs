@@ -1,5 +1,5 @@
-//! The two ways to fetch a partition: at once, because acknowledgements wait for it, or separately, because much is
-//! missing.
+//! The ways to fetch a partition: at once, because acknowledgements wait for it, or separately, because much is missing or
+//! its records come through the bucket.
 //!
 //! A follower that was away fetches the records it missed by the megabyte. On the connection and thread that fetch new
 //! records, each of those answers would delay acknowledgements. So replicas that are behind have their own connection
@@ -10,6 +10,8 @@
 pub(super) enum Lane {
     /// The replica is in sync, or about to be: acknowledgements wait until it has fetched new records.
     InSync,
+    /// The same, but its records come through the bucket. No other topic waits for those downloads.
+    Relayed,
     /// No acknowledgement waits for the replica: it is in no in-sync set, and has not reached the leader's high
     /// watermark yet.
     CatchingUp,
@@ -22,13 +24,22 @@ impl Lane {
         if is_in_sync { Self::InSync } else { Self::CatchingUp }
     }
 
+    /// Chooses between the two lanes for replicas in sync.
+    pub(super) fn by_path(self, is_relayed: bool) -> Self {
+        match self {
+            Self::CatchingUp => self,
+            Self::InSync | Self::Relayed if is_relayed => Self::Relayed,
+            Self::InSync | Self::Relayed => Self::InSync,
+        }
+    }
+
     /// The lane to change to after an answer, if any. A replica that was removed from the in-sync set leaves the
     /// `InSync` lane only when an answer leaves it behind: a replica that is about to join is not in the set either.
     pub(super) fn change(self, has_caught_up: bool, is_in_sync: impl FnOnce() -> bool) -> Option<Self> {
         match self {
             Self::CatchingUp if has_caught_up => Some(Self::InSync),
-            Self::InSync if !has_caught_up && !is_in_sync() => Some(Self::CatchingUp),
-            Self::CatchingUp | Self::InSync => None,
+            Self::InSync | Self::Relayed if !has_caught_up && !is_in_sync() => Some(Self::CatchingUp),
+            Self::CatchingUp | Self::InSync | Self::Relayed => None,
         }
     }
 }

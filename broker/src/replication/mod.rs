@@ -19,7 +19,7 @@
 //!    `partition/role.rs` acts.
 //! 2. `fetcher.rs` fetches from one leader, with one connection, one fetch session and one request at a time. The
 //!    request waits at the leader until an append wakes it. Replicas that are behind have fetchers of their own
-//!    (`lane.rs`).
+//!    (`lane.rs`), and so have those whose records come through the bucket (`relayed.rs`).
 //! 3. `apply_response.rs` appends the records, truncates a log that has diverged, and flushes if the topic asks for it.
 //!    Only then does the next fetch confirm them.
 //! 4. On the leader, that fetch moves the high watermark (`partition/replicate.rs`), which wakes consumers and
@@ -47,6 +47,7 @@ mod lane;
 mod log_reports;
 mod lost_leaders;
 mod metrics;
+mod relayed;
 mod roles;
 mod session;
 mod settings;
@@ -72,6 +73,8 @@ pub(crate) use cleaned::OtherReplicas;
 use lane::Lane;
 pub(crate) use lost_leaders::LostLeaders;
 pub(crate) use metrics::ReplicaMetrics;
+use relayed::RelaySlot;
+pub(crate) use relayed::{RelayedRecords, crosses_zones};
 pub(crate) use session::Session;
 pub(crate) use settings::ReplicaSettings;
 
@@ -113,6 +116,7 @@ pub(crate) struct Replicas {
     partitions: Arc<PartitionTable>,
     metrics: Arc<ReplicaMetrics>,
     lost_leaders: Arc<LostLeaders>,
+    relay: RelaySlot,
     workers: Weak<LeaderWorkers>,
     control: Mutex<Option<JoinHandle<()>>>,
 }
@@ -133,9 +137,11 @@ impl Replicas {
         }
         let lost_leaders = Arc::new(LostLeaders::default());
         let workers = dependencies.workers.clone();
-        let control = control::Control::new(dependencies, tasks.clone(), metrics.clone(), lost_leaders.clone());
+        let relay = RelaySlot::default();
+        let control =
+            control::Control::new(dependencies, tasks.clone(), metrics.clone(), lost_leaders.clone(), relay.clone());
         let thread = std::thread::Builder::new().name("weir-replicas".into()).spawn(move || control.run(&queue))?;
-        Ok(Self { tasks, partitions, metrics, lost_leaders, workers, control: Mutex::new(Some(thread)) })
+        Ok(Self { tasks, partitions, metrics, lost_leaders, relay, workers, control: Mutex::new(Some(thread)) })
     }
 
     /// Passes on a change of the metadata. Does not wait.
@@ -162,6 +168,11 @@ impl Replicas {
     /// broker leads anything.
     pub(crate) fn set_presence(&self, presence: Arc<Presence>) {
         self.partitions.local().set_presence(presence);
+    }
+
+    /// Lets followers take records through the bucket from now on.
+    pub(crate) fn set_relay(&self, relay: Arc<dyn RelayedRecords>) {
+        self.relay.get_or_init(|| Arc::downgrade(&relay));
     }
 
     /// Makes the work that follows leaderships check whether it may still act.

@@ -151,6 +151,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         uncreated_topics,
         secrets,
         durability: Default::default(),
+        relay: OnceLock::new(),
         validation: Validation::new(),
         console: Console {
             history: Ledger::new(config.settings.get(key!("console.history.interval.ms"))).into(),

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use tokio::task::JoinSet;
 use weir_bucket::Bucket;
-use weir_controller::image::{MetadataDelta, MetadataImage};
+use weir_controller::image::{MetadataDelta, MetadataImage, RELAY_VERSION_FEATURE};
 use weir_coordinator::transaction::Decided;
 use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
 use weir_quorum::MetadataPublisher;
@@ -36,6 +36,7 @@ use crate::process::StartError;
 use crate::process::lazy_thread::{LazyHandle, LazyThread};
 use crate::process::runtime_thread::RuntimeThread;
 use crate::queues::{QueueParts, orphans};
+use crate::relay::{Relay, RelayParts, without_effect};
 use crate::replication::files::FileTask;
 use crate::serverless::usage::UsageWriter;
 use crate::serverless::{Scaling, Sensor};
@@ -53,7 +54,8 @@ const TASKS: &[Task] = &[
     Task { name: "files", ends: Stage::Closed, start: files },
     // An upload that is cut short is repeated by the next leader.
     Task { name: "bucket", ends: Stage::WithoutClients, start: bucket },
-    // These three use the bucket, so they start after that.
+    // These use the bucket, so they start after that.
+    Task { name: "relay", ends: Stage::WithoutClients, start: relay },
     Task { name: "queues", ends: Stage::WithoutClients, start: queues },
     Task { name: "links", ends: Stage::InService, start: links },
     Task { name: "retention holds", ends: Stage::InService, start: holds },
@@ -237,6 +239,27 @@ fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
     let backups = Backups::start(node, tiering.clone(), transactions, settings.upload_interval, thread.handle());
     broker.durability.install(tiering, backups);
     // Its tasks may wait for a disk or a store that does not answer.
+    Ok(Some(Box::new(|| thread.abandon())))
+}
+
+fn relay(inputs: &mut TaskInputs<'_>) -> Started {
+    let broker = inputs.broker.clone();
+    let node = Arc::downgrade(&broker.administration);
+    let has_bucket = inputs.config.bucket.is_some();
+    broker.administration.troubles.watch(move || without_effect(&node.upgrade()?.image(), has_bucket));
+    let (Some(settings), Some(tiering)) = (&inputs.config.bucket, broker.durability.tiering()) else { return Ok(None) };
+    let parts = RelayParts {
+        node: broker.administration.clone(),
+        local: broker.partitions.local().clone(),
+        peers: inputs.peers.clone(),
+        tiering: tiering.clone(),
+        bucket: Bucket::open(&settings.bucket, inputs.config.key_wrap()?).map_err(StartError::Bucket)?,
+    };
+    let thread = LazyThread::with_task("weir-relay", async move {
+        broker.replicas.set_relay(broker.relay.get_or_init(|| Relay::start(parts)).clone());
+    });
+    start_when(inputs.broker, &thread, |image| image.feature_level(RELAY_VERSION_FEATURE) >= 1);
+    // Its tasks may wait for a store that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
 

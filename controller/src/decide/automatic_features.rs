@@ -13,7 +13,7 @@ use super::common_bucket::has_any_bucket;
 use super::{Defaults, FeatureUpdate, FeatureUpdateType, config_changes};
 use crate::image::{
     BUCKET_VERSION_FEATURE, ConfigResource, DELIVERY_VERSION_FEATURE, LINK_VERSION_FEATURE, MetadataImage,
-    SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES,
+    RELAY_VERSION_FEATURE, SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES,
 };
 use crate::record::MetadataRecord;
 
@@ -80,7 +80,7 @@ fn held_features(image: &MetadataImage) -> BTreeSet<&str> {
 }
 
 /// The highest level of this build that the cluster has a use for. A cluster without a range in an ACL, a bucket, a
-/// delivery or a link stays below the level for it, and so open to the releases that lack that level.
+/// delivery, a link or a relayed topic stays below the level for it, and so open to the releases that lack that level.
 fn aim(defaults: &Defaults, name: &str, image: &MetadataImage) -> i16 {
     let highest = defaults.supported_features.get(name).map_or(0, |(_, highest)| *highest);
     match name {
@@ -88,6 +88,7 @@ fn aim(defaults: &Defaults, name: &str, image: &MetadataImage) -> i16 {
         BUCKET_VERSION_FEATURE if !has_any_bucket(image) => 0,
         DELIVERY_VERSION_FEATURE if !image.has_deliveries() => 0,
         LINK_VERSION_FEATURE if image.links().is_unused() => 0,
+        RELAY_VERSION_FEATURE if image.feature_level(name) == 0 && !image.has_relayed_topic() => 0,
         _ => highest,
     }
 }

@@ -15,7 +15,7 @@ use weir_protocol::own_topics::DELIVERIES_TOPIC;
 use super::{ApiError, Context, Decision, SupportedFeatures, automatic_features, eligible};
 use crate::image::{
     BUCKET_VERSION_FEATURE, DELIVERY_VERSION_FEATURE, ELIGIBLE_LEADER_REPLICAS_FEATURE, LINK_VERSION_FEATURE,
-    METADATA_VERSION_FEATURE, MetadataImage,
+    METADATA_VERSION_FEATURE, MetadataImage, RELAY_VERSION_FEATURE,
 };
 use crate::record::{FeatureLevelRecord, MetadataRecord};
 
@@ -142,6 +142,9 @@ fn check(
     }
     if level < current && &**name == BUCKET_VERSION_FEATURE && *image.bucket().backups() != Default::default() {
         return Err("The cluster's backups depend on it.".to_owned());
+    }
+    if level < current && &**name == RELAY_VERSION_FEATURE && image.has_relayed_topic() {
+        return Err("Remove replication.path=bucket from every topic first.".to_owned());
     }
     let upgrade = update.update_type == FeatureUpdateType::Upgrade;
     if level < current && upgrade {

@@ -6,7 +6,7 @@ use imbl::OrdMap;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex, TopicId};
 
 use super::origins::Origins;
-use super::{MetadataImage, ReplayError};
+use super::{MetadataImage, ReplayError, ResourceConfigs};
 use crate::record::{
     BackupsRecord, BucketPointer, BucketPointerRecord, BucketStateRecord, ConfigRecord, ConfigResourceType,
     MetadataRecord,
@@ -17,6 +17,15 @@ pub const BUCKET_VERSION_FEATURE: &str = "weir.bucket.version";
 
 /// The level of that feature from which backups are announced and kept, objects are rewritten, and topics can be restored.
 pub const BUCKET_VERSION_WITH_HISTORY: i16 = 2;
+
+/// The feature whose level 1 lets records travel between zones through the bucket. The cluster finalizes it once a topic
+/// asks for that.
+pub const RELAY_VERSION_FEATURE: &str = "weir.relay.version";
+
+/// Whether the settings of a topic have `replication.path=bucket`. No default of the brokers can set it.
+pub fn asks_for_relay(configs: &ResourceConfigs) -> bool {
+    configs.get("replication.path").is_some_and(|path| path.trim() == "bucket")
+}
 
 /// The key that makes a topic tiered.
 const REMOTE_STORAGE_ENABLE: &str = "remote.storage.enable";
@@ -96,6 +105,18 @@ impl MetadataImage {
     /// Whether `weir.bucket.version` has reached [`BUCKET_VERSION_WITH_HISTORY`].
     pub fn has_backup_history(&self) -> bool {
         self.feature_level(BUCKET_VERSION_FEATURE) >= BUCKET_VERSION_WITH_HISTORY
+    }
+
+    /// Whether a topic's records travel through the bucket. Those of a link's copy do not before its promotion, because its
+    /// leader may truncate it at any time.
+    pub fn is_relayed(&self, topic: &str) -> bool {
+        self.topic_configs(topic).is_some_and(|configs| asks_for_relay(configs))
+            && self.topic_link(topic).is_none_or(|origin| origin.is_promoted())
+    }
+
+    /// Whether any topic has `replication.path=bucket`.
+    pub fn has_relayed_topic(&self) -> bool {
+        self.configured(ConfigResourceType::Topic).any(|(_, configs)| asks_for_relay(configs))
     }
 
     /// Whether a topic keeps its records in the bucket.

@@ -34,7 +34,9 @@ use weir_protocol::own_topics::DELIVERIES_TOPIC;
 pub use accounts::Accounts;
 pub use acls::{Acls, PatternAcls};
 pub use broker::BrokerRegistration;
-pub use bucket::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, BucketImage};
+pub use bucket::{
+    BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, BucketImage, RELAY_VERSION_FEATURE, asks_for_relay,
+};
 pub use client_quotas::{ClientQuotas, EntityQuotas};
 pub use configs::{ConfigResource, ResourceConfigs};
 pub use deletion_hold::{DELETION_HOLD, DeletionHold, StepBack};

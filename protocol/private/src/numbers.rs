@@ -64,11 +64,15 @@ pub enum PrivateApi {
     BucketUsage = 20_024,
     /// One broker's traffic between zones, and its requests to the bucket.
     Cost = 20_025,
+    /// A broker has another download a section of one of the relay's objects.
+    RelayLoad = 20_026,
+    /// A client's request that a broker in its zone forwards to the leader. The answer is that of the request.
+    Forwarded = 20_027,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 28] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -95,6 +99,8 @@ impl PrivateApi {
         Self::LostRecords,
         Self::BucketUsage,
         Self::Cost,
+        Self::RelayLoad,
+        Self::Forwarded,
     ];
 
     /// The API with this key.
@@ -121,6 +127,10 @@ tags! {
     /// The offset, as an int64, at which the log must end for the batch to be appended. If it ends elsewhere, the answer is
     /// OFFSET_OUT_OF_RANGE. The request names its topic by id, and has [`CONDITIONAL_ACKS`].
     LOG_END_TAG = 10_001 in Produce;
+
+    /// In the request of a follower that accepts records through the bucket: a boolean, false while its downloads fail. In
+    /// a partition of the response: the pieces of the broker's relay, instead of records.
+    RELAY_TAG = 10_000 in Fetch;
 
     /// Asks for the next record from an offset on: see [`crate::next_record`].
     NEXT_RECORD_TAG = 20_000 in ListOffsets;

@@ -10,6 +10,7 @@
 mod answer;
 mod decide;
 mod read_partitions;
+mod relayed;
 mod watched;
 
 use std::rc::Rc;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use weir_private::numbers::RELAY_TAG;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::FetchRequest;
 
@@ -56,6 +58,8 @@ struct FetchParams {
     min_bytes: usize,
     max_bytes: usize,
     by_id: bool,
+    /// Set for a follower in the relay's lane: whether it can download at present.
+    can_download: Option<bool>,
     /// The accounts of this request's client id. A later request of the connection may name another.
     accounts: Option<Rc<ClientAccounts>>,
 }
@@ -91,6 +95,7 @@ impl FetchParams {
             min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
             max_bytes,
             by_id: version >= FIRST_VERSION_WITH_TOPIC_IDS,
+            can_download: request.unknown_tagged_fields.get(&RELAY_TAG).map(|field| field[..] == [1]),
             accounts: call.connection.state.accounts.keep(),
         }
     }
@@ -283,7 +288,15 @@ mod tests {
     }
 
     fn params(requester: Requester) -> FetchParams {
-        FetchParams { requester, reader: Reader::Follower, min_bytes: 1, max_bytes: 1, by_id: true, accounts: None }
+        FetchParams {
+            requester,
+            reader: Reader::Follower,
+            min_bytes: 1,
+            max_bytes: 1,
+            by_id: true,
+            can_download: None,
+            accounts: None,
+        }
     }
 
     fn wanted(max_bytes: i32) -> FetchPartition {

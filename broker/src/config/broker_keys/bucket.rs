@@ -40,6 +40,12 @@ pub(super) static KEYS: &[Definition] = &[
         "Checksum by which the store verifies an upload; auto is none with https, and crc64nvme with http."),
     key("bucket.region", String, None, ReadOnly,
         "Region of the bucket; by default AWS_REGION, AWS_DEFAULT_REGION, or us-east-1."),
+    key("bucket.relay.interval.ms", Int(1, MAX_INT), Some("250"), ReadOnly,
+        "Interval between a broker's uploads for replication.path=bucket, in milliseconds; at most a quarter of replica.lag.time.max.ms applies."),
+    key("bucket.relay.min.bytes", Int(0, 8_388_608), Some("150000"), ReadOnly,
+        "Size below which the relayed records of one interval cross zones directly, because an upload would cost more, in bytes."),
+    key("bucket.relay.timeout.ms", Int(1, MAX_INT), Some("700"), ReadOnly,
+        "Time for an upload or download after which relayed records cross zones directly, in milliseconds; at most a quarter of replica.lag.time.max.ms applies."),
     key("bucket.request.timeout.ms", Int(1, MAX_INT), Some("10000"), ReadOnly,
         "Maximum time without data from the store during a request, in milliseconds. An upload gets a second more for \
          each 4 MiB."),

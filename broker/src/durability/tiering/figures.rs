@@ -17,7 +17,7 @@ pub(crate) struct Requests {
 
 impl Requests {
     /// Counts a request that moved this many bytes, or failed.
-    pub(super) fn count(&self, bytes: Option<u64>) {
+    pub(crate) fn count(&self, bytes: Option<u64>) {
         self.count.fetch_add(1, Ordering::Relaxed);
         self.errors.fetch_add(u64::from(bytes.is_none()), Ordering::Relaxed);
         self.bytes.fetch_add(bytes.unwrap_or(0), Ordering::Relaxed);

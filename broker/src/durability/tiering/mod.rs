@@ -100,7 +100,7 @@ use crate::partition::decide::Throttle;
 use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, PartitionTable};
 
 pub(crate) use cut_back::Kept;
-pub(crate) use figures::{Figures, Lag};
+pub(crate) use figures::{Figures, Lag, Requests};
 pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
 pub(crate) use search::Sought;
 pub(crate) use store::{Standing, Store, is_lost, is_of_object};

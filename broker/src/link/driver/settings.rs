@@ -9,8 +9,9 @@ use crate::config::effective::{Layers, NOTHING_SET};
 use crate::config::topic_keys::{TOPIC_KEYS, topic_key};
 use crate::link::source::Described;
 
-/// Keys that name the source's brokers.
-const NEVER: [&str; 2] = ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
+/// Keys that name the source's brokers, or depend on its zones.
+const NEVER: [&str; 3] =
+    ["replication.path", "leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
 
 /// The beginnings of the keys about this cluster's disks and replicas. Their values are copied where the topic has none
 /// here, and are then the operator's.

@@ -16,6 +16,7 @@ mod process;
 mod quotas;
 #[cfg(test)]
 mod reference;
+mod relay;
 mod scaling;
 mod scrub;
 mod security;
@@ -135,6 +136,9 @@ impl Collector for Gathered {
         if let Some(tiering) = self.exposition.broker.durability.tiering() {
             bucket::encode(&mut encoder, tiering, self.detail)?;
             bucket::backups(&mut encoder, self.exposition.broker.administration.newest_backup())?;
+        }
+        if let Some(running) = self.exposition.broker.relay.get() {
+            relay::encode(&mut encoder, running)?;
         }
         let Broker { partitions, logs, durability, .. } = &*self.exposition.broker;
         scrub::encode(&mut encoder, &durability.scrub_figures, durability.tiering().is_some())?;

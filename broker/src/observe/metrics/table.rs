@@ -260,6 +260,23 @@ metrics! {
         QUOTA_OVERFLOWS = Counter "weir_quota_overflows_total";
     }
 
+    /// These metrics exist once the cluster has had a topic with `replication.path=bucket`. The sender counts the bytes.
+    /// The hop is `follower`, from the leader, or `producer`, from the broker in the producer's zone to the leader.
+    "Relay" {
+        /// Bytes of records sent to another zone through the bucket.
+        RELAY_BYTES = Counter "weir_relay_bytes_total" [hop];
+        /// Bytes of records sent directly instead. The reason is `small`, `behind`, `late`, `failed`, or `forwarded` if they reached the leader directly.
+        RELAY_DIRECT_BYTES = Counter "weir_relay_direct_bytes_total" [hop, reason];
+        /// The relay's share of the requests to the bucket. The kind is `put` or `get`.
+        RELAY_REQUESTS = Counter "weir_relay_requests_total" [kind];
+        /// Requests of the relay that failed or timed out.
+        RELAY_ERRORS = Counter "weir_relay_errors_total" [kind];
+        /// 1 while this broker sends all records directly, because the bucket has failed or is not this cluster's.
+        RELAY_FALLBACK = Gauge "weir_relay_fallback";
+        /// Size of the batches that wait to be forwarded to their leaders.
+        RELAY_QUEUED = Gauge "weir_relay_queued_bytes";
+    }
+
     /// These metrics exist only with `bucket.url`. Those named `weir_topic_*` need the
     /// [level of detail](#level-of-detail) `topic` or `group`, and cover the 1,000 topics with the most to upload.
     "Bucket and backups" {

@@ -67,6 +67,8 @@ pub struct FollowerProgress {
     takes_records: bool,
     /// The leader's log end offset at the follower's last fetch.
     seen_end: Offset,
+    /// For a relayed follower: an earlier end of the leader's log that it has yet to reach, with its time.
+    goal: Option<(Offset, i64)>,
     last_caught_up_ms: i64,
     answered: RollCall,
 }
@@ -84,6 +86,7 @@ impl FollowerProgress {
             last_fetch_ms: i64::MIN,
             takes_records: true,
             seen_end: Offset::NONE,
+            goal: None,
             last_caught_up_ms: if was_in_sync { now_ms } else { i64::MIN },
             answered: RollCall::NONE,
         }
@@ -158,6 +161,15 @@ impl FollowerProgress {
         Ok(())
     }
 
+    /// Judges the last fetch as that of a follower whose records come through the bucket. Under steady load such a follower
+    /// is always an object behind, so it may take several fetches to reach an end that the leader's log has had.
+    pub(super) fn on_relayed_fetch(&mut self) {
+        if let Some((_, at_ms)) = self.goal.take_if(|(end, _)| self.log_end_offset >= Some(*end)) {
+            self.last_caught_up_ms = self.last_caught_up_ms.max(at_ms);
+        }
+        self.goal.get_or_insert((self.seen_end, self.last_fetch_ms));
+    }
+
     /// Whether the follower has the whole log, or had it no longer than `max_lag_ms` ago. A follower without room is
     /// given no such time: it will not get closer.
     pub(super) fn is_caught_up(&self, now_ms: i64, leader_end: Offset, max_lag_ms: i64) -> bool {
@@ -219,6 +231,20 @@ mod tests {
         assert_eq!(follower.last_caught_up_ms(), 20);
         follower.on_fetch(40, &fetch(120), Offset(120)).expect("a fetch of this life");
         assert_eq!(follower.last_caught_up_ms(), 40);
+    }
+
+    #[test]
+    fn a_relayed_follower_is_in_sync_while_it_stays_an_object_behind_and_not_if_it_falls_back() {
+        let is_in_sync = |records_per_fetch: i64| {
+            let mut follower = FollowerProgress::new(BrokerId(2), true, 0);
+            (0..100).all(|round| {
+                let leader_end = Offset(round * 10 + 15);
+                follower.on_fetch(round * 250, &fetch(round * records_per_fetch), leader_end).unwrap();
+                follower.on_relayed_fetch();
+                follower.is_caught_up(round * 250, leader_end, MAX_LAG_MS)
+            })
+        };
+        assert_eq!([is_in_sync(10), is_in_sync(8)], [true, false]);
     }
 
     #[test]

@@ -312,6 +312,11 @@ impl LeaderState {
         Ok(FetchEffects { diverging: None, high_watermark, proposal })
     }
 
+    /// Follows [`Self::on_fetch`] for a follower whose records come through the bucket.
+    pub fn on_relayed_fetch(&mut self, broker: BrokerId) {
+        self.followers.iter_mut().filter(|it| it.broker() == broker).for_each(FollowerProgress::on_relayed_fetch);
+    }
+
     /// Applies a change of a broker's registration: a broker that was fenced no longer holds up the high watermark.
     /// Returns the high watermark if it moved.
     fn on_broker(&mut self, broker: BrokerId, candidate: Option<Candidate>, now_ms: i64) -> Option<Offset> {

@@ -92,6 +92,7 @@ impl Bench {
             tasks: std::sync::mpsc::channel().0,
             metrics: Arc::default(),
             lost_leaders: Arc::default(),
+            relay: Arc::default(),
         };
         let (commands, received) = mpsc::unbounded_channel();
         let fetcher = Fetcher::new(BrokerId(1), Lane::InSync, shared, received);

@@ -61,7 +61,7 @@ impl Finalizing {
             MetadataRecord::RegisterBroker(_)
             | MetadataRecord::UnregisterBroker(_)
             | MetadataRecord::FeatureLevel(_) => true,
-            MetadataRecord::Config(config) => *config.name == *HELD_FEATURES,
+            MetadataRecord::Config(config) => matches!(&*config.name, HELD_FEATURES | "replication.path"),
             MetadataRecord::AccessControlEntry(entry) => entry.acl.range().is_some(),
             _ => false,
         };

@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use weir_private::numbers::RELAY_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::fetch_response;
 use weir_protocol::messages::fetch_response::{
@@ -19,6 +20,7 @@ use crate::metering::clients::Direction;
 use crate::net::{Chunk, FileSlice, Response};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
 use crate::partition::{Partition, Read, ReplicaSide};
+use crate::relay::pieces;
 
 /// First version whose response contains the endpoints of the leaders that it names (KIP-951).
 const FIRST_VERSION_WITH_ENDPOINTS: i16 = 16;
@@ -181,6 +183,15 @@ fn partition_data(
             WholeLog::new(&partition, call.node.durability.tiering()).on_sent(&batches);
             let batches = (!batches.is_empty()).then_some(Chunk::Bytes(batches));
             with_read(data, call, params, (&partition, &read), batches)
+        }
+        PartitionResult::Relayed(partition, read, pieces) => {
+            let message = pieces::encode(&pieces);
+            if let Requester::Follower { broker, .. } = params.requester {
+                call.count_transfer(Transfer::Replica(broker), partition.key().0, message.len());
+            }
+            let (mut data, _) = with_read(data, call, params, (&partition, &read), None);
+            data.unknown_tagged_fields.insert(RELAY_TAG, message);
+            (data, None)
         }
         PartitionResult::FromBucket(partition, read, FromBucket::Later) => {
             with_read(data, call, params, (&partition, &read), None)

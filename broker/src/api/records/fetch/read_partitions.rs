@@ -10,13 +10,14 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::decide::{Findings, News, Urgency};
-use super::{FetchParams, Requester};
+use super::{FetchParams, Requester, relayed};
 use crate::api::call::Call;
 use crate::api::limiting::LimitedRead;
 use crate::durability::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 use crate::partition::decide::{EpochEnd, FollowerFetch};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
 use crate::partition::{Partition, PartitionError, PartitionKey, Placement, Read, ReadFailure, Reader, ReplicaSide};
+use crate::relay::pieces::Piece;
 use crate::security::{Operation, Resource};
 
 /// The result of reading all partitions of a request.
@@ -36,6 +37,8 @@ pub(super) enum PartitionResult {
     Read(Arc<Partition>, Read),
     /// A read from the bucket, with the offsets of the log. The records may not have come yet.
     FromBucket(Arc<Partition>, Read, FromBucket),
+    /// A read whose records a follower downloads.
+    Relayed(Arc<Partition>, Read, Vec<Piece>),
     /// Another replica is closer to the consumer.
     Elsewhere { replica: BrokerId, high_watermark: Offset, last_stable_offset: Offset, log_start_offset: Offset },
     /// The follower's log diverges from this one.
@@ -48,7 +51,9 @@ impl PartitionResult {
     /// The key under which the partition's next change is notified, if it was read.
     pub(super) fn key(&self) -> Option<PartitionKey> {
         match self {
-            PartitionResult::Read(partition, _) | PartitionResult::FromBucket(partition, ..) => Some(partition.key()),
+            PartitionResult::Read(partition, _)
+            | PartitionResult::FromBucket(partition, ..)
+            | PartitionResult::Relayed(partition, ..) => Some(partition.key()),
             _ => None,
         }
     }
@@ -81,9 +86,9 @@ impl PartitionResult {
     /// The part of the result that a session remembers.
     pub(super) fn session_answer(&self) -> PartitionAnswer {
         let (high_watermark, log_start_offset) = match self {
-            PartitionResult::Read(_, read) | PartitionResult::FromBucket(_, read, _) => {
-                (read.high_watermark, read.log_start_offset)
-            }
+            PartitionResult::Read(_, read)
+            | PartitionResult::FromBucket(_, read, _)
+            | PartitionResult::Relayed(_, read, _) => (read.high_watermark, read.log_start_offset),
             PartitionResult::Elsewhere { high_watermark, log_start_offset, .. }
             | PartitionResult::Diverging { high_watermark, log_start_offset, .. } => {
                 (*high_watermark, *log_start_offset)
@@ -103,10 +108,11 @@ impl PartitionResult {
         }
     }
 
-    fn records_bytes(&self) -> usize {
+    pub(super) fn records_bytes(&self) -> usize {
         match self {
             PartitionResult::Read(_, read) => read.slice.as_ref().map_or(0, |slice| slice.length as usize),
             PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => batches.len(),
+            PartitionResult::Relayed(_, _, pieces) => pieces.iter().map(Piece::size_bytes).sum(),
             _ => 0,
         }
     }
@@ -196,6 +202,7 @@ fn read_partitions(
                 }
             }
             PartitionResult::Read(..) => {}
+            PartitionResult::Relayed(..) => findings.urgency = Some(Urgency::MoreRecords),
             PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => {
                 if !batches.is_empty() {
                     findings.urgency = Some(Urgency::MoreRecords);
@@ -340,7 +347,28 @@ fn read_partition(
         Requester::Follower { .. } | Requester::Consumer { .. } => {}
     }
     let request = ReadRequest::new(wanted.fetch_offset, wanted.current_leader_epoch, params.reader, max_bytes);
-    match log.read(ReadRequest { min_one, ..request })? {
+    let request = ReadRequest { min_one, ..request };
+    if let (Some(can_download), Requester::Follower { broker, .. }) = (params.can_download, &params.requester)
+        && let Some(relay) = call.node.relay.get().filter(|_| partition.is_relayed())
+    {
+        if is_first {
+            partition.on_relayed_fetch(*broker);
+        }
+        let read = |request| read_log(call, partition.clone(), wanted, params, request);
+        return relayed::read(relay, &partition, image, (*broker, can_download), request, read);
+    }
+    read_log(call, partition, wanted, params, request)
+}
+
+#[inline]
+fn read_log(
+    call: &Call,
+    partition: Arc<Partition>,
+    wanted: &FetchPartition,
+    params: &FetchParams,
+    request: ReadRequest,
+) -> Result<PartitionResult, ReadFailure> {
+    match WholeLog::new(&partition, call.node.durability.tiering()).read(request)? {
         WholeRead::Disk(read)
             if params.is_follower()
                 && read.slice.is_some()

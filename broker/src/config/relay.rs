@@ -1,0 +1,53 @@
+//! The conditions for `replication.path=bucket`.
+
+use weir_client::host::SCHEMAS_TOPIC;
+use weir_controller::decide::{FeatureUpdate, FeatureUpdateType, check_brokers, common_bucket, is_held};
+use weir_controller::image::{MetadataImage, RELAY_VERSION_FEATURE, ResourceConfigs, asks_for_relay};
+use weir_coordinator::is_internal;
+
+use super::{Settings, key};
+
+/// Checks the keys that the topic `name` would have after a change. A topic that has the key can always be changed.
+pub(super) fn check_topic(
+    image: &MetadataImage,
+    settings: &Settings,
+    name: &str,
+    configs: &ResourceConfigs,
+) -> Result<(), String> {
+    if !asks_for_relay(configs) || image.topic_configs(name).is_some_and(|before| asks_for_relay(before)) {
+        return Ok(());
+    }
+    if is_internal(name) || name == SCHEMAS_TOPIC {
+        return Err(format!("The internal topic {name} cannot have replication.path=bucket."));
+    }
+    common_bucket(image).map_err(|remedy| format!("replication.path=bucket needs a bucket. {remedy}."))?;
+    if image.feature_level(RELAY_VERSION_FEATURE) >= 1 {
+        return Ok(());
+    }
+    if is_held(image, RELAY_VERSION_FEATURE) || !settings.flag(key!("auto.finalize.features.enable")) {
+        return Err(format!(
+            "replication.path=bucket rules out a downgrade, and this cluster keeps one possible. Allow it with \
+             `kafka-features.sh upgrade --feature {RELAY_VERSION_FEATURE}=1`."
+        ));
+    }
+    let update =
+        FeatureUpdate { name: RELAY_VERSION_FEATURE.into(), level: 1, update_type: FeatureUpdateType::Upgrade };
+    check_brokers(image, &update)
+        .map_err(|reason| format!("replication.path=bucket needs every broker upgraded. {reason}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_bucket_path_is_rejected_for_internal_topics_and_without_a_bucket() {
+        let check = |name, path: &str| {
+            let configs = [("replication.path".into(), path.into())].into_iter().collect();
+            check_topic(&MetadataImage::default(), &Settings::default(), name, &configs)
+        };
+        assert_eq!(check("orders", "direct"), Ok(()));
+        assert!(check("orders", "bucket").unwrap_err().contains("Set bucket.url on every broker"));
+        assert!(check("__consumer_offsets", "bucket").unwrap_err().contains("internal topic"));
+    }
+}

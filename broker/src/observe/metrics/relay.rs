@@ -1,0 +1,21 @@
+//! The metrics of `replication.path=bucket`.
+
+use prometheus_client::encoding::DescriptorEncoder;
+
+use super::table;
+use crate::relay::decide::Direct;
+use crate::relay::{Hop, Relay};
+
+pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, relay: &Relay) -> std::fmt::Result {
+    let report = &relay.report;
+    table::RELAY_BYTES.write_all(encoder, Hop::ALL.map(|(hop, name)| ([name], &report.relayed_bytes[hop as usize])))?;
+    let direct = Hop::ALL.into_iter().flat_map(|(hop, name)| {
+        Direct::ALL.map(|(reason, label)| ([name, label], &report.direct_bytes[hop as usize][reason as usize]))
+    });
+    table::RELAY_DIRECT_BYTES.write_all(encoder, direct)?;
+    let kinds = [("put", &report.puts), ("get", &report.gets)];
+    table::RELAY_REQUESTS.write_all(encoder, kinds.map(|(kind, requests)| ([kind], &requests.count)))?;
+    table::RELAY_ERRORS.write_all(encoder, kinds.map(|(kind, requests)| ([kind], &requests.errors)))?;
+    table::RELAY_FALLBACK.write(encoder, !relay.is_uploading())?;
+    table::RELAY_QUEUED.write(encoder, &report.queued_bytes)
+}

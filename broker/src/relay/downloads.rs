@@ -1,0 +1,143 @@
+//! Downloads each section once, however many partitions and requests need it, and keeps it for a few seconds.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use ahash::AHashMap;
+use bytes::{Bytes, BytesMut};
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+use tokio::sync::SetOnce;
+use tokio::time::{Instant, timeout, timeout_at};
+use weir_private::numbers::PrivateApi;
+use weir_private::{Outcome, Question};
+use weir_protocol::ids::BrokerId;
+
+use super::Relay;
+use super::pieces::{self, Piece, Section};
+use crate::peers::Purpose;
+use crate::replication::RelayedRecords;
+
+/// The most bytes of sections. The oldest make room.
+const MAX_CACHED_BYTES: usize = 256 << 20;
+
+/// Asks a broker to download a section. The answer tells whether it has.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Load {
+    pub(crate) section: Section,
+    /// That of the broker that is asked. No API tells it to clients.
+    pub(crate) incarnation_id: u128,
+}
+
+impl Question for Load {
+    const API: PrivateApi = PrivateApi::RelayLoad;
+    type Answer = bool;
+}
+
+/// Gets the content of a section, or `None` if its download fails.
+type Download = Arc<SetOnce<Option<Bytes>>>;
+
+/// The sections that are here or under way.
+#[derive(Default)]
+pub(super) struct Cache {
+    downloads: AHashMap<Section, Download>,
+    /// With the time of arrival, oldest first.
+    arrivals: VecDeque<(i64, Section)>,
+    bytes: usize,
+}
+
+impl Cache {
+    /// Drops the sections that arrived before this time, and those beyond the limit.
+    pub(super) fn expire(&mut self, before_ms: i64) {
+        while let Some(&(arrived_ms, section)) = self.arrivals.front()
+            && (arrived_ms < before_ms || self.bytes > MAX_CACHED_BYTES)
+        {
+            self.arrivals.pop_front();
+            self.downloads.remove(&section);
+            self.bytes -= section.length as usize;
+        }
+    }
+
+    fn insert(&mut self, now_ms: i64, section: Section, download: Download) {
+        self.downloads.insert(section, download);
+        self.arrivals.push_back((now_ms, section));
+        self.bytes += section.length as usize;
+        self.expire(i64::MIN);
+    }
+}
+
+impl Relay {
+    /// The bytes that `pieces` describe, verified. After `None` the breaker is tripped.
+    pub(crate) async fn assemble(self: &Arc<Self>, pieces: &[Piece]) -> Option<BytesMut> {
+        let mut downloads = AHashMap::new();
+        for extent in pieces.iter().filter_map(|piece| piece.extent) {
+            downloads.entry(extent.section).or_insert_with(|| self.download(extent.section));
+        }
+        let deadline = Instant::now() + self.timeout;
+        for download in downloads.values() {
+            if !matches!(timeout_at(deadline, download.wait()).await, Ok(Some(_))) {
+                if !self.breaker.lock().is_tripped() {
+                    self.on_failure("a download has not succeeded in time".to_owned());
+                }
+                return None;
+            }
+        }
+        let whole = pieces::assemble(pieces, |section| downloads.get(section)?.get()?.as_deref());
+        if whole.is_none() {
+            self.on_failure("an object has other bytes than its sender".to_owned());
+        }
+        whole
+    }
+
+    /// Answers [`Load`].
+    pub(crate) async fn load(self: &Arc<Self>, section: Section) -> bool {
+        self.can_download() && matches!(timeout(self.timeout, self.download(section).wait()).await, Ok(Some(_)))
+    }
+
+    pub(super) async fn ask_to_load(&self, reader: BrokerId, section: Section) -> bool {
+        let ask = async {
+            let incarnation_id = self.parts.node.image().broker(reader)?.incarnation_id.as_u128();
+            let body = serde_json::to_vec(&Load { section, incarnation_id }).ok()?;
+            let answer = self.parts.peers.ask_private(reader, Purpose::Relay, Load::API, Load::VERSION, &body).await;
+            serde_json::from_slice::<Outcome<Load>>(&answer.ok()?).ok()?.ok()
+        };
+        matches!(timeout(self.timeout, ask).await, Ok(Some(true)))
+    }
+
+    /// Keeps a section that this broker has uploaded.
+    pub(super) fn keep(&self, section: Section, content: Bytes) {
+        self.cache.lock().insert(self.now_ms(), section, Arc::new(SetOnce::new_with(Some(Some(content)))));
+    }
+
+    fn download(self: &Arc<Self>, section: Section) -> Download {
+        let mut cache = self.cache.lock();
+        if let Some(known) = cache.downloads.get(&section) {
+            return known.clone();
+        }
+        let download = Download::default();
+        cache.insert(self.now_ms(), section, download.clone());
+        let relay = self.clone();
+        let outcome = download.clone();
+        self.runtime.spawn(async move {
+            // Only this task sets it.
+            let _ = outcome.set(relay.get(section).await);
+        });
+        download
+    }
+}
+
+impl RelayedRecords for Relay {
+    fn can_download(&self) -> bool {
+        !self.breaker.lock().is_tripped()
+    }
+
+    fn records(self: Arc<Self>, message: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        Box::pin(async move {
+            let Some(pieces) = pieces::decode(&message) else {
+                self.on_failure("a leader's extents cannot be decoded".to_owned());
+                return None;
+            };
+            self.assemble(&pieces).await.map(BytesMut::freeze)
+        })
+    }
+}

@@ -1,0 +1,146 @@
+//! The relay: the records of topics with `replication.path=bucket` travel between zones through the bucket.
+//!
+//! Logs, acknowledgements and elections are those of any topic. An object is only a means of transport, and is deleted
+//! within minutes. The thread `weir-relay` makes all requests to the store. It starts with `weir.relay.version`.
+//!
+//! # To a follower
+//!
+//! 1. An in-sync follower in another zone fetches in a lane of its own (`replication/lane.rs`).
+//! 2. On the leader, that fetch deposits the new batches in the open round, and waits (`leading`).
+//! 3. `uploads` writes the round as one object, with a section for each set of readers.
+//! 4. The fetch is answered with [`pieces`]. The follower downloads their sections (`downloads`), and appends as usual.
+//!
+//! # From a producer
+//!
+//! 1. Metadata gives a client that names its zone a *stand-in* as the leader: the in-sync follower in that zone.
+//! 2. The stand-in authorises a Produce request, charges its quota, deposits its batches, and queues it in a `channel`.
+//! 3. After the upload, the leader and the other followers are asked to download the section.
+//! 4. The channel sends the request as pieces, or with its bytes if the leader has not got the section.
+//! 5. The leader assembles the request, and handles it as the user's. Followers get the same extent with the final header.
+//!
+//! [`decide`] has the cores, `store` the requests with their timeout, `upkeep` probes and deletions, and `report` the
+//! counters and the findings for `weir health`.
+//!
+//! # Invariants
+//!
+//! - No record depends on an object. The sender keeps the bytes, and sends them directly after any failure.
+//! - Downloaded bytes are used only if they have the checksum of the sender's bytes.
+//! - A request's place in the order is fixed on arrival, whichever way its bytes take. A stand-in sends it at most once.
+//! - A broker writes and deletes objects only while the bucket is its cluster's.
+
+pub mod decide;
+mod downloads;
+mod leading;
+pub mod pieces;
+mod report;
+mod store;
+mod upkeep;
+mod uploads;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::Notify;
+use weir_bucket::Bucket;
+use weir_controller::image::{MetadataImage, PartitionRegistration};
+use weir_protocol::ids::BrokerId;
+
+use crate::cluster::administration::Administration;
+use crate::config::key;
+use crate::durability::tiering::Tiering;
+use crate::partition::LocalBroker;
+use crate::peers::Peers;
+use crate::replication::crosses_zones;
+use decide::{Breaker, Rounds};
+
+pub(crate) use downloads::Load;
+pub(crate) use report::{Hop, Report, without_effect};
+pub(crate) use uploads::Deposit;
+
+/// The parts that the relay starts from.
+pub(crate) struct RelayParts {
+    pub(crate) node: Arc<Administration>,
+    pub(crate) local: Arc<LocalBroker>,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) tiering: Arc<Tiering>,
+    /// Has connections of its own, so that no record waits behind an upload of tiering.
+    pub(crate) bucket: Bucket,
+}
+
+/// The relay of a broker.
+pub(crate) struct Relay {
+    parts: RelayParts,
+    runtime: Handle,
+    interval_ms: i64,
+    /// The time that the store has for an upload or a download.
+    timeout: Duration,
+    breaker: Mutex<Breaker>,
+    tripped: Notify,
+    uploads: uploads::Uploads,
+    cache: Mutex<downloads::Cache>,
+    leaderships: leading::Leaderships,
+    pub(crate) report: Report,
+}
+
+impl Relay {
+    /// Starts the tasks on the present runtime. They end with it.
+    pub(crate) fn start(parts: RelayParts) -> Arc<Self> {
+        let settings = &parts.node.settings;
+        let interval_ms = settings.number(key!("bucket.relay.interval.ms"));
+        // A slow store must not cost a follower its place in the ISR.
+        let longest_ms = (settings.number(key!("replica.lag.time.max.ms")) / 4).max(1);
+        let interval_ms = interval_ms.min(longest_ms);
+        let timeout_ms = settings.number(key!("bucket.relay.timeout.ms")).min(longest_ms);
+        let relay = Arc::new(Self {
+            runtime: Handle::current(),
+            interval_ms,
+            timeout: Duration::from_millis(timeout_ms as u64),
+            breaker: Mutex::default(),
+            tripped: Notify::new(),
+            uploads: uploads::Uploads::new(Rounds::new(interval_ms, settings.get(key!("bucket.relay.min.bytes")))),
+            cache: Mutex::default(),
+            leaderships: Default::default(),
+            report: Report::default(),
+            parts,
+        });
+        tokio::spawn(uploads::run(relay.clone()));
+        tokio::spawn(upkeep::probe(relay.clone()));
+        tokio::spawn(upkeep::sweep(relay.clone()));
+        tokio::spawn(upkeep::expire(relay.clone()));
+        let watched = Arc::downgrade(&relay);
+        relay.parts.node.troubles.watch_all(move || watched.upgrade().map(|it| it.troubles()).unwrap_or_default());
+        relay
+    }
+
+    /// Whether this broker uploads records at present.
+    pub(crate) fn is_uploading(&self) -> bool {
+        !self.breaker.lock().is_tripped() && self.parts.tiering.store.is_own()
+    }
+
+    /// The in-sync replicas in other zones than this broker's, sorted.
+    pub(crate) fn readers(&self, image: &MetadataImage, registration: &PartitionRegistration) -> Vec<BrokerId> {
+        let is_far = |broker: &BrokerId| crosses_zones(image, self.parts.local.id(), *broker);
+        let mut readers: Vec<_> = registration.isr.iter().copied().filter(is_far).collect();
+        readers.sort_unstable();
+        readers
+    }
+
+    /// The longest time from a deposit to the end of its upload.
+    fn patience_ms(&self) -> i64 {
+        self.interval_ms + self.timeout.as_millis() as i64
+    }
+
+    fn now_ms(&self) -> i64 {
+        self.parts.local.now_ms()
+    }
+
+    /// Sleeps until a core's deadline; for ever if there is none.
+    async fn until(&self, deadline_ms: Option<i64>) {
+        match deadline_ms {
+            Some(at_ms) => tokio::time::sleep(Duration::from_millis((at_ms - self.now_ms()).max(0) as u64)).await,
+            None => std::future::pending().await,
+        }
+    }
+}

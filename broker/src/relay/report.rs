@@ -1,0 +1,157 @@
+//! The relay's counters, and its findings for `weir health`. A fallback loses nothing but money, so it is a note.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+use weir_controller::image::{MetadataImage, RELAY_VERSION_FEATURE};
+use weir_private::troubles::{Facts, Severity, Trouble};
+
+use super::Relay;
+use super::decide::Direct;
+use crate::durability::tiering::Requests;
+
+/// Findings cover the present period and the one before it.
+const PERIOD_MS: i64 = 30_000;
+/// The share of recent bytes in fallbacks from which `weir health` reports them.
+const REPORTED_PERCENT: u64 = 10;
+const COSTS_MORE: &str = "No record is at risk, but traffic between zones costs more than the bucket.";
+
+/// A step of a record between zones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hop {
+    /// From the leader to a follower.
+    Follower,
+    /// From a stand-in to the leader.
+    Producer,
+}
+
+impl Hop {
+    /// Every hop with its label in metrics.
+    pub(crate) const ALL: [(Self, &'static str); 2] = [(Self::Follower, "follower"), (Self::Producer, "producer")];
+}
+
+/// The figures of one broker. The sender counts the bytes.
+#[derive(Default)]
+pub(crate) struct Report {
+    pub(crate) puts: Requests,
+    pub(crate) gets: Requests,
+    /// By hop.
+    pub(crate) relayed_bytes: [AtomicU64; Hop::ALL.len()],
+    /// By hop and reason.
+    pub(crate) direct_bytes: [[AtomicU64; Direct::ALL.len()]; Hop::ALL.len()],
+    /// The size of the requests that this broker has accepted as a stand-in, and not sent yet.
+    pub(crate) queued_bytes: AtomicU64,
+    pub(super) last_failure: Mutex<String>,
+    pub(super) sweep_failure: Mutex<Option<String>>,
+    /// The last even and the last odd period, each with its number.
+    periods: Mutex<[(i64, Sent); 2]>,
+    /// The last zone that a client has named and no broker has, with the time.
+    unknown_zone: Mutex<Option<(String, i64)>>,
+}
+
+/// Bytes that were sent to other zones.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Sent {
+    pub(super) all: u64,
+    in_fallback: u64,
+}
+
+impl Report {
+    pub(super) fn recent_bytes(&self, now_ms: i64) -> Sent {
+        let periods = *self.periods.lock();
+        let recent = periods.into_iter().filter(|(number, _)| number + 1 >= now_ms / PERIOD_MS);
+        recent.fold(Sent::default(), |sum, (_, it)| Sent {
+            all: sum.all + it.all,
+            in_fallback: sum.in_fallback + it.in_fallback,
+        })
+    }
+}
+
+impl Relay {
+    /// Counts records that were sent through the bucket, or directly for a reason.
+    pub(crate) fn count(&self, hop: Hop, direct: Option<Direct>, bytes: usize) {
+        let counter = match direct {
+            None => &self.report.relayed_bytes[hop as usize],
+            Some(reason) => &self.report.direct_bytes[hop as usize][reason as usize],
+        };
+        counter.fetch_add(bytes as u64, Ordering::Relaxed);
+        let present = self.now_ms() / PERIOD_MS;
+        let mut periods = self.report.periods.lock();
+        let (number, sent) = &mut periods[(present & 1) as usize];
+        if std::mem::replace(number, present) != present {
+            *sent = Sent::default();
+        }
+        sent.all += bytes as u64;
+        if matches!(direct, Some(Direct::Late | Direct::Failed)) {
+            sent.in_fallback += bytes as u64;
+        }
+    }
+
+    /// Notes that a client of a relayed topic names a zone without brokers.
+    pub(crate) fn note_unknown_zone(&self, zone: &str) {
+        *self.report.unknown_zone.lock() = Some((zone.to_owned(), self.now_ms()));
+    }
+
+    pub(super) fn troubles(&self) -> Vec<Trouble> {
+        /// Twice the interval at which clients refresh their metadata by default.
+        const ZONE_SHOWN_MS: i64 = 600_000;
+
+        let mut troubles = Vec::new();
+        if let Some(cause) = self.fallback() {
+            let next = "run `weir bucket check` with each broker's settings; for a slow store, raise \
+                        bucket.relay.timeout.ms and replica.lag.time.max.ms";
+            troubles.push(note(format!("Relayed topics fall back to direct replication: {cause}"), COSTS_MORE, next));
+        }
+        if let Some(cause) = &*self.report.sweep_failure.lock() {
+            let next = "run `weir bucket check` with this node's settings";
+            troubles.push(note(format!("The relay's objects cannot be deleted: {cause}"), "The bucket grows.", next));
+        }
+        if let Some((zone, named_ms)) = &*self.report.unknown_zone.lock()
+            && self.now_ms() - named_ms < ZONE_SHOWN_MS
+        {
+            let what = format!("A client of a relayed topic names the zone {zone:?}, which no broker has");
+            troubles.push(note(what, COSTS_MORE, "spell the client's zone like the broker.rack of the brokers there"));
+        }
+        let image = self.parts.node.image();
+        if image.broker(self.parts.local.id()).is_some_and(|it| it.rack.is_none()) && image.has_relayed_topic() {
+            let what = "replication.path=bucket has no effect on a broker without a zone".to_owned();
+            troubles.push(note(what, "Its replicas are copied directly.", "set broker.rack on every broker"));
+        }
+        troubles
+    }
+
+    fn fallback(&self) -> Option<String> {
+        if self.breaker.lock().is_tripped() {
+            return Some(self.report.last_failure.lock().clone());
+        }
+        let sent = self.report.recent_bytes(self.now_ms());
+        let percent = (100 * sent.in_fallback).checked_div(sent.all).filter(|it| *it >= REPORTED_PERCENT)?;
+        Some(if self.parts.tiering.store.is_own() {
+            format!("the bucket was slow or failed for {percent} % of the last minute's bytes")
+        } else {
+            "the bucket is not confirmed as this cluster's".to_owned()
+        })
+    }
+}
+
+/// The finding of a broker whose relay cannot start, although a topic asks for it.
+pub(crate) fn without_effect(image: &MetadataImage, has_bucket: bool) -> Option<Trouble> {
+    let (cause, next) = if !has_bucket {
+        ("on a broker without a bucket".to_owned(), "set bucket.url on every broker")
+    } else if image.feature_level(RELAY_VERSION_FEATURE) < 1 {
+        (format!("until {RELAY_VERSION_FEATURE} is finalized"), "upgrade and start every controller")
+    } else {
+        return None;
+    };
+    image.has_relayed_topic().then(|| note(format!("replication.path=bucket has no effect {cause}"), COSTS_MORE, next))
+}
+
+fn note(what: String, effect: &str, next: &str) -> Trouble {
+    Trouble {
+        facts: Facts::default(),
+        severity: Severity::Note,
+        what,
+        effect: effect.to_owned(),
+        next: next.to_owned(),
+    }
+}

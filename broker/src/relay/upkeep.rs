@@ -1,0 +1,83 @@
+//! The relay's periodic work: probes of a failed store, the deletion of objects, and the release of memory.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::sleep;
+use weir_bucket::{BucketError, Listed};
+
+use super::Relay;
+use super::decide::Sweep;
+use super::pieces::Section;
+use crate::config::key;
+
+const PROBE: &[u8] = b"probe";
+/// The longest interval of the sweep.
+const MAX_SWEEP_INTERVAL_MS: i64 = 60_000;
+/// Objects in one deletion. A deletion that fails does not stop the next.
+const OBJECTS_PER_DELETION: usize = 500;
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Writes and reads an object while the breaker is tripped.
+pub(super) async fn probe(relay: Arc<Relay>) {
+    loop {
+        let deadline = relay.breaker.lock().next_deadline();
+        if deadline.is_none() {
+            relay.tripped.notified().await;
+            continue;
+        }
+        relay.until(deadline).await;
+        let round_trip = async {
+            let object = relay.put(vec![Bytes::from_static(PROBE)]).await?;
+            relay.get(Section { object, start: 0, length: PROBE.len() as u32 }).await
+        };
+        let has_succeeded = relay.parts.tiering.store.is_own() && round_trip.await.is_some();
+        relay.breaker.lock().on_probe(relay.now_ms(), has_succeeded);
+        if has_succeeded {
+            tracing::info!("relayed records travel through the bucket again");
+        }
+    }
+}
+
+/// Deletes the old objects of all brokers. Every broker does, so that no single one can stop it.
+pub(super) async fn sweep(relay: Arc<Relay>) {
+    let interval_ms = relay.parts.node.settings.number(key!("bucket.sweep.interval.ms")).min(MAX_SWEEP_INTERVAL_MS);
+    let interval = Duration::from_millis(interval_ms.max(4 * relay.patience_ms()) as u64);
+    let mut sweep = Sweep::default();
+    loop {
+        sleep(interval).await;
+        if relay.parts.tiering.store.is_own() {
+            let outcome = delete_old(&relay, &mut sweep).await;
+            *relay.report.sweep_failure.lock() = outcome.err().map(|error| error.to_string());
+        }
+    }
+}
+
+async fn delete_old(relay: &Relay, sweep: &mut Sweep) -> Result<(), BucketError> {
+    let figures = &relay.parts.tiering.figures;
+    let id_of = |object: Listed| u128::from_str_radix(object.name.rsplit('/').next()?, 16).ok();
+    let listed = relay.parts.bucket.list_as(&relay.folder(), id_of).await;
+    figures.lists.count(listed.is_ok().then_some(0));
+    let mut outcome = Ok(());
+    for objects in sweep.on_listing(listed?).chunks(OBJECTS_PER_DELETION) {
+        let names: Vec<_> = objects.iter().map(|object| relay.name(*object)).collect();
+        let deleted = relay.parts.bucket.delete(&names).await;
+        figures.deletes.count(deleted.is_ok().then_some(0));
+        outcome = outcome.and(deleted);
+    }
+    outcome
+}
+
+/// Drops sections and ledgers that no replica in sync can still need.
+pub(super) async fn expire(relay: Arc<Relay>) {
+    loop {
+        sleep(EXPIRY_INTERVAL).await;
+        let before_ms = relay.now_ms() - 2 * relay.patience_ms();
+        relay.cache.lock().expire(before_ms);
+        relay.leaderships.expire(before_ms);
+        if relay.report.recent_bytes(relay.now_ms()).all == 0 {
+            relay.parts.bucket.buffers().release();
+        }
+    }
+}

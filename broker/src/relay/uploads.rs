@@ -1,0 +1,168 @@
+//! Gathers batches in the open round, and uploads each round as one object: the shell around [`Rounds`].
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, SetOnce};
+use weir_protocol::crc::crc32c;
+use weir_protocol::ids::BrokerId;
+use weir_storage::hold_point;
+
+use super::decide::{Direct, Location, Rounds};
+use super::pieces::{Extent, Piece, Section};
+use super::{Hop, Relay};
+
+/// The open round.
+pub(super) struct Uploads {
+    open: Mutex<Open>,
+    deadline_moved: Notify,
+}
+
+struct Open {
+    rounds: Rounds,
+    /// By their readers.
+    sections: BTreeMap<Vec<BrokerId>, OpenSection>,
+}
+
+#[derive(Default)]
+struct OpenSection {
+    batches: Vec<Bytes>,
+    length: u32,
+    /// Whether it has a batch that this broker forwards.
+    is_announced: bool,
+    fate: Arc<Fate>,
+}
+
+/// The outcomes of a section's upload and downloads. Each is set once, by one task.
+#[derive(Default)]
+struct Fate {
+    stored: SetOnce<Result<Section, Direct>>,
+    /// Whether each reader has downloaded it. Set only for an announced section.
+    loaded: BTreeMap<BrokerId, SetOnce<bool>>,
+}
+
+/// The receipt for bytes in a round.
+pub(crate) struct Deposit {
+    fate: Arc<Fate>,
+    start: u32,
+    length: u32,
+    crc: u32,
+}
+
+impl Deposit {
+    pub(super) fn location(&self) -> Location {
+        match self.fate.stored.get() {
+            None => Location::Uploading,
+            Some(Ok(section)) => Location::Stored(Piece { literal: Bytes::new(), extent: Some(self.extent(*section)) }),
+            Some(Err(reason)) => Location::Direct(*reason),
+        }
+    }
+
+    /// Waits until `reader` has downloaded these forwarded bytes.
+    pub(super) async fn loaded_by(&self, reader: BrokerId) -> Result<Extent, Direct> {
+        let section = (*self.fate.stored.wait().await)?;
+        let is_loaded = *self.fate.loaded.get(&reader).ok_or(Direct::Failed)?.wait().await;
+        if is_loaded { Ok(self.extent(section)) } else { Err(Direct::Failed) }
+    }
+
+    fn extent(&self, section: Section) -> Extent {
+        Extent { section, start: self.start, length: self.length, crc: self.crc }
+    }
+}
+
+impl Uploads {
+    pub(super) fn new(rounds: Rounds) -> Self {
+        Self { open: Mutex::new(Open { rounds, sections: BTreeMap::new() }), deadline_moved: Notify::new() }
+    }
+}
+
+impl Relay {
+    /// Adds batches to the open round.
+    pub(crate) fn deposit(
+        self: &Arc<Self>,
+        hop: Hop,
+        readers: Vec<BrokerId>,
+        batches: Bytes,
+    ) -> Result<Deposit, Direct> {
+        if !self.is_uploading() {
+            return Err(Direct::Failed);
+        }
+        let crc = crc32c(&batches);
+        let mut open = self.uploads.open.lock();
+        let deadline = open.rounds.next_deadline();
+        open.rounds.admit(self.now_ms(), batches.len())?;
+        let section = open.sections.entry(readers).or_insert_with_key(|readers| {
+            let loaded = readers.iter().map(|reader| (*reader, SetOnce::new())).collect();
+            OpenSection { fate: Arc::new(Fate { stored: SetOnce::new(), loaded }), ..OpenSection::default() }
+        });
+        let deposit = Deposit { fate: section.fate.clone(), start: section.length, length: batches.len() as u32, crc };
+        section.length += deposit.length;
+        section.is_announced |= hop == Hop::Producer;
+        section.batches.push(batches);
+        if open.rounds.next_deadline() != deadline {
+            self.close_if_due(&mut open);
+            self.uploads.deadline_moved.notify_one();
+        }
+        Ok(deposit)
+    }
+
+    fn close_if_due(self: &Arc<Self>, open: &mut Open) {
+        let Some(verdict) = open.rounds.close(self.now_ms()) else { return };
+        let sections: Vec<_> = std::mem::take(&mut open.sections).into_values().collect();
+        match verdict {
+            Ok(bytes) => drop(self.runtime.spawn(self.clone().upload(sections, bytes))),
+            Err(reason) => give_up(&sections, reason),
+        }
+    }
+
+    async fn upload(self: Arc<Self>, sections: Vec<OpenSection>, bytes: usize) {
+        hold_point::reach("relay-before-upload");
+        let object = self.put(sections.iter().flat_map(|section| section.batches.iter().cloned()).collect()).await;
+        hold_point::reach("relay-after-upload");
+        self.uploads.open.lock().rounds.on_upload_ended(bytes);
+        let Some(object) = object else { return give_up(&sections, Direct::Failed) };
+        let mut start = 0;
+        for OpenSection { batches, length, is_announced, fate } in sections {
+            let section = Section { object, start, length };
+            start += length;
+            let _ = fate.stored.set(Ok(section));
+            if is_announced {
+                // This broker will be sent the same extents, as a follower.
+                let mut content = BytesMut::with_capacity(length as usize);
+                batches.iter().for_each(|batch| content.extend_from_slice(batch));
+                self.keep(section, content.freeze());
+                for reader in fate.loaded.keys() {
+                    tokio::spawn(self.clone().announce(section, *reader, fate.clone()));
+                }
+            }
+        }
+    }
+
+    async fn announce(self: Arc<Self>, section: Section, reader: BrokerId, fate: Arc<Fate>) {
+        let is_loaded = self.ask_to_load(reader, section).await;
+        let _ = fate.loaded[&reader].set(is_loaded);
+    }
+}
+
+fn give_up(sections: &[OpenSection], reason: Direct) {
+    for section in sections {
+        let _ = section.fate.stored.set(Err(reason));
+    }
+}
+
+/// Closes each round at its time.
+pub(super) async fn run(relay: Arc<Relay>) {
+    loop {
+        let deadline = {
+            let mut open = relay.uploads.open.lock();
+            relay.close_if_due(&mut open);
+            open.rounds.next_deadline()
+        };
+        tokio::select! {
+            () = relay.until(deadline) => {}
+            () = relay.uploads.deadline_moved.notified() => {}
+        }
+    }
+}
