@@ -6,6 +6,8 @@ use std::time::Instant;
 use weir_protocol::ids::BrokerId;
 
 use super::records::fetch::Watched;
+use super::relay::forwarding::Forwarding;
+use super::relay::receiving::Receiving;
 use super::zones::Tallies;
 use crate::metering::clients::Activity;
 use crate::metering::quota::ConnectionAccounts;
@@ -31,6 +33,10 @@ pub struct ConnectionState {
     pub(super) tallies: RefCell<Option<Box<Tallies>>>,
     /// The broker that has passed the client on.
     pub(super) passed_on_by: Cell<Option<BrokerId>>,
+    /// Set once this broker has stood in for a leader.
+    pub(super) forwarding: OnceCell<Box<Forwarding>>,
+    /// Set if a stand-in forwards the requests.
+    pub(super) receiving: OnceCell<Box<Receiving>>,
     /// Set by the ApiVersions handler.
     pub client_software: OnceCell<ClientSoftware>,
     /// Whether the client can connect again to the address that it has used, once that has been asked.
@@ -45,6 +51,13 @@ pub struct ConnectionState {
     pub(super) has_share_session: Cell<bool>,
     /// The client instance, while a subscription asks it for metrics.
     pub(super) telemetry: RefCell<Option<Box<Instance>>>,
+}
+
+impl ConnectionState {
+    /// Whether a stand-in forwards the requests. It has charged their quotas.
+    pub(super) fn is_forwarded(&self) -> bool {
+        self.receiving.get().is_some()
+    }
 }
 
 /// The software that a client names in ApiVersions (KIP-511).
@@ -74,6 +87,8 @@ impl WithSession for ConnectionState {
             client_id: RefCell::new(None),
             tallies: RefCell::new(None),
             passed_on_by: Cell::new(None),
+            forwarding: OnceCell::new(),
+            receiving: OnceCell::new(),
             client_software: OnceCell::new(),
             can_use_address_again: OnceCell::new(),
             has_asked_for_metadata: Cell::new(false),

@@ -55,8 +55,9 @@ impl Handler for Apis {
         let (arrived, administration) = (Instant::now(), &self.broker.administration);
         if framing::is_private(frame.as_slice()) {
             let request = framing::decode(frame.share()).ok();
-            // The handler of ShareState meters only senders that are no brokers.
-            if request.as_ref().is_none_or(|request| request.api != PrivateApi::ShareState) {
+            // The handler of ShareState meters only senders that are no brokers. Those of the relay disconnect them.
+            let unmetered = [PrivateApi::ShareState, PrivateApi::RelayLoad, PrivateApi::Forwarded];
+            if request.as_ref().is_none_or(|request| !unmetered.contains(&request.api)) {
                 meter_without_call(connection, &administration.quotas, arrived);
             }
             return match request.and_then(|request| Some((table::find_private(request.api)?, request))) {

@@ -60,6 +60,10 @@ impl<N: AsRef<Administration>> Call<N> {
         }
         let new = || Box::new(Tenancy::new(limits, self.principal().as_str(), arrived));
         let tenancy = self.connection.state.accounts.tenancy.get_or_init(new);
+        // The stand-in has charged the tenant. The partition's limit and the bill are the leader's.
+        if self.connection.state.is_forwarded() {
+            return true;
+        }
         // An operator's tool finds the brokers before it changes a limit.
         let finds_brokers = || matches!(api, ApiKey::Metadata | ApiKey::DescribeCluster) && is_operator();
         if api != ApiKey::ApiVersions && !tenancy.count_connection() && !finds_brokers() {

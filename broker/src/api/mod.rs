@@ -18,6 +18,7 @@
 //! | `settings` | settings, quotas |
 //! | `cluster` | versions, nodes, the quorum, features, scaling, usage, cost, clients |
 //! | `copies` | the bucket, backups, links, deliveries |
+//! | `relay` | the requests that a broker in a client's zone forwards to the leader |
 //!
 //! The files beside the folders serve all APIs.
 //!
@@ -42,6 +43,7 @@ mod private_call;
 mod producers;
 mod queues;
 mod records;
+mod relay;
 mod security;
 mod settings;
 mod table;

@@ -10,6 +10,7 @@ use weir_protocol::messages::RequestKind;
 
 use super::call::Call;
 use super::private_call::PrivateCall;
+use super::relay::queries::at_leaders;
 use crate::cluster::administration::Administration;
 use crate::net::{Dispatch, Frame};
 use crate::security::{Operation, ResourceType};
@@ -40,8 +41,12 @@ pub(super) enum ApiHandler {
     AnyNode(fn(Call<Administration>, RequestKind, Frame) -> Dispatch),
 }
 
-/// A row: key, kind of node that answers, handler, and what the handler authorises.
+/// A row: key, kind of node that answers, handler, and what the handler authorises. A `Leader` is a broker, to which a
+/// stand-in forwards the request.
 macro_rules! api {
+    ($key:ident, Leader, $($handler:ident)::+, $authorises:tt) => {
+        api!($key, Broker, |call, request, _frame| at_leaders(call, request, super::$($handler)::+), $authorises)
+    };
     ($key:ident, $node:ident, $($handler:ident)::+, $authorises:tt) => {
         api!($key, $node, |call, request, _frame| super::$($handler)::+(call, request), $authorises)
     };
@@ -65,7 +70,7 @@ pub(super) static TABLE: &[Api] = &[
     api!(Produce, Broker, |call, request, frame| super::records::produce::handle(call, request, frame),
         [Write on TransactionalId | Topic]),
     api!(Fetch, Broker, records::fetch::handle, [ClusterAction on Cluster, Read on Topic]),
-    api!(ListOffsets, Broker, records::list_offsets::handle, [Describe on Topic]),
+    api!(ListOffsets, Leader, records::list_offsets::handle, [Describe on Topic]),
     api!(Metadata, Broker, topics::metadata::handle, [Describe on Topic | Cluster, Create on Cluster | Topic]),
     api!(OffsetCommit, Broker, consumers::offset_commit::handle, [Read on Group | Topic]),
     api!(OffsetFetch, Broker, consumers::offset_fetch::handle, [Describe on Group | Topic]),
@@ -80,10 +85,10 @@ pub(super) static TABLE: &[Api] = &[
     api!(ApiVersions, AnyNode, cluster::api_versions::handle, []),
     api!(CreateTopics, AnyNode, topics::create_topics::handle, [Create on Cluster | Topic, DescribeConfigs on Topic]),
     api!(DeleteTopics, AnyNode, topics::delete_topics::handle, [Delete on Cluster | Topic, Describe on Topic]),
-    api!(DeleteRecords, Broker, records::delete_records::handle, [Delete on Topic]),
+    api!(DeleteRecords, Leader, records::delete_records::handle, [Delete on Topic]),
     api!(InitProducerId, Broker, producers::init_producer_id::handle,
         [Write on TransactionalId | Topic, IdempotentWrite on Cluster]),
-    api!(OffsetForLeaderEpoch, Broker, records::offset_for_leader_epoch::handle,
+    api!(OffsetForLeaderEpoch, Leader, records::offset_for_leader_epoch::handle,
         [ClusterAction on Cluster, Describe on Topic]),
     api!(AddPartitionsToTxn, Broker, producers::transactions::add_partitions,
         [Write on TransactionalId | Topic, ClusterAction on Cluster]),
@@ -121,7 +126,7 @@ pub(super) static TABLE: &[Api] = &[
     api!(DescribeQuorum, AnyNode, cluster::describe_quorum::handle, [Describe on Cluster]),
     api!(UpdateFeatures, AnyNode, cluster::update_features::handle, [Alter on Cluster]),
     api!(DescribeCluster, AnyNode, cluster::describe_cluster::handle, [Describe on Cluster, Alter on Cluster]),
-    api!(DescribeProducers, Broker, producers::describe_producers::handle, [Read on Topic]),
+    api!(DescribeProducers, Leader, producers::describe_producers::handle, [Read on Topic]),
     api!(UnregisterBroker, AnyNode, cluster::unregister_broker::handle, [Alter on Cluster]),
     api!(DescribeTransactions, Broker, producers::describe_transactions::describe,
         [Describe on TransactionalId | Topic]),
@@ -217,6 +222,8 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
         [Alter on Cluster, Create on Cluster | Topic, Read on Topic, Describe on Topic | Group]
     ),
     private_api!(Backups, copies::backups::handle, [DescribeConfigs on Cluster, Alter on Cluster]),
+    private_api!(RelayLoad, relay::receiving::load, [ClusterAction on Cluster]),
+    private_api!(Forwarded, relay::receiving::forwarded, []),
     private_api!(LinkStep, copies::links::handle_step, [ClusterAction on Cluster]),
 ];
 

@@ -45,7 +45,11 @@ impl<N: AsRef<Administration>> Call<N> {
             accounts.clear();
             return true;
         }
-        self.meter_quotas(request, frame_bytes, arrived);
+        if self.connection.state.is_forwarded() {
+            accounts.clear();
+        } else {
+            self.meter_quotas(request, frame_bytes, arrived);
+        }
         self.limit(request, frame_bytes, arrived)
     }
 

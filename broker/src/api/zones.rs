@@ -104,6 +104,9 @@ impl Call {
                 let sender = self.connection.state.passed_on_by.get().or_else(|| broker_of_client_id(client_id));
                 (Cause::Services, of_broker(sender), Some(via))
             }
+            Peer::Client(via) if self.connection.state.is_forwarded() => {
+                (Cause::Producers, of_broker(self.connection.state.passed_on_by.get()), Some(via))
+            }
             Peer::Client(Via::Produce) => (Cause::Producers, self.client_zone(image), Some(Via::Produce)),
             Peer::Client(via) => match ClientZone::named(rack, zones(image)) {
                 zone @ ClientZone::Known(_) => (Cause::Consumers, zone, Some(Via::FetchWithRack)),

@@ -169,7 +169,7 @@ impl LocalBroker {
 
     /// While the controller may not hear this broker: the time since when a follower must have fetched, for a leader
     /// here to go on.
-    pub(super) fn unheard_since_ms(&self) -> Option<i64> {
+    pub(crate) fn unheard_since_ms(&self) -> Option<i64> {
         let presence = self.presence.get().filter(|presence| !presence.is_heard())?;
         Some(self.now_ms().saturating_sub(presence.followers_patience_ms()))
     }

@@ -180,7 +180,8 @@ impl Peers {
         format!("broker-{}-{}", self.id, purpose.name())
     }
 
-    fn address(&self, broker: BrokerId) -> Result<Address, ClientError> {
+    /// The present endpoint of `broker` for other brokers.
+    pub(crate) fn address(&self, broker: BrokerId) -> Result<Address, ClientError> {
         let (image, listener) = ((self.image)(), &self.listener.name);
         let endpoint = image.broker(broker).and_then(|registered| registered.endpoint(listener));
         let missing = || ClientError::NoEndpoint { broker, listener: listener.clone() };

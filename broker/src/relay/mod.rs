@@ -28,6 +28,7 @@
 //! - A request's place in the order is fixed on arrival, whichever way its bytes take. A stand-in sends it at most once.
 //! - A broker writes and deletes objects only while the bucket is its cluster's.
 
+mod channel;
 pub mod decide;
 mod downloads;
 mod leading;
@@ -55,8 +56,9 @@ use crate::peers::Peers;
 use crate::replication::crosses_zones;
 use decide::{Breaker, Rounds};
 
+pub(crate) use channel::{Channel, FORWARDED_VERSION, Outgoing};
 pub(crate) use downloads::Load;
-pub(crate) use report::{Hop, Report, without_effect};
+pub(crate) use report::{ClientFault, Hop, Report, without_effect};
 pub(crate) use uploads::Deposit;
 
 /// The parts that the relay starts from.

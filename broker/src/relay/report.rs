@@ -45,8 +45,16 @@ pub(crate) struct Report {
     pub(super) sweep_failure: Mutex<Option<String>>,
     /// The last even and the last odd period, each with its number.
     periods: Mutex<[(i64, Sent); 2]>,
-    /// The last zone that a client has named and no broker has, with the time.
-    unknown_zone: Mutex<Option<(String, i64)>>,
+    /// The last finding about a client, with its time.
+    client_fault: Mutex<Option<(Trouble, i64)>>,
+}
+
+/// A mistake in the settings of a relayed topic's client.
+pub(crate) enum ClientFault<'a> {
+    /// It names a zone that no broker has.
+    UnknownZone(&'a str),
+    /// It is a share consumer of this topic, and has been sent to a stand-in.
+    SharesWithZone(&'a str),
 }
 
 /// Bytes that were sent to other zones.
@@ -87,14 +95,25 @@ impl Relay {
         }
     }
 
-    /// Notes that a client of a relayed topic names a zone without brokers.
-    pub(crate) fn note_unknown_zone(&self, zone: &str) {
-        *self.report.unknown_zone.lock() = Some((zone.to_owned(), self.now_ms()));
+    pub(crate) fn note_client(&self, fault: ClientFault<'_>) {
+        let trouble = match fault {
+            ClientFault::UnknownZone(zone) => note(
+                format!("A client of a relayed topic names the zone {zone:?}, which no broker has"),
+                COSTS_MORE,
+                "spell the client's zone like the broker.rack of the brokers there",
+            ),
+            ClientFault::SharesWithZone(topic) => note(
+                format!("A share consumer of the relayed topic {topic} names a zone"),
+                "It gets no records from leaders in other zones.",
+                "give it a client.id and a listener without a zone",
+            ),
+        };
+        *self.report.client_fault.lock() = Some((trouble, self.now_ms()));
     }
 
     pub(super) fn troubles(&self) -> Vec<Trouble> {
         /// Twice the interval at which clients refresh their metadata by default.
-        const ZONE_SHOWN_MS: i64 = 600_000;
+        const CLIENT_SHOWN_MS: i64 = 600_000;
 
         let mut troubles = Vec::new();
         if let Some(cause) = self.fallback() {
@@ -106,12 +125,8 @@ impl Relay {
             let next = "run `weir bucket check` with this node's settings";
             troubles.push(note(format!("The relay's objects cannot be deleted: {cause}"), "The bucket grows.", next));
         }
-        if let Some((zone, named_ms)) = &*self.report.unknown_zone.lock()
-            && self.now_ms() - named_ms < ZONE_SHOWN_MS
-        {
-            let what = format!("A client of a relayed topic names the zone {zone:?}, which no broker has");
-            troubles.push(note(what, COSTS_MORE, "spell the client's zone like the broker.rack of the brokers there"));
-        }
+        let client_fault = self.report.client_fault.lock().clone();
+        troubles.extend(client_fault.filter(|(_, at_ms)| self.now_ms() - at_ms < CLIENT_SHOWN_MS).map(|(it, _)| it));
         let image = self.parts.node.image();
         if image.broker(self.parts.local.id()).is_some_and(|it| it.rack.is_none()) && image.has_relayed_topic() {
             let what = "replication.path=bucket has no effect on a broker without a zone".to_owned();

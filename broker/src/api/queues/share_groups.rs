@@ -6,6 +6,7 @@
 use weir_controller::image::SHARE_VERSION_FEATURE;
 use weir_coordinator::group::GroupError;
 use weir_private::numbers::REBALANCE_CAUSE_TAG;
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::share_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
     ShareGroupDescribeRequest, ShareGroupDescribeResponse, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse,
@@ -22,12 +23,24 @@ pub(in crate::api) fn heartbeat(call: Call, request: ShareGroupHeartbeatRequest)
     let topics = request.subscribed_topic_names.iter().flatten().map(|name| name.as_str());
     let admitted = check_enabled(&call)
         .map_err(unsupported)
-        .and_then(|()| admit_member(&call, &request.group_id, request.member_epoch == 0, topics));
+        .and_then(|()| admit_member(&call, &request.group_id, request.member_epoch == 0, topics.clone()))
+        .and_then(|()| check_zone(&call, topics));
     if let Err(error) = admitted {
         return call.ready(&refused(error));
     }
     let reply = with_context(&call, |context| call.node.groups.share_heartbeat(context, &request));
     send(call, reply.map(|outcome| outcome.unwrap_or_else(refused)))
+}
+
+/// Rejects a member that Metadata would send to stand-ins. Only a leader has a partition's queue.
+fn check_zone<'t>(call: &Call, mut topics: impl Iterator<Item = &'t str>) -> Result<(), GroupError> {
+    let image = call.image();
+    let Some(topic) = topics.find(|topic| call.routes(&image, topic).is_some()) else { return Ok(()) };
+    let message = format!(
+        "{topic} has replication.path=bucket, and a share consumer needs its true leaders. Use a client.id and a \
+         listener without a zone."
+    );
+    Err(GroupError::new(ErrorCode::InvalidRequest, message))
 }
 
 fn refused(error: GroupError) -> ShareGroupHeartbeatResponse {

@@ -24,6 +24,7 @@ use weir_protocol::messages::FetchRequest;
 
 use crate::api::call::Call;
 use crate::metering::quota::ClientAccounts;
+use crate::metering::zones::ClientZone;
 use crate::net::{Dispatch, Response};
 use crate::partition::decide::{NO_RECORDS, RollCall};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
@@ -82,7 +83,7 @@ impl FetchParams {
             }
             _ => {
                 let isolation = Isolation::from_wire(request.isolation_level);
-                let takes_followers = version >= FIRST_VERSION_WITH_RACK;
+                let takes_followers = version >= FIRST_VERSION_WITH_RACK || has_stand_ins(call);
                 let requester = Requester::Consumer { rack: request.rack_id.to_string() };
                 (requester, Reader::Consumer { isolation, takes_followers })
             }
@@ -119,6 +120,11 @@ impl FetchParams {
     fn waits_for_presence(&self, call: &Call) -> bool {
         !self.is_follower() && !call.node.lifecycle.presence().is_certain()
     }
+}
+
+/// Whether Metadata may have sent the consumer to a follower.
+fn has_stand_ins(call: &Call) -> bool {
+    call.node.relay.get().is_some() && matches!(call.client_zone(&call.image()), ClientZone::Known(_))
 }
 
 pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {

@@ -4,9 +4,11 @@
 //! that the topic asks for. The bytes are received once and written once. The first batch of a transaction in a
 //! partition waits for the coordinator before it is appended, and so do the requests behind it. A batch that the
 //! validator must judge waits in the same way. `answer` makes the response, and `rejection` notes its errors.
+//! `relayed` forwards the batches for which this broker stands in for the leader.
 
 mod answer;
 mod rejection;
+mod relayed;
 
 use std::io;
 use std::mem::take;
@@ -22,7 +24,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::messages::produce_request::TopicProduceData;
 use weir_protocol::messages::produce_response::TopicProduceResponse;
-use weir_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes, TopicName};
+use weir_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes, TopicName, TransactionalId};
 use weir_protocol::records::Screen;
 use weir_protocol::records::batch::BatchHeader;
 use weir_storage::log::Admission;
@@ -38,7 +40,7 @@ use crate::partition::{Append, Appended, Partition, PartitionError, Placement, P
 use crate::security::refusals::Fault;
 use crate::security::{Operation, Resource};
 use crate::validation::Verdict;
-use answer::{Pending, acknowledged, name_leaders, partition_answer, unanswered};
+use answer::{Awaited, Pending, acknowledged, name_leaders, partition_answer, unanswered};
 
 /// First version that names topics by id (KIP-516).
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
@@ -63,7 +65,13 @@ pub(super) struct Topic {
     pub(super) parts: Vec<Part>,
 }
 
-pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, frame: Frame) -> Dispatch {
+impl Topic {
+    fn is_relayed(&self) -> bool {
+        self.parts.iter().find_map(|part| part.partition.as_ref().ok()).is_some_and(|it| it.is_relayed())
+    }
+}
+
+pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, mut frame: Frame) -> Dispatch {
     request.transactional_id.take_if(|id| id.is_empty());
     let condition = condition(&call, &request);
     if condition.is_some() {
@@ -78,9 +86,17 @@ pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, frame: Fra
     if let Some(refusal) = refusal {
         topics.iter_mut().flat_map(|topic| &mut topic.parts).for_each(|part| part.partition = Err(refusal.clone()));
     }
+    let forwarded = match call.node.relay.get().filter(|_| topics.iter().any(Topic::is_relayed)) {
+        Some(relay) => {
+            let id = transactional_id.clone().map(TransactionalId);
+            let terms = ProduceRequest::default().with_transactional_id(id).with_acks(acks).with_timeout_ms(timeout_ms);
+            relayed::forward(&call, relay, &terms, &mut topics, &mut frame)
+        }
+        None => Vec::new(),
+    };
     let enlistment = transactional_id.and_then(|id| produce_in_transaction::admit(&call, &id, &mut topics, &frame));
     let (response, pending) = Default::default();
-    let mut appends = Appends { call, topics, frame, acks, timeout_ms, response, pending };
+    let mut appends = Appends { call, topics, frame, acks, timeout_ms, response, pending, forwarded };
     match enlistment {
         Some(enlistment) => appends.wait(Obstacle::Coordinator(enlistment)),
         None => match appends.advance(None) {
@@ -99,6 +115,7 @@ struct Appends {
     timeout_ms: i32,
     response: ProduceResponse,
     pending: Vec<Pending>,
+    forwarded: Vec<relayed::Forwarded>,
 }
 
 /// The reason why the next part is not appended.
@@ -136,12 +153,18 @@ impl Appends {
                         );
                         call.charge_append(partition, appended.info.bytes);
                         let flushed = flush(partition, appended);
-                        let waits =
-                            flushed.is_some() || held || acks == ACKS_ALL && !is_replicated(partition, appended);
-                        if acks != 0 && waits {
+                        let awaited = if held {
+                            Some(Awaited::Presence)
+                        } else if flushed.is_some() || acks == ACKS_ALL && !is_replicated(partition, appended) {
+                            Some(Awaited::Commit)
+                        } else {
+                            (acks == 1 && call.node.relay.get().is_some() && partition.is_relayed())
+                                .then_some(Awaited::Relay)
+                        };
+                        if let Some(awaited) = awaited.filter(|_| acks != 0) {
                             let required = (appended.required_offset, appended.leader_epoch);
                             let (partition, place) = (partition.clone(), (at_topic, at_part));
-                            self.pending.push(Pending { partition, required, flushed, held, place });
+                            self.pending.push(Pending { partition, required, flushed, awaited, place });
                         }
                     }
                     (Err(refused), Ok(partition)) if refused.error.is_held_back() => {
@@ -151,7 +174,9 @@ impl Appends {
                     (Err(refused), _) => rejection::note(call, name.as_str(), topic.id, part, &refused.error),
                     _ => {}
                 }
-                if let (Ok(partition), Some(records)) = (&part.partition, &part.records) {
+                if let (Ok(partition), Some(records)) = (&part.partition, &part.records)
+                    && relayed::origin(call, part).is_none()
+                {
                     call.count_transfer(Transfer::Produce, partition.key().0, records.len());
                 }
                 answers.push(partition_answer(call, part, appended));
@@ -192,7 +217,11 @@ impl Appends {
     }
 
     fn answer(self) -> Dispatch {
-        let Self { call, acks, timeout_ms, mut response, pending, .. } = self;
+        let Self { call, acks, timeout_ms, mut response, pending, forwarded, .. } = self;
+        let deadline = || Instant::now() + Duration::from_millis(timeout_ms.max(0) as u64);
+        if !forwarded.is_empty() {
+            return relayed::answer(call, acks, (response, pending), forwarded, deadline());
+        }
         if acks == 0 {
             return unanswered(&call, &response);
         }
@@ -200,7 +229,7 @@ impl Appends {
             name_leaders(&call, &mut response);
             return call.ready(&response);
         }
-        let deadline = Instant::now() + Duration::from_millis(timeout_ms.max(0) as u64);
+        let deadline = deadline();
         call.later(move |call| acknowledged(call, response, pending, deadline))
     }
 }
@@ -346,14 +375,15 @@ fn append(
     let origin =
         if call.connection.state.session.is_node() { ProduceOrigin::Coordinator } else { ProduceOrigin::Client };
     let append = |records: &mut [u8], screen: Option<&mut Screen<'_>>| {
-        partition.append(Append {
-            records,
-            origin,
-            admission,
-            screen,
-            acks_all: acks == ACKS_ALL,
-            now_ms: call.now_ms(),
-        })
+        let append = |records: &mut [u8]| {
+            let acks_all = acks == ACKS_ALL;
+            partition.append(Append { records, origin, admission, screen, acks_all, now_ms: call.now_ms() })
+        };
+        if call.connection.state.is_forwarded() {
+            relayed::append(call, part, partition, records, append)
+        } else {
+            append(records)
+        }
     };
     let (topic, rules) = (&*partition.topic().name, &partition.topic().config.load().schema_rules);
     // No key of a topic may stop the registry, the audit log or the bill.

@@ -141,7 +141,9 @@ pub(in crate::api) fn kind(broker: &Broker, connection: &Connection, client_id: 
     let session = &connection.state.session;
     let access = Access::new(&broker.administration.security, connection, &(), None);
     let may_be_node = || access.allows(|| Some(broker.image()), Operation::ClusterAction, Resource::Cluster);
-    if session.acts_for_user() {
+    if connection.state.is_forwarded() {
+        Kind::Kafka
+    } else if session.acts_for_user() {
         match client_id {
             CONSOLE_CLIENT_ID => Kind::Console,
             DELIVERY_CLIENT_ID => Kind::Delivery,

@@ -248,9 +248,9 @@ fn leader_of(call: &Call, wanted: &FetchPartition, code: ErrorCode) -> Option<Le
         image.partition_by_name(&wanted.topic, wanted.partition)
     } else {
         image.partition(wanted.topic_id, wanted.partition)
-    };
+    }?;
+    let id = call.leader_to_name(&image, (wanted.topic_id, &*wanted.topic), registration);
     // A broker that refuses does not name itself as the leader, except to tell a client a newer epoch.
-    let names = |leader| code == ErrorCode::FencedLeaderEpoch || leader != call.node.id();
-    let registration = registration.filter(|registration| names(registration.leader));
-    registration.map(|registration| Leader { id: registration.leader, epoch: registration.leader_epoch })
+    (code == ErrorCode::FencedLeaderEpoch || id != call.node.id())
+        .then_some(Leader { id, epoch: registration.leader_epoch })
 }

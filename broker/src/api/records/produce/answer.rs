@@ -28,10 +28,19 @@ pub(super) struct Pending {
     pub(super) required: (Offset, LeaderEpoch),
     /// Receives the outcome of the flush, if the topic asks for one.
     pub(super) flushed: Option<oneshot::Receiver<io::Result<()>>>,
-    /// Whether the answer waits until this broker is sure that it still leads, and not for followers.
-    pub(super) held: bool,
+    pub(super) awaited: Awaited,
     /// Topic and partition index of its answer in the response.
     pub(super) place: (usize, usize),
+}
+
+/// The event that an acknowledgement waits for, after the flush.
+pub(super) enum Awaited {
+    /// The in-sync replicas have the records.
+    Commit,
+    /// This broker is sure that it still leads.
+    Presence,
+    /// The followers of a relayed partition have had their time, with acks=1.
+    Relay,
 }
 
 pub(super) fn partition_answer(
@@ -81,12 +90,16 @@ pub(super) fn name_leaders(call: &Call, response: &mut ProduceResponse) {
             } else {
                 image.partition(topic.topic_id, index)
             };
+            let Some(registration) = registration else { continue };
+            let leader = call.leader_to_name(&image, (topic.topic_id, topic.name.as_str()), registration);
             // A broker that refuses does not name itself.
-            let Some(registration) = registration.filter(|known| known.leader != call.node.id()) else { continue };
+            if leader == call.node.id() {
+                continue;
+            }
             part.current_leader = LeaderIdAndEpoch::default()
-                .with_leader_id(BrokerId(registration.leader.get()))
+                .with_leader_id(BrokerId(leader.get()))
                 .with_leader_epoch(registration.leader_epoch.get());
-            leaders.push(Leader { id: registration.leader, epoch: registration.leader_epoch });
+            leaders.push(Leader { id: leader, epoch: registration.leader_epoch });
         }
     }
     let endpoints = endpoints(call, &leaders).map(|node| {
@@ -120,10 +133,11 @@ pub(super) async fn acknowledged(
     deadline: Instant,
 ) -> ProduceResponse {
     for wait in pending {
-        let reached = if wait.held {
-            call.node.still_led(&wait.partition, wait.required.1, wait.flushed, deadline).await
-        } else {
-            wait.partition.replicated(wait.required, wait.flushed, deadline).await
+        let reached = match wait.awaited {
+            Awaited::Commit => wait.partition.replicated(wait.required, wait.flushed, deadline).await,
+            Awaited::Presence => call.node.still_led(&wait.partition, wait.required.1, wait.flushed, deadline).await,
+            // Boxed, so that the futures of other topics do not grow.
+            Awaited::Relay => Box::pin(wait.partition.replicated_if_possible(wait.required, deadline)).await,
         };
         if let Err(error) = reached {
             let (topic, part) = wait.place;

@@ -1,0 +1,215 @@
+//! Produce for a relayed topic: a stand-in forwards batches, and the leader notes where they have come from.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
+use weir_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use weir_protocol::messages::produce_response::PartitionProduceResponse;
+use weir_protocol::messages::{ProduceRequest, ProduceResponse, RequestKind};
+use weir_protocol::records::batch::BatchHeader;
+use weir_protocol::request::{decode_body, decode_header};
+use weir_protocol::response::decode;
+
+use super::answer::{Pending, acknowledged, name_leaders, unanswered};
+use super::{Part, Topic};
+use crate::api::call::Call;
+use crate::net::{Dispatch, Frame, Response};
+use crate::partition::{Appended, Partition, PartitionError};
+use crate::relay::decide::Sequence;
+use crate::relay::pieces::Extent;
+use crate::relay::{Channel, Hop, Outgoing, Relay};
+
+/// The part of a request that goes to one leader.
+pub(super) struct Forwarded {
+    batches: Vec<Batch>,
+    answered: Option<oneshot::Receiver<Bytes>>,
+}
+
+struct Batch {
+    partition: Arc<Partition>,
+    /// The index of its topic in the client's request.
+    at_topic: usize,
+    sequence: Option<Sequence>,
+}
+
+/// Such a part before it is sent.
+struct Draft {
+    channel: Rc<Channel>,
+    topics: Vec<TopicProduceData>,
+    batches: Vec<Batch>,
+}
+
+/// Takes the parts for which this broker stands in out of `topics`, and queues them for their leaders. `terms` is the
+/// request without its topics.
+#[inline(never)]
+pub(super) fn forward(
+    call: &Call,
+    relay: &Arc<Relay>,
+    terms: &ProduceRequest,
+    topics: &mut [Topic],
+    frame: &mut Frame,
+) -> Vec<Forwarded> {
+    let image = call.image();
+    let mut drafts = BTreeMap::<BrokerId, Draft>::new();
+    for (at_topic, Topic { name, id, parts }) in topics.iter_mut().enumerate() {
+        parts.retain_mut(|part| {
+            let (Ok(partition), Some(range), None) = (&part.partition, &part.records, &part.admission) else {
+                return true;
+            };
+            let Some(leader) = call.stands_in_for(&image, &partition.topic().name, partition.index()) else {
+                return true;
+            };
+            let draft = drafts.entry(leader).or_insert_with(|| Draft {
+                channel: call.channel(relay, leader),
+                topics: Vec::new(),
+                batches: Vec::new(),
+            });
+            let records = frame.share().slice(range.clone());
+            let header = BatchHeader::parse(&records).ok().filter(BatchHeader::has_producer_id);
+            let sequence =
+                header.map(|it| Sequence { producer: (it.producer_id, it.producer_epoch), first: it.base_sequence });
+            if !call.orders().entry(partition.key()).or_default().admit(
+                partition.local().now_ms(),
+                draft.channel.id,
+                sequence,
+            ) {
+                part.partition = Err(ErrorCode::NotLeaderOrFollower.into());
+                return true;
+            }
+            let data = PartitionProduceData::default().with_index(part.index).with_records(Some(records));
+            match draft.topics.last_mut().filter(|last| last.name == *name && last.topic_id == *id) {
+                Some(topic) => topic.partition_data.push(data),
+                None => draft.topics.push(
+                    TopicProduceData::default()
+                        .with_name(name.clone())
+                        .with_topic_id(*id)
+                        .with_partition_data(vec![data]),
+                ),
+            }
+            draft.batches.push(Batch { partition: partition.clone(), at_topic, sequence });
+            false
+        });
+    }
+    let send = |Draft { channel, topics, batches }| {
+        let request = outgoing(call, relay, terms.clone().with_topic_data(topics), &batches);
+        Forwarded { answered: request.map(|request| channel.send(relay, request)), batches }
+    };
+    drafts.into_values().filter(|draft| !draft.batches.is_empty()).map(send).collect()
+}
+
+/// Encodes a request, and deposits its batches.
+fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batches: &[Batch]) -> Option<Outgoing> {
+    // A channel needs an answer to each request.
+    let outlives_client = request.acks == 0;
+    if outlives_client {
+        request.acks = 1;
+    }
+    let frame = call.frame_of(&request)?;
+    // The decoder's slices tell where the encoder has put the batches.
+    let mut body = frame.clone();
+    let header = decode_header(&mut body).ok()?;
+    let Ok(RequestKind::Produce(encoded)) = decode_body(&header, &mut body) else { return None };
+    let image = call.image();
+    let encoded = encoded.topic_data.into_iter().flat_map(|topic| topic.partition_data);
+    let deposits = encoded.zip(batches).filter_map(|(data, batch)| {
+        let records = data.records.filter(|records| !records.is_empty())?;
+        let start = records.as_ptr().addr().checked_sub(frame.as_ptr().addr())?;
+        let readers = relay.readers(&image, image.partition(batch.partition.topic().id, batch.partition.index())?);
+        Some((start..start + records.len(), relay.deposit(Hop::Producer, readers, records)))
+    });
+    let batches = deposits.collect();
+    Some(Outgoing { frame, batches, timeout: Duration::from_millis(request.timeout_ms.max(0) as u64), outlives_client })
+}
+
+impl Forwarded {
+    /// The leader's answers, each with the index of its topic. Without them the client is told to retry, as by a leader that
+    /// was replaced after the append.
+    async fn answers(self, call: &Call) -> Vec<(usize, PartitionProduceResponse)> {
+        let Self { batches, answered } = self;
+        let response = async { decode::frame::<ProduceRequest>(call.version(), answered?.await.ok()?).ok() };
+        let topics = response.await.unwrap_or_default().responses;
+        let mut answers = topics.into_iter().flat_map(|topic| topic.partition_responses);
+        let mut orders = call.orders();
+        let answer = |Batch { partition, at_topic, sequence }| {
+            let index = partition.index().get();
+            let answer = answers.next().filter(|answer| answer.index == index).unwrap_or_else(|| {
+                let code = ErrorCode::NotLeaderOrFollower.code();
+                PartitionProduceResponse::default().with_index(index).with_error_code(code).with_base_offset(-1)
+            });
+            if let Some(order) = orders.get_mut(&partition.key()) {
+                order.on_answer(
+                    partition.local().now_ms(),
+                    sequence,
+                    ErrorCode::from_code(answer.error_code).is_retriable(),
+                );
+                if order.is_idle() {
+                    orders.remove(&partition.key());
+                }
+            }
+            // The leader's hint is for a client without a zone.
+            (at_topic, answer.with_current_leader(Default::default()))
+        };
+        batches.into_iter().map(answer).collect()
+    }
+}
+
+/// Answers once the leaders and the local partitions have.
+#[inline(never)]
+pub(super) fn answer(
+    call: Call,
+    acks: i16,
+    (response, pending): (ProduceResponse, Vec<Pending>),
+    forwarded: Vec<Forwarded>,
+    deadline: Instant,
+) -> Dispatch {
+    let is_congested = call.node.relay.get().is_some_and(|relay| relay.is_congested());
+    let turn = is_congested.then(|| call.connection.hold_later_requests());
+    Dispatch::Waiting(Box::pin(async move {
+        let of_leaders = join_all(forwarded.into_iter().map(|forwarded| forwarded.answers(&call)));
+        let (mut response, of_leaders) =
+            tokio::join!(acknowledged(call.clone(), response, pending, deadline), of_leaders);
+        drop(turn);
+        for (at_topic, answer) in of_leaders.into_iter().flatten() {
+            response.responses[at_topic].partition_responses.push(answer);
+        }
+        if acks == 0 {
+            return if matches!(unanswered(&call, &response), Dispatch::None) {
+                Response::none()
+            } else {
+                Response::close()
+            };
+        }
+        name_leaders(&call, &mut response);
+        call.reply(&response)
+    }))
+}
+
+/// The extent from which a forwarded part has come to the leader.
+#[inline]
+pub(super) fn origin(call: &Call, part: &Part) -> Option<Extent> {
+    call.connection.state.receiving.get()?.origin(part.records.as_ref()?)
+}
+
+/// Has `append` write a batch that a stand-in has forwarded.
+#[inline(never)]
+pub(super) fn append(
+    call: &Call,
+    part: &Part,
+    partition: &Partition,
+    batch: &mut [u8],
+    append: impl FnOnce(&mut [u8]) -> Result<Appended, PartitionError>,
+) -> Result<Appended, PartitionError> {
+    match call.node.relay.get().filter(|_| partition.is_relayed()) {
+        Some(relay) => relay.append_forwarded(partition, origin(call, part), batch, append),
+        // The stand-in has other metadata, and may have rejected an earlier batch before it got them.
+        None => Err(partition.refuse(ErrorCode::NotLeaderOrFollower.into())),
+    }
+}

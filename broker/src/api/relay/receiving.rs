@@ -1,0 +1,89 @@
+//! Weir's own APIs by which a stand-in reaches a leader.
+//!
+//! A forwarded request is assembled, and then dispatched like any other of that user. Only its quotas are not charged again.
+
+use std::cell::{Cell, RefCell};
+use std::ops::Range;
+
+use weir_private::{Refused, framing};
+use weir_protocol::error_code::ErrorCode;
+
+use crate::api::dispatch::Apis;
+use crate::api::private_call::{PrivateCall, refuse_private};
+use crate::net::{Dispatch, Handler, Response};
+use crate::relay::pieces::{self, Extent, Piece};
+use crate::relay::{FORWARDED_VERSION, Load};
+use crate::security::Operation;
+
+/// The state of a connection that is a stand-in's channel.
+#[derive(Debug, Default)]
+pub(in crate::api) struct Receiving {
+    /// The extents of the request that is in its ordered stage, each with its end in the frame.
+    origins: RefCell<Vec<(usize, Extent)>>,
+    /// Set once a request could not be assembled. No later one may overtake it.
+    is_broken: Cell<bool>,
+}
+
+impl Receiving {
+    /// The extent from which this range of the frame has come.
+    pub(in crate::api) fn origin(&self, range: &Range<usize>) -> Option<Extent> {
+        let origins = self.origins.borrow();
+        let (_, extent) = origins[origins.binary_search_by_key(&range.end, |(end, _)| *end).ok()?];
+        (extent.length as usize == range.len()).then_some(extent)
+    }
+
+    fn note_origins(&self, pieces: &[Piece]) {
+        let mut end = 0;
+        let origins = pieces.iter().filter_map(|piece| {
+            end += piece.size_bytes();
+            Some((end, piece.extent?))
+        });
+        self.origins.replace(origins.collect());
+    }
+}
+
+pub(in crate::api) fn load(call: PrivateCall) -> Dispatch {
+    let Some(Load { section, incarnation_id }) = call.question() else { return refuse_private(&call.connection) };
+    // Without ACLs every client has the right.
+    let is_of_node =
+        call.node.image().broker(call.node.id).is_some_and(|it| it.incarnation_id.as_u128() == incarnation_id);
+    if call.authorise(Operation::ClusterAction).is_err() || !is_of_node {
+        let refused = Refused::from(ErrorCode::ClusterAuthorizationFailed);
+        return Dispatch::Ready(call.answer::<Load>(Err(refused)).then_close());
+    }
+    Dispatch::Waiting(Box::pin(async move {
+        let is_loaded = match call.broker.relay.get() {
+            Some(relay) => relay.load(section).await,
+            None => false,
+        };
+        call.answer::<Load>(Ok(is_loaded))
+    }))
+}
+
+/// Only a broker can have made the connection act for a user.
+pub(in crate::api) fn forwarded(call: PrivateCall) -> Dispatch {
+    let PrivateCall { broker, connection, request, .. } = call;
+    if !connection.state.session.acts_for_user() || request.version != FORWARDED_VERSION {
+        return refuse_private(&connection);
+    }
+    let turn = connection.hold_later_requests();
+    Dispatch::Waiting(Box::pin(async move {
+        let receiving = connection.state.receiving.get_or_init(Box::default);
+        let assembled = async {
+            let pieces = pieces::decode(&request.body).filter(|_| !receiving.is_broken.get())?;
+            receiving.note_origins(&pieces);
+            broker.relay.get()?.assemble(&pieces).await.filter(|frame| !framing::is_private(frame))
+        };
+        let frame = assembled.await;
+        // The request may hold the later ones itself.
+        drop((turn, request));
+        match frame.map_or(Dispatch::Close, |frame| Apis::new(broker).dispatch(&connection, frame.into())) {
+            Dispatch::Ready(response) => response,
+            Dispatch::Waiting(response) => response.await,
+            Dispatch::None | Dispatch::Close => {
+                receiving.is_broken.set(true);
+                Response::close()
+            }
+        }
+    }))
+}

@@ -1,0 +1,93 @@
+//! The leaders that a client is given. Metadata, the hints in error responses and the stand-in itself all ask here.
+
+use std::sync::Arc;
+
+use weir_controller::decide::common_bucket;
+use weir_controller::image::{MetadataImage, PartitionRegistration};
+use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};
+
+use crate::api::call::Call;
+use crate::api::limiting::is_client_id_of_broker;
+use crate::api::zones::zones;
+use crate::metering::zones::ClientZone;
+use crate::relay::ClientFault;
+use crate::relay::decide::stand_in;
+use crate::replication::crosses_zones;
+
+/// The routes of a client that names its zone, to one relayed topic.
+pub(in crate::api) struct Routes<'a> {
+    call: &'a Call,
+    image: &'a MetadataImage,
+    zone: Arc<str>,
+}
+
+impl Call {
+    /// `None` if the client gets the true leaders of `topic`.
+    pub(in crate::api) fn routes<'a>(&'a self, image: &'a MetadataImage, topic: &str) -> Option<Routes<'a>> {
+        let relay = self.node.relay.get().filter(|_| image.is_relayed(topic))?;
+        match self.zone_for_routes(image) {
+            // A broker without the bucket has no relay, and would forward nothing.
+            ClientZone::Known(zone) => common_bucket(image).is_ok().then_some(Routes { call: self, image, zone }),
+            ClientZone::Unmatched(zone) => {
+                relay.note_client(ClientFault::UnknownZone(&zone));
+                None
+            }
+            ClientZone::Unnamed => None,
+        }
+    }
+
+    /// The broker that this client is given as the leader. The request names the topic by its id or by its name.
+    pub(in crate::api) fn leader_to_name(
+        &self,
+        image: &MetadataImage,
+        (id, name): (TopicId, &str),
+        registration: &PartitionRegistration,
+    ) -> BrokerId {
+        let routes = self.routes(image, image.topic(id).map_or(name, |topic| &*topic.name));
+        routes.and_then(|routes| routes.stand_in(registration)).unwrap_or(registration.leader)
+    }
+
+    /// The true leader of a partition, if this broker stands in for it.
+    pub(in crate::api) fn stands_in_for(
+        &self,
+        image: &MetadataImage,
+        topic: &str,
+        index: PartitionIndex,
+    ) -> Option<BrokerId> {
+        let routes = self.routes(image, topic)?;
+        let registration = image.partition_by_name(topic, index)?;
+        (routes.stand_in(registration)? == self.node.id()).then_some(registration.leader)
+    }
+
+    /// Nodes and their services need the true leaders, so no request is forwarded twice. Weir's commands need them too,
+    /// whichever listener they use.
+    fn zone_for_routes(&self, image: &MetadataImage) -> ClientZone {
+        let state = &self.connection.state;
+        let client_id = self.header.client_id.as_deref().unwrap_or_default();
+        if state.session.is_node() || state.session.acts_for_user() || is_client_id_of_broker(client_id) {
+            ClientZone::Unnamed
+        } else if state.client_software.get().is_some_and(|software| software.name == "weir") {
+            ClientZone::in_client_id(client_id, zones(image))
+        } else {
+            self.client_zone(image)
+        }
+    }
+}
+
+impl Routes<'_> {
+    /// The follower that the client is given instead of the leader.
+    pub(in crate::api) fn stand_in(&self, registration: &PartitionRegistration) -> Option<BrokerId> {
+        let Self { call, image, zone } = self;
+        let is_near = |id| {
+            image.broker(id).is_some_and(|broker| {
+                broker.is_active()
+                    && broker.rack.as_ref() == Some(zone)
+                    && broker.endpoint(&call.connection.listener).is_some()
+            })
+        };
+        let chosen = stand_in(registration.leader, &registration.isr, is_near)?;
+        // A broker that is cut off does not learn that it has left the ISR, and would keep its clients for ever.
+        let is_cut_off = chosen == call.node.id() && call.node.partitions.local().unheard_since_ms().is_some();
+        (crosses_zones(image, chosen, registration.leader) && !is_cut_off).then_some(chosen)
+    }
+}
