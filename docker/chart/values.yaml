@@ -114,12 +114,14 @@ web:
   hostNames: []
 
 bucket:
-  # s3://name/prefix
+  # s3://name/prefix, gs://name/prefix or abfss://container@account.dfs.core.windows.net/prefix
   url: ""
+  # Only for S3.
   region: ""
-  # For a store other than Amazon S3.
+  # For a store other than the cloud's own.
   endpoint: ""
-  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without one, the service account needs a role.
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; for Azure with AZURE_STORAGE_KEY, for Google with key.json.
+  # Without one, the service account needs a role. On GKE, also add the setting bucket.credentials: instance-role.
   secretName: ""
 
 # The nodes of a new release, on empty volumes, restore the cluster from its bucket.

@@ -30,6 +30,7 @@ EVERYTHING = SECURED | {
     "serviceMonitor": {"enabled": True},
 }
 RESTORED = {"bucket": {"url": "s3://name/prefix"}, "restore": True}
+AZURE = "abfss://kafka@company.dfs.core.windows.net/prod"
 EXPOSED = {"type": "NodePort", "domain": "kafka.example", "allowUnsecured": True}
 DIGEST = "sha256:" + "0" * 64
 TEXT = 'a: "b" #c\n- {{ d }} $(E)'
@@ -63,6 +64,12 @@ RENDERED = {
         {"bucket": {"url": "s3://name/prefix"}, "serviceAccount": {"annotations": {"eks.amazonaws.com/role-arn": "arn:x"}}},
         ['WEIR_BUCKET_URL, value: "s3://name/prefix"', "eks.amazonaws.com/role-arn: arn:x"],
     ),
+    "Azure by a workload identity": (
+        {"bucket": {"url": AZURE}, "serviceAccount": {"annotations": {"azure.workload.identity/client-id": "x"}}},
+        [f'WEIR_BUCKET_URL, value: "{AZURE}"', 'azure.workload.identity/use: "true"'],
+    ),
+    "Azure by a key": ({"bucket": {"url": AZURE, "secretName": "keys"}}, ["WEIR_BUCKET_AZURE_KEY", "key: AZURE_STORAGE_KEY"]),
+    "Google by a key": ({"bucket": {"url": "gs://name", "secretName": "keys"}}, ["WEIR_BUCKET_GOOGLE_KEY", "key: key.json"]),
     "additions to the chart's lists": (
         SECURED | {"settings": {"config.providers": "env, dir", "super.users": "User:CN=a,O=b", "sasl.enabled.mechanisms": "PLAIN"}},
         ['PROVIDERS, value: "dir,env"', '"User:node;User:admin;User:CN=a,O=b"', 'MECHANISMS, value: "SCRAM-SHA-512,PLAIN"'],
@@ -139,6 +146,8 @@ REFUSED = [
     ({"users": {"others": ["node"]}}, "node is taken"),
     ({"users": {"admins": ["a,b"]}}, "admins"),
     ({"bucket": {"url": "/var/lib/weir/bucket"}}, "s3://"),
+    ({"bucket": {"url": "abfss://kafka/prod"}}, "dfs|blob"),
+    ({"bucket": {"url": "gs://name", "region": "eu"}}, "only to S3"),
     ({"bucket": {"secretName": "keys"}}, "need bucket.url"),
     ({"external": {"type": "NodePort"}}, "allowUnsecured"),
     (SECURED | {"external": {"type": "NodePort"}}, "set external.domain"),

@@ -192,6 +192,13 @@ install_chromium() { has chromium || from_debian chromium fonts-dejavu-core; }
 part deliveries python3 "pytest, DuckDB and PyIceberg (pip)"
 install_deliveries() { from_pip tests/deliveries deliveries; }
 
+part clouds "python3 node npm go openssl unshare ip" "Azurite, fake-gcs-server and DuckDB's extension for Azure (npm, Go modules, pip)"
+install_clouds() {
+  from_pip tests/clouds clouds && from_npm tests/clouds azurite || return 1
+  [ -x "$cache/fake-gcs-server/fake-gcs-server" ] ||
+    GOTOOLCHAIN=local GOBIN="$cache/fake-gcs-server" go install github.com/fsouza/fake-gcs-server@v1.56.1
+}
+
 part spark_sql "python3 java mvn" "PySpark with Iceberg (pip, Maven)"
 install_spark_sql() { from_pip tests/deliveries/engines engines && from_maven tests/deliveries/engines/pom.xml iceberg; }
 

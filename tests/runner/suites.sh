@@ -116,6 +116,12 @@ run_glue() { run_pytest glue glue "${2:-}"; }
 suite deliveries run_deliveries deliveries seaweedfs
 run_deliveries() { run_pytest deliveries deliveries "${2:-}"; }
 
+suite clouds run_clouds "deliveries clouds"
+run_clouds() {
+  PYTHONPATH="$cache/deliveries:$cache/clouds" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 \
+    counted clouds tests/clouds/offline python3 -m pytest -qq --tb=short -p no:cacheprovider -k "${2:-}" tests/clouds
+}
+
 suite engines run_engines "deliveries seaweedfs engines"
 run_engines() { run_pytest engines deliveries "${2:-}" -m engines; }
 

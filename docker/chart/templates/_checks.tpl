@@ -47,6 +47,9 @@
 {{- if and (not .bucket.url) (or .bucket.region .bucket.endpoint .bucket.secretName) }}
 {{- fail "The other values of bucket need bucket.url" }}
 {{- end }}
+{{- if and .bucket.region (not (hasPrefix "s3://" .bucket.url)) }}
+{{- fail "Remove bucket.region: it applies only to S3" }}
+{{- end }}
 {{- $restore := .restoreOptions | default dict }}
 {{- if and .restore (not .bucket.url) }}
 {{- fail "restore needs bucket.url" }}

@@ -19,6 +19,9 @@ selector:
 template:
   metadata:
     {{- $labels := set (include "weir.labels" . | fromYaml) "app.kubernetes.io/component" $set.component }}
+    {{- if hasKey (.Values.serviceAccount.annotations | default dict) "azure.workload.identity/client-id" }}
+    {{- $_ := set $labels "azure.workload.identity/use" "true" }}
+    {{- end }}
     labels: {{- mergeOverwrite $labels (.Values.podLabels | default dict) (fromYaml $selector) | toYaml | nindent 6 }}
     {{- with .Values.podAnnotations }}
     annotations: {{- toYaml . | nindent 6 }}

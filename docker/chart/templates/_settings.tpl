@@ -179,8 +179,14 @@ Settings stand in the pod itself: a change then restarts it, and cannot reach it
 {{- end }}
 
 {{- with $secret := .Values.bucket.secretName }}
+{{- if hasPrefix "gs://" $.root.Values.bucket.url }}
+- {name: WEIR_BUCKET_GOOGLE_KEY, valueFrom: {secretKeyRef: {name: {{ toJson $secret }}, key: key.json}}}
+{{- else if not (hasPrefix "s3://" $.root.Values.bucket.url) }}
+- {name: WEIR_BUCKET_AZURE_KEY, valueFrom: {secretKeyRef: {name: {{ toJson $secret }}, key: AZURE_STORAGE_KEY}}}
+{{- else }}
 {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
 - {name: {{ . }}, valueFrom: {secretKeyRef: {name: {{ toJson $secret }}, key: {{ . }}}}}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.extraEnv }}
