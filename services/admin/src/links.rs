@@ -1,6 +1,5 @@
 //! Asks a cluster about its links, and changes them.
 
-use futures_util::future::join_all;
 use weir_client::{Client, PrivateApiError};
 use weir_private::links::{
     CopyState, LinkAnswer, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic,
@@ -22,18 +21,6 @@ pub async fn list(client: &Client) -> Result<Vec<LinkDescription>, Unanswered> {
         LinkAnswer::Links(links) => Ok(links),
         _ => Err(other_answer()),
     }
-}
-
-/// Describes the `listed` links whose lag may be exact, which only their partitions show. After a failure, a link stays as listed.
-pub async fn with_partitions(client: &Client, listed: Vec<LinkDescription>) -> Vec<LinkDescription> {
-    let describe = |link: LinkDescription| async move {
-        if link.state == LinkState::Promoted || is_source_away(&link) {
-            return link;
-        }
-        let request = LinkRequest::Describe { name: link.name.clone() };
-        one(client, &request).await.unwrap_or(link)
-    };
-    join_all(listed.into_iter().map(describe)).await
 }
 
 /// The link that a request describes.
@@ -67,7 +54,9 @@ impl Lag {
     /// The lag in some topics of a link.
     pub fn of_topics(link: &LinkDescription, topics: &[LinkedTopic]) -> Self {
         let is_known = |topic: &LinkedTopic| {
-            topic.state == CopyState::Promoted
+            // A broker of an earlier release tells only the state and the partitions.
+            topic.is_lag_complete
+                || topic.state == CopyState::Promoted
                 || topic.partitions.iter().filter(|it| it.lag.is_some()).count() == topic.partition_count
         };
         let offsets = topics.iter().map(|topic| topic.lag).fold(0, u64::saturating_add);
@@ -104,8 +93,14 @@ mod tests {
             refuses_resync: false,
         }));
         let lag = lags.iter().flatten().sum();
-        let topic =
-            LinkedTopic { name: "orders".to_owned(), state: CopyState::Copying, partition_count: 2, lag, partitions };
+        let topic = LinkedTopic {
+            name: "orders".to_owned(),
+            state: CopyState::Copying,
+            partition_count: 2,
+            lag,
+            is_lag_complete: false,
+            partitions,
+        };
         Lag::of_topics(&LinkDescription { state, ..LinkDescription::default() }, &[topic]).words(|it| it.to_string())
     }
 

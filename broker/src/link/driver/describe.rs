@@ -182,7 +182,9 @@ pub(super) fn limited(mut remarks: impl Iterator<Item = Remark>) -> Vec<Remark> 
 fn summed(name: &str, partition_count: usize, usual: CopyState, partitions: Vec<LinkedPartition>) -> LinkedTopic {
     let state = partitions.iter().map(|it| it.state).fold(usual, Ord::max);
     let lag = partitions.iter().filter_map(|it| it.lag).fold(0, u64::saturating_add);
-    LinkedTopic { name: name.to_owned(), state, partition_count, lag, partitions }
+    let counted = partitions.iter().filter(|it| it.lag.is_some()).count();
+    let is_lag_complete = state == CopyState::Promoted || counted == partition_count;
+    LinkedTopic { name: name.to_owned(), state, partition_count, lag, is_lag_complete, partitions }
 }
 
 fn partition(index: PartitionIndex, pair: Pair<'_>, usual: CopyState) -> LinkedPartition {

@@ -109,12 +109,7 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
         Action::List => {
             let client = cluster.connect().await?;
             let links = links::list(&client).await.map_err(failed("list links"))?;
-            if format == Format::Json {
-                output::print_json(&links)
-            } else {
-                let links = links::with_partitions(&client, links).await;
-                output::print(&shown::list(&links))
-            }
+            if format == Format::Json { output::print_json(&links) } else { output::print(&shown::list(&links)) }
         }
         Action::Describe { link: Named { name }, partitions } => {
             let doing = format!("describe link {name}");

@@ -11,7 +11,7 @@ use crate::visit::Visit;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     type Row = LinkDescription;
-    let links = links::with_partitions(visit.client(), links::list(visit.client()).await?).await;
+    let links = links::list(visit.client()).await?;
     let name = |it: &Row| parts::named(visit.link("links"), &it.name);
     let problems = |it: &Row| figures::count(it.problems.len());
     let topics = |it: &Row| figures::count(it.topics.len());
