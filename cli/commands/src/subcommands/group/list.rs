@@ -120,7 +120,7 @@ impl Listed {
         let lags = positions.offsets.keys().filter_map(|partition| positions.lag(partition, ends));
         let lag = lags.reduce(i64::saturating_add);
         let is_omitted = |it: &TopicPartition| positions.lag(it, ends).is_none() && ends.get(it) > Some(&0);
-        let lag_is_lower_bound = description.iter().flat_map(assigned).any(is_omitted);
+        let lag_is_lower_bound = description.iter().flat_map(assigned).chain(positions.offsets.keys()).any(is_omitted);
         let members = description.as_ref().map(|it| it.members.len());
         let state = description.map(|it| it.state).or(listing.state);
         let protocol = Some(listing.protocol_type).filter(|protocol| !protocol.is_empty());
