@@ -14,7 +14,7 @@ use weir_admin::queues::letter::Letter;
 use weir_client::host::{Caller, SQL_CLIENT_ID};
 use weir_client::{Client, ClientConfig, Isolation};
 use weir_schema::frame::SchemaId;
-use weir_table::entry::{Entry, Part, content_bytes};
+use weir_table::entry::{Entry, content_bytes};
 use weir_table::mask::Mask;
 use weir_table::parquet::{self, Codec};
 use weir_table::rows::{Mode, Rows};
@@ -22,6 +22,7 @@ use weir_table::types::Schema;
 
 use super::chunk::Chunk;
 use super::decoder::{Decoder, Framers};
+use super::framing::lacks_schema;
 use super::scan::Log;
 use crate::api::{Content, Excerpt, ExcerptRequest, ExcerptSummary};
 use crate::halt::Halt;
@@ -72,12 +73,6 @@ pub(crate) async fn excerpt(node: &Arc<Node>, caller: &dyn Caller, request: Exce
 /// The client that reads for a query of `caller`.
 pub(crate) fn query_client(caller: &dyn Caller) -> Client {
     Client::new(ClientConfig { client_id: SQL_CLIENT_ID.to_owned(), ..caller.client() })
-}
-
-/// Whether a value begins like the id of a schema, but has got none. Eight bytes may be a number.
-fn lacks_schema(entry: &Entry) -> bool {
-    let has_id = |value: &[u8]| value.starts_with(&[0, 0]) && value.len() > 5 && value.len() != size_of::<i64>();
-    entry.framing(Part::Value).is_none() && entry.record.value.as_deref().is_some_and(has_id)
 }
 
 /// The rows of one step.

@@ -272,6 +272,17 @@ impl Framer {
     }
 }
 
+/// Whether a value probably names a schema, but has got none.
+pub(super) fn lacks_schema(entry: &Entry) -> bool {
+    if entry.framing(Part::Value).is_some() {
+        return false;
+    }
+    let header = header_tag(Part::Value, &entry.record);
+    let value = entry.record.value.as_deref().filter(|value| !may_be_long(header, value));
+    let frame = value.and_then(|value| Frame::read(header, value));
+    frame.is_some_and(|it| matches!(it.id, SchemaId::Number(1..=MAX_LIKELY_ID) | SchemaId::Guid(_)))
+}
+
 fn may_be_long(header: Option<&[u8]>, data: &[u8]) -> bool {
     header.is_none() && data.len() == size_of::<i64>()
 }
