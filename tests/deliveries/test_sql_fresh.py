@@ -531,5 +531,5 @@ def test_the_reads_of_a_query_have_their_own_client_id(laptop):
 
 def test_a_missing_column_is_explained_if_no_schema_is_known(laptop):
     topic = laptop.topic()
-    laptop.produce(topic, ["\0\0\x7f\x7f\x7f\x02x", "\x01" + "g" * 18, "\x03\0" + "g" * 18, "\0" * 12])
+    laptop.produce(topic, ["\0\0\x7f\x7f\x7f\x02x", "\x01" + "g" * 18, b"\x03\0" + b"\x8a" * 18, "\0" * 12])
     assert "3 of them cannot be decoded" in laptop.weir("sql", f'select n from "{topic}"', check=False).stderr
