@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `terms`, `limits` | the arguments and results that all formats share; the bounds of their input |
 //! | `ordered_json` | JSON that keeps the order of its keys |
+//! | `utf8` | the check of a payload's strings |
 //! | `frame` | the id of a schema in a record, in Confluent's and AWS Glue's wire formats; records without one |
 //! | `shape` | a schema as a tree of types, in the same terms for all formats |
 //! | `logical` | the logical types of Kafka Connect and Debezium |
@@ -30,6 +31,7 @@ mod reserved;
 mod schema;
 pub mod shape;
 mod terms;
+mod utf8;
 mod walker;
 
 pub use branched::Branched;

@@ -4,11 +4,14 @@
 //! and items against an allowance, which keeps the work within a multiple of the payload's size.
 
 use super::fault::{Fault, Problem};
+use crate::utf8;
 
 /// The fields and items that any payload may have.
 pub(super) const FREE_VALUES: u64 = 1024;
 /// The fields and items that each byte adds to those.
 pub(super) const MAX_VALUES_PER_BYTE: u64 = 32;
+
+const NOT_UTF8: Problem<'static> = Problem::Malformed("UTF-8 string");
 
 pub(super) struct Cursor<'a> {
     rest: &'a [u8],
@@ -87,33 +90,39 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn length(&mut self) -> Result<usize, Fault<'a>> {
         usize::try_from(self.long()?).map_err(|_| Problem::Malformed("length").into())
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn bytes(&mut self) -> Result<&'a [u8], Fault<'a>> {
         let length = self.length()?;
         self.take(length)
     }
 
     pub(super) fn string(&mut self) -> Result<&'a str, Fault<'a>> {
-        utf8(self.bytes()?)
+        str::from_utf8(self.bytes()?).map_err(|_| NOT_UTF8.into())
     }
 
-    /// Reads the bytes of a string. The test for ASCII is several times as fast on short ones.
-    #[inline]
+    /// Reads the bytes of a string. For a short string, that is several times as fast as [`Self::string`].
+    #[inline(always)]
     pub(super) fn text(&mut self) -> Result<&'a [u8], Fault<'a>> {
         let bytes = self.bytes()?;
-        if bytes.is_ascii() { Ok(bytes) } else { utf8(bytes).map(str::as_bytes) }
+        if utf8::is_valid(bytes) { Ok(bytes) } else { Err(NOT_UTF8.into()) }
     }
 
     /// Reads the index of an enum's symbol or of a union's branch.
     #[inline]
+    pub(super) fn index_below(&mut self, count: usize) -> Result<usize, Fault<'a>> {
+        let index = usize::try_from(self.int()?).ok().filter(|index| *index < count);
+        Ok(index.ok_or(Problem::Malformed("index of a symbol or a branch"))?)
+    }
+
+    /// Reads such an index, and returns the symbol or the branch.
+    #[inline]
     pub(super) fn one_of<T>(&mut self, choices: &'a [T]) -> Result<&'a T, Fault<'a>> {
-        let chosen = usize::try_from(self.int()?).ok().and_then(|index| choices.get(index));
-        Ok(chosen.ok_or(Problem::Malformed("index of a symbol or a branch"))?)
+        Ok(&choices[self.index_below(choices.len())?])
     }
 
     /// Calls `item` for each item of an array or a map. Items come in blocks; a negative count is followed by the block's
@@ -135,8 +144,4 @@ impl<'a> Cursor<'a> {
             }
         }
     }
-}
-
-fn utf8(bytes: &[u8]) -> Result<&str, Fault<'_>> {
-    str::from_utf8(bytes).map_err(|_| Problem::Malformed("UTF-8 string").into())
 }

@@ -121,8 +121,8 @@ impl<'a, 'j> Decoder<'a, 'j> {
     }
 
     fn branch(&mut self, branches: &'a [TypeId], cursor: &mut Cursor<'a>, depth: usize) -> Result<(), Fault<'a>> {
-        let chosen = cursor.one_of(branches)?;
-        let id = *chosen;
+        let index = cursor.index_below(branches.len())?;
+        let id = branches[index];
         let node = &self.types[id];
         let start = self.json.len();
         if matches!(node.kind, Kind::Null) {
@@ -133,8 +133,6 @@ impl<'a, 'j> Decoder<'a, 'j> {
             self.value(id, cursor, depth)?;
         } else {
             if let Some(taken) = &mut self.taken {
-                // A search for `id` would cost each value the length of its union.
-                let index = (std::ptr::from_ref(chosen).addr() - branches.as_ptr().addr()) / size_of::<TypeId>();
                 taken.push((start, index));
             }
             self.value(id, cursor, depth)?;

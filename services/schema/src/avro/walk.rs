@@ -49,7 +49,7 @@ impl<'a, S: Sink> Walk<'a, S> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn shape(&mut self, index: usize, cursor: &mut Cursor<'a>) -> Result<(), Fault<'a>> {
         let type_id = self.steps[index].type_id;
         match self.sink.wanted(index) {

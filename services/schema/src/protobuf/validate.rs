@@ -9,6 +9,7 @@ use super::limits::MAX_MEMBERS;
 use super::tables::{Content, Field, Table, Tables};
 use crate::limits::MAX_PAYLOAD_DEPTH;
 use crate::terms::BadPayload;
+use crate::utf8;
 
 // The wire types.
 pub(super) const VARINT: u32 = 0;
@@ -31,12 +32,12 @@ pub(super) fn count_unknown(tables: &Tables, table: &Table, payload: &[u8]) -> R
 fn walk<'a>(
     tables: &'a Tables,
     table: &'a Table,
-    mut payload: &[u8],
+    payload: &[u8],
     depth: usize,
     needs_text: bool,
 ) -> Result<Walk<'a>, BadPayload> {
     let mut walk = Walk { tables, needs_text, values: 0, unknown: 0, place: None };
-    match walk.message(table, &mut payload, None, depth) {
+    match walk.message(table, payload, depth) {
         Ok(()) => Ok(walk),
         Err(fault) => Err(refusal(table, walk.place, fault)),
     }
@@ -71,8 +72,19 @@ struct Walk<'a> {
 }
 
 impl<'a> Walk<'a> {
-    /// Reads to the end of `rest`, or to the end of the group with the number `group`.
-    fn message(&mut self, table: &'a Table, rest: &mut &[u8], group: Option<u32>, depth: usize) -> Result<(), Fault> {
+    fn message(&mut self, table: &'a Table, mut content: &[u8], depth: usize) -> Result<(), Fault> {
+        self.fields(table, &mut content, None, depth)
+    }
+
+    #[cold]
+    fn group(&mut self, table: &'a Table, rest: &mut &[u8], number: u32, depth: usize) -> Result<(), Fault> {
+        self.fields(table, rest, Some(number), depth)
+    }
+
+    /// Reads to the end of `rest`, or to the end of the group with the number `group`. It is inlined, so that the loop of a
+    /// message has no test for groups.
+    #[inline(always)]
+    fn fields(&mut self, table: &'a Table, rest: &mut &[u8], group: Option<u32>, depth: usize) -> Result<(), Fault> {
         if depth > MAX_PAYLOAD_DEPTH {
             return Err(Fault::Deep);
         }
@@ -99,7 +111,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn known(
         &mut self,
         field: &Field,
@@ -116,13 +128,14 @@ impl<'a> Walk<'a> {
             (Content::Bytes, DELIMITED) => delimited(rest).map(drop),
             (Content::UnverifiedString, DELIMITED) if !self.needs_text => delimited(rest).map(drop),
             (Content::String | Content::UnverifiedString, DELIMITED) => {
-                let text = delimited(rest)?;
-                if text.is_ascii() || str::from_utf8(text).is_ok() { Ok(()) } else { Err(Fault::Utf8) }
+                if utf8::is_valid(delimited(rest)?) {
+                    Ok(())
+                } else {
+                    Err(Fault::Utf8)
+                }
             }
-            (Content::Message(index), DELIMITED) => {
-                self.message(self.tables.get(index), &mut delimited(rest)?, None, depth + 1)
-            }
-            (Content::Group(index), GROUP_START) => self.message(self.tables.get(index), rest, Some(number), depth + 1),
+            (Content::Message(index), DELIMITED) => self.message(self.tables.get(index), delimited(rest)?, depth + 1),
+            (Content::Group(index), GROUP_START) => self.group(self.tables.get(index), rest, number, depth + 1),
             (Content::Varint, DELIMITED) if field.repeated => self.packed(rest, |it| varint(it).map(drop)),
             (Content::Fixed32, DELIMITED) if field.repeated => self.packed(rest, |it| take(it, 4).map(drop)),
             (Content::Fixed64, DELIMITED) if field.repeated => self.packed(rest, |it| take(it, 8).map(drop)),

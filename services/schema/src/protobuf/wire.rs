@@ -49,7 +49,7 @@ impl<'a> Raw<'a> {
 }
 
 /// Reads the value that follows a tag.
-#[inline]
+#[inline(always)]
 pub(super) fn read<'a>(wire_type: u32, rest: &mut &'a [u8]) -> Option<Raw<'a>> {
     let (bits, content) = match wire_type {
         VARINT => (varint(rest).ok()?, None),
