@@ -29,6 +29,11 @@ pub(super) enum Condition {
 }
 
 impl Condition {
+    /// Joins `parts` with `All` or `Any`. A single part stays as it is, which saves each record a call.
+    pub(super) fn joined(parts: Vec<Self>, join: fn(Vec<Self>) -> Self) -> Self {
+        <[Self; 1]>::try_from(parts).map_or_else(join, |[only]| only)
+    }
+
     /// Whether one of the `records` of a batch may meet it without being decoded.
     pub(super) fn may_hold_in(&self, records: &[u8], scratch: &mut Vec<u8>) -> bool {
         match self {
@@ -184,7 +189,7 @@ pub(super) fn of_options(filter: &Filter, fields: &mut Vec<Field>) -> Vec<Condit
         let literal: Vec<_> = field.path.splitn(MAX_NAMES, '.').map(str::to_owned).collect();
         let readings = path::names(&field.path).filter(|names| *names != literal).into_iter().chain([literal]);
         let on = |names| on_field(fields, Part::Value, names, Demand::of_option(&field.value), None);
-        all.push(Condition::Any(readings.map(on).collect()));
+        all.push(Condition::joined(readings.map(on).collect(), Condition::Any));
     }
     all.extend(filter.text.as_deref().map(|text| Condition::Text(Text::exact(text).into())));
     all

@@ -61,7 +61,8 @@ impl Matcher {
         let parts = [reader(Part::Key)?, reader(Part::Value)?];
         let unseen = (0..fields.len()).filter(|index| fields[*index].label.is_some()).collect();
         let reader = Reader { fields, parts, source, scratch: Vec::new() };
-        Ok(Self { condition: Condition::All(all), reader, unseen, has_judged: false, may_match_plainly: true })
+        let condition = Condition::joined(all, Condition::All);
+        Ok(Self { condition, reader, unseen, has_judged: false, may_match_plainly: true })
     }
 
     /// Takes the uncompressed bytes of the records that are judged next.

@@ -123,9 +123,9 @@ impl Parser<'_> {
             while self.take("and") {
                 all.push(self.single(depth)?);
             }
-            any.push(Condition::All(all));
+            any.push(Condition::joined(all, Condition::All));
             if !self.take("or") {
-                return Ok(Condition::Any(any));
+                return Ok(Condition::joined(any, Condition::Any));
             }
             self.outline.has_alternatives = true;
         }

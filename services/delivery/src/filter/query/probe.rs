@@ -7,12 +7,13 @@
 use std::sync::Arc;
 
 use memchr::memmem;
+use serde::Serialize;
 use weir_admin::records::payload::Part;
 use weir_json::Json;
 use weir_schema::shape::{Form, ROOT, Shape, Sink, Value, Wanted};
 use weir_schema::{BadPayload, Branched, Format, Schema, Walker};
 
-use super::condition::Field;
+use super::condition::{Demand, Field};
 use super::typed::{Typed, child_named};
 use crate::filter::comparison::Scalar;
 use crate::filter::pattern::Rule;
@@ -39,6 +40,16 @@ impl Hits {
         self.present |= other.present;
         self.unsure |= other.unsure;
     }
+
+    /// Adds the verdict on the field with this `index`, which is at `names` in `value`. Returns whether it is present.
+    fn judge(&mut self, index: usize, demand: &Demand, value: Typed<'_>, names: &[String]) -> bool {
+        let is_present = value.meets(names, &demand.presence);
+        if is_present {
+            self.present |= 1 << index;
+            self.met |= u64::from(value.meets(names, &demand.rule)) << index;
+        }
+        is_present
+    }
 }
 
 /// The probes for the keys or for the values of a search.
@@ -49,7 +60,7 @@ pub(super) struct Probes {
     latest: usize,
     /// That payload, if it was decoded as a whole.
     branched: Option<Branched>,
-    /// Memory for the text of an integer.
+    /// Memory for the text of a number.
     digits: Vec<u8>,
 }
 
@@ -110,11 +121,8 @@ impl Probes {
 
 fn judge_whole(whole: Typed<'_>, fields: &[Field], part: Part) -> Hits {
     let mut hits = Hits::default();
-    for (index, field) in fields.iter().enumerate() {
-        if field.part == part && is_probed(field) && whole.meets(&field.names, &field.demand.presence) {
-            hits.present |= 1 << index;
-            hits.met |= u64::from(whole.meets(&field.names, &field.demand.rule)) << index;
-        }
+    for (index, field) in probed(fields, part) {
+        hits.judge(index, &field.demand, whole, &field.names);
     }
     hits
 }
@@ -142,8 +150,8 @@ fn stops(walker: &Walker, fields: &[Field], part: Part) -> Vec<Stop> {
     let shapes = walker.shapes();
     let stop = |_| Stop { wanted: Wanted::Nothing, tests: Vec::new(), tested: Vec::new(), pending: None };
     let mut stops: Vec<_> = shapes.iter().map(stop).collect();
-    let own = fields.iter().enumerate().filter(|(_, field)| field.part == part && is_probed(field));
-    let routes: Vec<_> = own.filter_map(|(index, it)| Some((index, route(shapes, &it.names)?))).collect();
+    let routes: Vec<_> =
+        probed(fields, part).filter_map(|(index, it)| Some((index, route(shapes, &it.names)?))).collect();
     let ends: Vec<_> = routes.iter().filter_map(|(_, route)| Some(route.last()?.0)).collect();
     for (field, route) in routes {
         // Another field may need a shape on the way as JSON already.
@@ -154,11 +162,17 @@ fn stops(walker: &Walker, fields: &[Field], part: Part) -> Vec<Stop> {
             stops[*shape].tested.push(end);
         }
         stops[end].tests.push(Test { field, rest: rest.to_vec() });
+        let Shape { form, logical, .. } = &shapes[end];
         let is_plain =
-            matches!(shapes[end].form, Form::String | Form::Int | Form::Long) && shapes[end].logical.is_none();
+            matches!(form, Form::String | Form::Boolean | Form::Int | Form::Long | Form::Double) && logical.is_none();
         stops[end].wanted = if is_plain { Wanted::Typed } else { Wanted::Json };
     }
     stops
+}
+
+/// The fields of `part` that a probe judges, with their indexes.
+fn probed(fields: &[Field], part: Part) -> impl Iterator<Item = (usize, &Field)> {
+    fields.iter().enumerate().filter(move |(_, field)| field.part == part && is_probed(field))
 }
 
 /// Whether a probe can judge the field.
@@ -209,9 +223,16 @@ impl Probe<'_> {
         hits
     }
 
-    fn judge_text(&self, shape: usize, text: &[u8], is_number: bool) -> Option<Hits> {
+    /// Judges a number or a boolean as JSON spells it.
+    fn judge_word(&mut self, shape: usize, word: impl Serialize) -> Option<Hits> {
+        self.digits.clear();
+        serde_json::to_writer(&mut *self.digits, &word).ok()?;
+        self.judge_text(shape, self.digits, true)
+    }
+
+    fn judge_text(&self, shape: usize, text: &[u8], is_word: bool) -> Option<Hits> {
         let text = str::from_utf8(text).ok()?.into();
-        let scalar = if is_number { Scalar::Word(text) } else { Scalar::Text(text) };
+        let scalar = if is_word { Scalar::Word(text) } else { Scalar::Text(text) };
         let meets = |rule: &Rule| matches!(rule, Rule::Present) || rule.accepts(Some(&scalar));
         let mut hits = Hits::default();
         for Test { field, .. } in self.stops[shape].tests.iter().filter(|test| test.rest.is_empty()) {
@@ -226,11 +247,8 @@ impl Probe<'_> {
         let value = Typed::of_shape(Json::parse(json)?, self.walker, shape);
         let mut hits = Hits::default();
         for Test { field, rest } in &self.stops[shape].tests {
-            let demand = &self.fields[*field].demand;
-            if value.meets(rest, &demand.presence) {
-                hits.present |= 1 << field;
-                hits.met |= u64::from(value.meets(rest, &demand.rule)) << field;
-            } else if memmem::find(json, br#""@type""#).is_some() {
+            let is_present = hits.judge(*field, &self.fields[*field].demand, value, rest);
+            if !is_present && memmem::find(json, br#""@type""#).is_some() {
                 hits.unsure |= 1 << field;
             }
         }
@@ -252,12 +270,13 @@ impl Sink for Probe<'_> {
         self.stops[shape].pending = match value {
             Value::Text(json) if self.wanted(shape) == Wanted::Json => self.judge_json(shape, json),
             Value::Text(text) => self.judge_text(shape, text, false),
-            Value::Integer(number) => {
-                self.digits.clear();
-                serde_json::to_writer(&mut *self.digits, &number).expect("a number can be written to memory");
-                self.judge_text(shape, self.digits, true)
-            }
-            _ => None,
+            Value::Integer(number) => self.judge_word(shape, number),
+            Value::Boolean(truth) => self.judge_word(shape, truth),
+            Value::Real(f64::INFINITY) => self.judge_text(shape, b"Infinity", false),
+            Value::Real(f64::NEG_INFINITY) => self.judge_text(shape, b"-Infinity", false),
+            Value::Real(number) if number.is_nan() => self.judge_text(shape, b"NaN", false),
+            Value::Real(number) => self.judge_word(shape, number),
+            Value::Decimal(_) | Value::Bytes(_) => None,
         };
         Ok(())
     }

@@ -240,6 +240,24 @@ fn a_probe_agrees_with_the_whole_json() {
 }
 
 #[test]
+fn doubles_and_booleans_are_judged_as_their_json() {
+    let avro = r#"{"type": "record", "name": "P", "fields": [{"name": "x", "type": "double"}, {"name": "b", "type": "boolean"}]}"#;
+    let protobuf = r#"syntax = "proto3"; message P { double x = 1; bool b = 2; }"#;
+    let queries = ["x = 0.10", "x = 0", "x > 1", "x < 0", r#"x = "NaN""#, "x exists", "b = true", "b = false"];
+    for (format, source) in [(Format::Avro, avro), (Format::Protobuf, protobuf)] {
+        let schema = Arc::new(Schema::parse(format, source, &[], Origin::New).unwrap());
+        for x in ["0.0", "0.1", "1e30", r#""NaN""#, r#""Infinity""#, r#""-Infinity""#] {
+            let json = format!(r#"{{"x": {x}, "b": {}}}"#, x == "0.1");
+            let value = payload::encode(Some(1), &schema, FIRST_MESSAGE, &json, JsonStyle::Plain).unwrap();
+            for text in queries {
+                let is_found = judge(&query(text), Some(schema.clone()), b"", &value, &[]) == Verdict::Match;
+                assert_eq!(is_found, finds(&query(text), &json), "{format:?}: {text} in {json}");
+            }
+        }
+    }
+}
+
+#[test]
 fn no_query_and_no_value_causes_a_panic() {
     const PIECES: [&str; 24] = [
         "{", "}", "[", "]", "\"", "\"a\":", "a", ".", "=", "0", "1.0", ",", "\\", "\\ud800", "ü", "“", "\0", " ", "(",
