@@ -30,6 +30,9 @@ pub struct Groups {
     /// Only the groups with members, and these. Earlier releases ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_members_or: Option<Vec<String>>,
+    /// Only the share groups. Earlier releases ignore it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub only_queues: bool,
 }
 
 impl Question for Groups {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use ahash::AHashSet;
 use arc_swap::ArcSwap;
 use weir_controller::image::MetadataImage;
-use weir_coordinator::group::{GroupCoordinator, GroupId, GroupSummary};
+use weir_coordinator::group::{GroupCoordinator, GroupId, GroupSummary, GroupType};
 use weir_coordinator::share::Progress;
 use weir_private::groups::{GroupList, Groups};
 use weir_protocol::clock::now_ms;
@@ -101,9 +101,12 @@ impl Surveyor {
     }
 
     pub(super) async fn groups(&self, disks: &Disks, question: Groups) -> GroupList {
-        let Groups { topics, group, with_members_or } = question;
+        let Groups { topics, group, with_members_or, only_queues } = question;
         let (mut summaries, is_partial) = self.summaries(group.as_deref());
-        let is_narrowed = group.is_some() || with_members_or.is_some();
+        let is_narrowed = group.is_some() || with_members_or.is_some() || only_queues;
+        if only_queues {
+            summaries.retain(|it| it.group_type == GroupType::Share);
+        }
         if let Some(named) = with_members_or.map(HashSet::<String>::from_iter) {
             let wall_ms = now_ms();
             summaries.retain(|it| is_attended(it, wall_ms) || named.contains(it.id.as_str()));

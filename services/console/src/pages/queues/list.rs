@@ -15,7 +15,7 @@ const FAILURES: &str =
     "A reset of offsets restarts the count of failed records. A queue’s page counts its dead letters.";
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
-    let listed = lookup::ask(visit, &Groups::default()).await?;
+    let listed = lookup::ask(visit, &Groups { only_queues: true, ..Groups::default() }).await?;
     let mut queues = listed.groups;
     queues.retain(Group::is_queue);
     let listing = Listing::new(visit, "queues", &queues)
