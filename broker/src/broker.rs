@@ -195,7 +195,7 @@ impl Broker {
     /// Whether this broker leads the partition as far as it knows, but has been unheard for so long that another may
     /// lead.
     pub(crate) fn is_cut_off(&self, topic: TopicId, index: PartitionIndex) -> bool {
-        self.partitions.get(topic, index).is_some_and(|partition| partition.is_found_cut_off())
+        self.partitions.is_cut_off(topic, index)
     }
 
     /// Waits until the records that were appended in `leader_epoch` are `flushed`, if a flush was asked for, and until

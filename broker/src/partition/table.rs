@@ -71,6 +71,11 @@ impl PartitionTable {
         self.topics.read().get(&topic)?.partitions.get(index)?.clone()
     }
 
+    /// [`Partition::is_found_cut_off`] of a partition. It is not looked up while the controller hears this broker.
+    pub(crate) fn is_cut_off(&self, topic: TopicId, index: PartitionIndex) -> bool {
+        self.local.unheard_since_ms().is_some() && self.get(topic, index).is_some_and(|it| it.is_found_cut_off())
+    }
+
     /// Finds a partition by its topic's name.
     pub fn find(&self, image: &MetadataImage, topic: &str, index: PartitionIndex) -> Placement {
         match image.topic_by_name(topic) {

@@ -71,7 +71,12 @@ pub struct CopyStatus {
 impl LogManager {
     /// The state of all directories. Asks the file system for the free space on each disk.
     pub fn dirs(&self) -> Vec<LogDirStatus> {
-        self.shared.directories.iter().map(|directory| self.dir_status(directory)).collect()
+        self.dirs_with(|_| true)
+    }
+
+    /// [`Self::dirs`] with only some of their logs.
+    pub fn dirs_with(&self, is_listed: impl Fn(&Log) -> bool) -> Vec<LogDirStatus> {
+        self.shared.directories.iter().map(|directory| self.dir_status(directory, &is_listed)).collect()
     }
 
     /// Has a directory's disk checked if a caller has seen so little free space that it may be full. A node without writes
@@ -142,14 +147,14 @@ impl LogManager {
         self.shared.directories.iter().filter_map(remark).collect()
     }
 
-    fn dir_status(&self, directory: &Directory) -> LogDirStatus {
+    fn dir_status(&self, directory: &Directory, is_listed: &dyn Fn(&Log) -> bool) -> LogDirStatus {
         let space = directory.context.is_available().then(|| DiskSpace::of(&directory.path).ok()).flatten();
         if let Some(space) = space {
             self.note_free_bytes(&directory.path, space.usable);
         }
         let bytes =
             |part: fn(DiskSpace) -> u64| space.map_or(-1, |space| i64::try_from(part(space)).unwrap_or(i64::MAX));
-        let logs = self.shared.logs_of(directory);
+        let logs = self.shared.logs_of(directory).into_iter().filter(|log| is_listed(log));
         LogDirStatus {
             path: directory.path.clone(),
             id: directory.id,
@@ -159,7 +164,7 @@ impl LogManager {
             total_bytes: bytes(|space| space.total),
             usable_bytes: bytes(|space| space.usable),
             last_stop: directory.last_stop,
-            logs: logs.iter().map(|log| (log.topic_partition().clone(), log.size_bytes())).collect(),
+            logs: logs.map(|log| (log.topic_partition().clone(), log.size_bytes())).collect(),
             copies: self.copies_in(directory),
         }
     }

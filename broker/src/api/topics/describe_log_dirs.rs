@@ -35,7 +35,6 @@ pub(in crate::api) fn handle(call: Call, request: DescribeLogDirsRequest) -> Dis
     let asked = asked.filter(|_| !means_compacted);
     let described = |mut dir: LogDirStatus| {
         if means_compacted {
-            dir.logs.retain(|(partition, _)| call.node.logs.cleaning_status(partition).is_some());
             dir.copies.clear();
         }
         let (is_cordoned, full_in) = (is_cordoned(&dir), dir.full_in.filter(|_| tells_forecast));
@@ -43,7 +42,8 @@ pub(in crate::api) fn handle(call: Call, request: DescribeLogDirsRequest) -> Dis
         result.unknown_tagged_fields.extend(full_in.map(|left| (FULL_IN_TAG, encode_full_in(left.0))));
         result.with_is_cordoned(is_cordoned)
     };
-    let mut results: Vec<_> = call.node.logs.dirs().into_iter().map(described).collect();
+    let dirs = call.node.logs.dirs_with(|log| !means_compacted || log.config().cleanup.compact);
+    let mut results: Vec<_> = dirs.into_iter().map(described).collect();
     if tells_cleaning {
         add_log_cleaning(&call.node, &mut results);
     }

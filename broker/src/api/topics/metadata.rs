@@ -84,7 +84,9 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
 /// Whether this connection has asked for metadata before, and now asks about leaders that are other brokers.
 fn is_repeated_request(call: &Call, image: &MetadataImage, asked: Option<&[Asked]>) -> bool {
     let is_elsewhere = |leader| leader != call.node.id();
-    call.connection.state.has_asked_for_metadata.replace(true) && leaders_of(image, asked).any(is_elsewhere)
+    call.connection.state.has_asked_for_metadata.replace(true)
+        && image.brokers().any(|broker| is_elsewhere(broker.id))
+        && leaders_of(image, asked).any(is_elsewhere)
 }
 
 /// The time until which an answer waits because it would soon be outdated: this broker has just started and is not in

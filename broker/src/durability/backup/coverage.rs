@@ -6,7 +6,8 @@
 //! | compacted, or a repartition topic of Kafka Streams | all records | none |
 //! | any other | none; all with `bucket.backup.all.topics` or `backup.enable=true` | none |
 
-use weir_controller::image::MetadataImage;
+use weir_controller::image::{MetadataImage, ResourceConfigs};
+use weir_controller::record::ConfigResourceType;
 use weir_coordinator::{TRANSACTION_STATE, is_internal};
 use weir_private::troubles::{Facts, Severity, Trouble};
 
@@ -81,7 +82,11 @@ pub(super) fn withholds_tail(image: &MetadataImage, topic: &str) -> bool {
 }
 
 fn flag(image: &MetadataImage, topic: &str, key: &str) -> Option<bool> {
-    Some(image.topic_configs(topic)?.get(key)?.trim().eq_ignore_ascii_case("true"))
+    flag_in(image.topic_configs(topic)?, key)
+}
+
+fn flag_in(configs: &ResourceConfigs, key: &str) -> Option<bool> {
+    Some(configs.get(key)?.trim().eq_ignore_ascii_case("true"))
 }
 
 /// The note that names topics without a copy.
@@ -106,9 +111,10 @@ pub(super) fn note(topics: &[String]) -> Option<Trouble> {
 pub(crate) fn without_bucket(node: &Administration) -> Option<Trouble> {
     let image = node.image();
     // The settings of a link's copy are those of its source.
-    let mut own = image.topics().filter(|topic| image.topic_link(&topic.name).is_none());
+    let is_own = |topic: &str| image.topic_by_name(topic).is_some() && image.topic_link(topic).is_none();
+    let mut configured = image.configured(ConfigResourceType::Topic);
     let is_asked_for = Coverage::of(node, &image).all_topics
-        || own.any(|topic| flag(&image, &topic.name, "backup.enable") == Some(true));
+        || configured.any(|(topic, configs)| flag_in(configs, "backup.enable") == Some(true) && is_own(topic));
     let (severity, cause) = match (is_asked_for, image.bucket().state().generation) {
         (true, _) => (Severity::Problem, "bucket.backup.all.topics or a topic's backup.enable requires backups"),
         (false, 0) => return None,

@@ -241,8 +241,6 @@ impl PartitionCounts {
     fn of(broker: &Broker, image: &MetadataImage) -> Self {
         let mut counts = Self::default();
         let zones = Zones::of(image);
-        // Only a broker that the controller does not hear can be cut off.
-        let is_heard = broker.lifecycle.presence().is_heard();
         for topic in image.topics() {
             let topic_state = broker.partitions.topic_state(topic.id);
             let min_insync = topic_state.map_or(1, |topic| topic.config.load().min_insync_replicas);
@@ -254,8 +252,7 @@ impl PartitionCounts {
                 }
                 let required = min_insync.min(partition.replication_factor());
                 // Followers that were lost together with the quorum's majority are still in the ISR of the metadata.
-                let lacks_replicas =
-                    partition.isr.len() < required || (!is_heard && broker.is_cut_off(topic.id, index));
+                let lacks_replicas = partition.isr.len() < required || broker.is_cut_off(topic.id, index);
                 counts.led += 1;
                 counts.under_replicated += usize::from(partition.isr.len() < partition.replication_factor());
                 counts.under_min_isr += usize::from(lacks_replicas);

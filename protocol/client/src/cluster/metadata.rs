@@ -65,11 +65,11 @@ pub struct PartitionMetadata {
 }
 
 impl Metadata {
-    /// Merges an answer. With `all_topics` it lists every topic, so topics that it lacks are dropped.
-    pub(crate) fn merge(&mut self, response: &MetadataResponse, all_topics: bool) {
-        self.cluster_id = response.cluster_id.as_ref().map(|id| id.to_string());
-        self.controller = Some(BrokerId(response.controller_id.0)).filter(|&id| id != BrokerId::NONE);
-        self.brokers = response
+    /// These metadata after an answer. With `all_topics` it lists every topic, so topics that it lacks are dropped.
+    pub(crate) fn merged(&self, response: &MetadataResponse, all_topics: bool) -> Self {
+        let cluster_id = response.cluster_id.as_ref().map(|id| id.to_string());
+        let controller = Some(BrokerId(response.controller_id.0)).filter(|&id| id != BrokerId::NONE);
+        let brokers = response
             .brokers
             .iter()
             .filter_map(|broker| {
@@ -79,16 +79,20 @@ impl Metadata {
                 Some((id, BrokerMetadata { id, address, rack }))
             })
             .into_map();
-        if all_topics {
-            self.topics.clear();
-        }
-        for topic in &response.topics {
-            let Some(name) = &topic.name else { continue };
-            match ErrorCode::from_code(topic.error_code) {
-                ErrorCode::UnknownTopicOrPartition => self.topics.remove(&***name),
-                error => self.topics.insert(Arc::from(&***name), topic_metadata(error, topic)),
-            };
-        }
+        let answered = response.topics.iter().filter_map(|it| Some((it.name.as_ref()?.as_str(), topic_metadata(it))));
+        let topics = if all_topics {
+            answered.filter_map(|(name, topic)| Some((Arc::from(name), topic?))).collect()
+        } else {
+            let mut topics = self.topics.clone();
+            for (name, topic) in answered {
+                match topic {
+                    Some(topic) => topics.insert(Arc::from(name), topic),
+                    None => topics.remove(name),
+                };
+            }
+            topics
+        };
+        Self { cluster_id, controller, brokers, topics }
     }
 
     /// A topic's partition.
@@ -97,8 +101,10 @@ impl Metadata {
     }
 }
 
-fn topic_metadata(error: ErrorCode, topic: &MetadataResponseTopic) -> TopicMetadata {
-    TopicMetadata {
+/// `None` if the topic does not exist.
+fn topic_metadata(topic: &MetadataResponseTopic) -> Option<TopicMetadata> {
+    let error = ErrorCode::from_code(topic.error_code);
+    (error != ErrorCode::UnknownTopicOrPartition).then(|| TopicMetadata {
         error,
         id: Some(topic.topic_id).filter(|id| !id.is_nil()),
         is_internal: topic.is_internal,
@@ -107,7 +113,7 @@ fn topic_metadata(error: ErrorCode, topic: &MetadataResponseTopic) -> TopicMetad
             .iter()
             .map(|it| (PartitionIndex(it.partition_index), partition_metadata(it)))
             .collect(),
-    }
+    })
 }
 
 fn partition_metadata(partition: &MetadataResponsePartition) -> PartitionMetadata {

@@ -125,8 +125,7 @@ impl Client {
             let request = MetadataRequest::default().with_topics(names).with_allow_auto_topic_creation(create);
             let response = self.ask_any(&request).await?;
             let mut known = lock(&self.inner.known);
-            let mut metadata = Metadata::clone(&known.metadata);
-            metadata.merge(&response, topics.is_none());
+            let metadata = known.metadata.merged(&response, topics.is_none());
             let now = Instant::now();
             known.topics_at.extend(metadata.topics.iter().filter_map(|(name, topic)| {
                 let asked = topics.is_none_or(|names| names.contains(&&**name));

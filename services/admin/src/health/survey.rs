@@ -92,10 +92,14 @@ impl NoAnswer {
 }
 
 impl Survey {
-    /// Every partition of every topic.
-    pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &PartitionMetadata)> {
-        self.metadata.topics.iter().flat_map(|(name, topic)| {
-            topic.partitions.iter().map(move |(index, it)| (TopicPartition::new(name.clone(), *index), it))
+    /// The partitions of which `is_meant` is true. Most are well, so a name is made only for these.
+    pub fn partitions(
+        &self,
+        is_meant: impl Fn(&PartitionMetadata) -> bool + Copy,
+    ) -> impl Iterator<Item = (TopicPartition, &PartitionMetadata)> {
+        self.metadata.topics.iter().flat_map(move |(name, topic)| {
+            let meant = topic.partitions.iter().filter(move |(_, it)| is_meant(it));
+            meant.map(move |(index, it)| (TopicPartition::new(name.clone(), *index), it))
         })
     }
 
@@ -117,7 +121,8 @@ impl Survey {
     /// Brokers that are out of service: those that the cluster lists as such, and those that only have replicas, as
     /// older clusters list none.
     pub fn away(&self) -> BTreeSet<BrokerId> {
-        let holders = self.partitions().flat_map(|(_, it)| it.replicas.iter().copied());
+        let affected = self.partitions(|it| it.replicas.iter().any(|broker| !self.is_in_service(*broker)));
+        let holders = affected.flat_map(|(_, it)| it.replicas.iter().copied());
         holders.chain(self.fenced.keys().copied()).filter(|broker| !self.is_in_service(*broker)).into_set()
     }
 

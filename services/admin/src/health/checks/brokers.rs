@@ -12,7 +12,7 @@ pub fn in_service(survey: &Survey) -> Outcome {
     let away = survey.away();
     let Some(first) = away.first() else { return Outcome::Well };
     let is_here = |replicas: &[_]| replicas.iter().any(|broker| away.contains(broker));
-    let partitions = survey.partitions().filter(|(_, it)| is_here(&it.replicas)).count();
+    let partitions = survey.partitions(|it| is_here(&it.replicas)).count();
     let until = if away.len() == 1 { "it is" } else { "they are" };
     let effect = match partitions {
         0 => "No partition has a replica there.".to_owned(),
@@ -55,7 +55,7 @@ pub(super) fn start_again(survey: &Survey, away: &BTreeSet<BrokerId>) -> String 
 /// The commands that make the cluster do without a broker.
 fn last_steps(survey: &Survey, broker: BrokerId) -> String {
     let mut steps = Vec::new();
-    if survey.partitions().any(|(_, it)| it.replicas.contains(&broker)) {
+    if survey.partitions(|it| it.replicas.contains(&broker)).next().is_some() {
         steps.push(format!("`weir cluster drain {broker}` moves its replicas to others"));
     }
     // One that is unregistered already is known only from its replicas.
@@ -92,7 +92,7 @@ pub fn reachable(survey: &Survey) -> Outcome {
         });
     }
     let is_leader = |leader| unreachable.iter().any(|(broker, _)| Some(*broker) == leader);
-    let led = survey.partitions().filter(|(_, it)| is_leader(it.leader)).count();
+    let led = survey.partitions(|it| is_leader(it.leader)).count();
     let effect = match led {
         0 => "Clients on this machine get no answer there".to_owned(),
         _ => format!("Clients on this machine can neither read nor write the {} led there", counted(led, "partition")),

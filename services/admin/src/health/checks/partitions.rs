@@ -16,7 +16,7 @@ pub fn leaders(survey: &Survey) -> Outcome {
     if let Some(outdated) = outdated(survey) {
         return outdated;
     }
-    let stopped: Vec<_> = survey.partitions().filter(|(_, it)| !survey.is_led(it)).collect();
+    let stopped: Vec<_> = survey.partitions(|it| !survey.is_led(it)).collect();
     let Some((first, it)) = stopped.first() else { return Outcome::Well };
     let away = brokers(&stopped, |_, _, broker| !survey.is_in_service(broker));
     let added = brokers(&stopped, |_, _, broker| survey.added.contains(&broker));
@@ -77,6 +77,7 @@ pub fn min_insync_replicas(survey: &Survey) -> Outcome {
         return outdated;
     }
     let required = match &survey.min_insync_replicas {
+        Ok(required) if required.is_empty() => return Outcome::Well,
         Ok(required) => required,
         Err(error) => return Outcome::Unanswered(error.reason().to_owned()),
     };
@@ -86,7 +87,7 @@ pub fn min_insync_replicas(survey: &Survey) -> Outcome {
         let required = required.get(&*partition.topic).map_or(0, |required| required.of(replicas));
         survey.is_led(it) && it.isr.len() < required
     };
-    let short: Vec<_> = survey.partitions().filter(is_short).collect();
+    let short: Vec<_> = survey.partitions(|_| true).filter(is_short).collect();
     let Some((first, _)) = short.first() else { return Outcome::Well };
     let missing = brokers(&short, |_, it, broker| !it.isr.contains(&broker));
     let away = missing.iter().copied().filter(|broker| !survey.is_in_service(*broker)).into_set();
@@ -123,7 +124,8 @@ pub fn replicas_in_sync(survey: &Survey) -> Outcome {
     let has_one = |(partition, it): &(TopicPartition, &PartitionMetadata)| {
         survey.is_led(it) && it.replicas.iter().any(|broker| is_behind(partition, it, *broker))
     };
-    let behind: Vec<_> = survey.partitions().filter(has_one).collect();
+    let behind: Vec<_> =
+        survey.partitions(|it| it.replicas.iter().any(|broker| !it.isr.contains(broker))).filter(has_one).collect();
     let Some((first, it)) = behind.first() else { return Outcome::Well };
     let brokers = named(&brokers(&behind, is_behind));
     let has_lost = |broker: &BrokerId| is_behind(first, it, *broker) && !survey.has_log(first, *broker);

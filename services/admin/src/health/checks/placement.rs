@@ -52,7 +52,7 @@ fn more_replicas(survey: &Survey, topic: &str) -> Option<usize> {
 
 /// Every partition is led by its first replica, if that is in sync.
 pub fn preferred_leaders(survey: &Survey) -> Outcome {
-    let elsewhere = survey.partitions().filter(|(_, it)| {
+    let elsewhere = survey.partitions(|it| {
         let preferred = it.replicas.first();
         it.leader.is_some() && it.leader.as_ref() != preferred && preferred.is_some_and(|it_is| it.isr.contains(it_is))
     });
