@@ -265,7 +265,16 @@ fn topic_operations(call: &Call, topic: &str, with_operations: bool) -> i32 {
 }
 
 fn known_topic(call: &Call, image: &MetadataImage, topic: &Topic, with_operations: bool) -> MetadataResponseTopic {
-    let partitions = topic.partitions().map(|(index, known)| partition(call, image, topic.id, (index, known)));
+    let routes = call.routes(image, &topic.name);
+    let partitions = topic.partitions().map(|(index, known)| {
+        let answer = partition(call, image, topic.id, (index, known));
+        // The leader needs no endpoint on the listener of another zone.
+        let has_leader = || answer.error_code != ErrorCode::LeaderNotAvailable.code();
+        match routes.as_ref().and_then(|routes| routes.stand_in(known)).filter(|_| has_leader()) {
+            Some(stand_in) => answer.with_error_code(ErrorCode::None.code()).with_leader_id(BrokerId(stand_in.get())),
+            None => answer,
+        }
+    });
     MetadataResponseTopic::default()
         .with_name(Some(TopicName(StrBytes::from_string(topic.name.to_string()))))
         .with_topic_id(topic.id)
