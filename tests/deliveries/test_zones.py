@@ -62,6 +62,7 @@ def test_the_requests_to_the_bucket_have_their_price(trio):
     assert cost(before) * 0.999 <= report["bucket"][0]["per_month"] <= cost(writes()) * 1.001
 
 
+@pytest.mark.upgrade
 def test_a_leader_of_an_earlier_release_is_read_and_named(tmp_path):
     cluster = Cluster(tmp_path, nodes=3)
     current, cluster.binary = cluster.binary, os.environ["WEIR_EARLIER_BINARY"]

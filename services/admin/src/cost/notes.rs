@@ -19,7 +19,9 @@ impl Report {
     /// The length of the measurement: `1h 5m`, or `3m to 1h 5m` if the brokers differ.
     pub fn window(&self) -> String {
         let [shortest, longest] = [self.window_ms.values().min(), self.window_ms.values().max()]
-            .map(|ms| rough_duration(Duration::from_millis(ms.copied().unwrap_or_default())));
+            .map(|ms| ms.copied().unwrap_or_default())
+            .map(|ms| if ms < SHORT_WINDOW_MS { ms } else { ms - ms % 60_000 })
+            .map(|ms| rough_duration(Duration::from_millis(ms)));
         if shortest == longest { shortest } else { format!("{shortest} to {longest}") }
     }
 

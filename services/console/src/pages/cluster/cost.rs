@@ -32,8 +32,8 @@ fn content(visit: &Visit, report: &Report) -> Markup {
     let unit = text::plain(&format!("{} a month", report.prices.currency));
     let rates = format!("{unit}, at the rates of the last {}", report.window());
     html! {
+        (parts::section_with("Traffic between zones and bucket requests", rates, causes(report, &total)))
         @for warning in &report.warnings { (parts::notice(Tone::Warning, warning, "")) }
-        (parts::section_with("Traffic between zones and bucket requests", rates, causes(report, &total, &unit)))
         @if !report.advice.is_empty() { (parts::section_with("What would help", &unit, advice(visit, report))) }
         @if !report.topics.is_empty() { (parts::section_with("Topics that cost most", &unit, topics(visit, report))) }
         @if !report.clients.is_empty() { (parts::section_with("Clients that cost most", &unit, clients(visit, report))) }
@@ -41,13 +41,17 @@ fn content(visit: &Visit, report: &Report) -> Markup {
     }
 }
 
-fn causes(report: &Report, total: &str, unit: &str) -> Markup {
+fn causes(report: &Report, total: &str) -> Markup {
     let label = if report.missing_brokers.is_empty() { "Total" } else { "Brokers that answered" };
+    let basis = match report.traffic.filter(Amount::is_estimate) {
+        Some(traffic) => format!("{} of it estimated", money(traffic.estimated_per_month, false)),
+        None => "measured".to_owned(),
+    };
     let requests_per_second: f64 = report.bucket.iter().map(|it| it.per_second).sum();
     let of_bucket = money(report.bucket.iter().map(|it| it.per_month).sum(), false);
     html! {
         dl.stats {
-            (parts::stat(label, total, unit))
+            (parts::stat(label, total, basis))
             @for (cause, amount) in &report.causes {
                 (parts::stat(title(*cause), amount.money(), format!("{}, {}", rate(amount), amount.basis())))
             }
@@ -61,12 +65,15 @@ fn causes(report: &Report, total: &str, unit: &str) -> Markup {
 fn advice<'a>(visit: &'a Visit, report: &'a Report) -> Listing<'a, Advice> {
     Listing::new(visit, "advice", &report.advice[..])
         .column(Column::text("Traffic", |it: &Advice| html! { (it.finding) " " small { (it.remedy) } }))
-        .column(Column::number("Cost", move |it: &Advice| share(report, &it.amount)))
+        .column(Column::number("Cost now", move |it: &Advice| share(report, &it.amount)))
 }
 
 fn topics<'a>(visit: &'a Visit, report: &'a Report) -> Listing<'a, TopicCost> {
-    let mut listing = Listing::new(visit, "topics", &report.topics[..])
-        .column(Column::text("Topic", move |it: &TopicCost| parts::named(visit.link("topics"), &it.topic)));
+    // The topic may be deleted by now, and then has no page.
+    let link = move |it: &TopicCost| {
+        html! { a href=(visit.link("topics").with("q", &*it.topic)) { (text::name(&it.topic)) } }
+    };
+    let mut listing = Listing::new(visit, "topics", &report.topics[..]).column(Column::text("Topic", link));
     for cause in Cause::ALL {
         let cell = move |it: &TopicCost| or_none(it.causes.get(&cause).map(Amount::money));
         listing = listing.column(Column::number(title(cause), cell).minor());
