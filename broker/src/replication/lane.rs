@@ -35,7 +35,7 @@ impl Lane {
 
     /// The lane to change to after an answer, if any. A replica that was removed from the in-sync set leaves the
     /// `InSync` lane only when an answer leaves it behind: a replica that is about to join is not in the set either.
-    pub(super) fn change(self, has_caught_up: bool, is_in_sync: impl FnOnce() -> bool) -> Option<Self> {
+    pub(super) fn change(self, has_caught_up: bool, is_in_sync: impl Fn() -> bool) -> Option<Self> {
         match self {
             Self::CatchingUp if has_caught_up => Some(Self::InSync),
             Self::InSync | Self::Relayed if !has_caught_up && !is_in_sync() => Some(Self::CatchingUp),
