@@ -1,7 +1,7 @@
-"""The cluster's own bucket: its requests and errors, tiering, backups and restores."""
+"""The cluster's own bucket: its requests and errors, tiering, backups, restores and the relay."""
 
 import pytest
-from harness import eventually
+from harness import eventually, metric
 from stand_in import StandIn, error
 from stores import check
 
@@ -58,3 +58,21 @@ def test_tiered_and_backed_up_records_survive_the_loss_of_all_disks(store, new_c
         if "/data/" in name:
             store.object("DELETE", "weir", name)
     eventually(lambda: "missing" in str(restored.weir("backup", "verify", check=False)))
+
+
+def test_followers_in_other_zones_read_records_from_the_bucket(store, new_cluster):
+    cluster = new_cluster(nodes=3, settings=store.place() | store.keys | {"bucket.relay.min.bytes": 0, "bucket.relay.timeout.ms": 7000})
+    topic = cluster.topic(settings={"replication.path": "bucket"})
+    written = []
+
+    def is_relayed():
+        values = [f"{len(written) + number:01000}" for number in range(100)]
+        cluster.produce(topic, values)
+        written.extend(values)
+        return sum(metric(node, "relay_requests_total", "get") > 0 for node in cluster.brokers) == 2
+
+    eventually(is_relayed)
+    assert [metric(node, "relay_errors_total") for node in cluster.brokers] == [0, 0, 0]
+    (leader,) = [node for node in cluster.brokers if metric(node, "relay_bytes_total") > 0]
+    leader.stop()
+    assert cluster.weir("consume", topic, "--from", "earliest", "--max", len(written)).split() == written

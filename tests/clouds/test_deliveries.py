@@ -53,7 +53,7 @@ def test_a_table_has_the_location_that_engines_expect_and_sql_reads_it(store, cl
 
     assert eventually(committed)["location"].startswith(cluster.nodes[1].settings["bucket.url"] + "/tables/orders")
     query = "select sum(n) as total from orders"
-    assert cluster.visitor().get("sql", q=query, format="csv").html.split()[1:] == ["4950"]
+    assert cluster.visitor().get("sql", q=query, format="csv").html.split()[1:] == ['"4950"']
     by_sas = [{"AZURE_STORAGE_SAS_TOKEN": store.sas("rl")}] if hasattr(store, "sas") else []
     for variables in [store.sql_variables, *by_sas]:
         done = sql(cluster, tmp_path, variables, query)

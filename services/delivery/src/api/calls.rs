@@ -109,7 +109,7 @@ pub async fn tables(client: &Client, only: Option<Vec<String>>) -> Result<Vec<Ta
 }
 
 /// Lists the tables of this name, each with the records that it has not committed yet. With `lists_bucket`, the files of a table in
-/// S3 are named too. A broker of an earlier release refuses it with INVALID_REQUEST.
+/// a bucket are named too. A broker of an earlier release refuses it with INVALID_REQUEST.
 pub async fn table(client: &Client, name: &str, lists_bucket: bool) -> Result<Vec<TableListing>, ApiError> {
     call(client, Command::Table { name: name.to_owned(), lists_bucket }).await
 }

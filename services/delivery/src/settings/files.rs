@@ -96,7 +96,7 @@ pub struct FilesSettings {
     pub declared: Declared,
     /// The place, if not the default.
     pub to: Option<String>,
-    /// The access to S3.
+    /// The access to the store.
     pub aws: Aws,
 }
 

@@ -78,7 +78,7 @@ pub struct TableSettings {
     pub keep_rows: Option<Duration>,
     /// The place, if not the default.
     pub to: Option<String>,
-    /// The access to S3, and the keys for a catalog that takes SigV4.
+    /// The access to the store, and the keys for a catalog that takes SigV4.
     pub aws: Aws,
     /// The user's catalog, if not Weir's.
     pub catalog: Option<CatalogSettings>,
