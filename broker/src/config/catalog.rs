@@ -113,7 +113,9 @@ impl ConfigCatalog for Catalog {
                     Ok(id) => (layers(BrokerId(id), &self.settings, image), Layers { broker: configs, ..now }),
                     Err(_) => (now, Layers { cluster: configs, ..now }),
                 };
-                rules::check_changed_defaults(image, before, after).map_err(invalid_request)
+                rules::check_changed_defaults(image, before, after)
+                    .and_then(|()| super::relay::check_default(image, before, after))
+                    .map_err(invalid_request)
             }
             ConfigResourceType::Group | ConfigResourceType::ClientMetrics | ConfigResourceType::BrokerLogger => Ok(()),
         }
@@ -121,6 +123,10 @@ impl ConfigCatalog for Catalog {
 
     fn implied(&self, image: &MetadataImage, topic: &str, configs: &ResourceConfigs) -> Option<(Arc<str>, Arc<str>)> {
         rules::implied_tiering(image, layers(BrokerId::NONE, &self.settings, image), topic, configs)
+    }
+
+    fn initial(&self, image: &MetadataImage, topic: &str) -> Option<(Arc<str>, Arc<str>)> {
+        super::relay::initial_path(layers(BrokerId::NONE, &self.settings, image), topic)
     }
 
     fn is_list(&self, resource_type: ConfigResourceType, key: &str) -> bool {

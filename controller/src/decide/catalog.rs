@@ -43,6 +43,11 @@ pub trait ConfigCatalog: Send + Sync {
         None
     }
 
+    /// A key with its value, which a new topic gets unless it has that key.
+    fn initial(&self, _image: &MetadataImage, _topic: &str) -> Option<(Arc<str>, Arc<str>)> {
+        None
+    }
+
     /// Whether a key holds a list, so that it can be appended to.
     fn is_list(&self, resource_type: ConfigResourceType, key: &str) -> bool;
 

@@ -176,6 +176,9 @@ fn check_configs(image: &MetadataImage, topic: &NewTopic, context: &Context<'_>)
     let mut configs: ResourceConfigs =
         topic.configs.iter().filter_map(|(key, value)| Some((key.clone(), trimmed(value.as_ref()?)))).into_map();
     let resource = ConfigResource::topic(topic.name.clone());
+    if let Some((key, value)) = context.catalog.initial(image, &topic.name) {
+        configs.entry(key).or_insert(value);
+    }
     config_changes::complete(image, &resource, &mut configs, context);
     if !configs.is_empty() {
         config_changes::check(image, &resource, &configs, Existence::Created, context)?;

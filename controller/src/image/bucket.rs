@@ -22,7 +22,7 @@ pub const BUCKET_VERSION_WITH_HISTORY: i16 = 2;
 /// asks for that.
 pub const RELAY_VERSION_FEATURE: &str = "weir.relay.version";
 
-/// Whether the settings of a topic have `replication.path=bucket`. No default of the brokers can set it.
+/// Whether the settings of a topic have `replication.path=bucket`. A topic never inherits it from the brokers.
 pub fn asks_for_relay(configs: &ResourceConfigs) -> bool {
     configs.get("replication.path").is_some_and(|path| path.trim() == "bucket")
 }
