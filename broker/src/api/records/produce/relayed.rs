@@ -130,12 +130,12 @@ fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batche
 }
 
 impl Forwarded {
-    /// The leader's answers, each with the index of its topic. Without them the client is told to retry, as by a leader that
-    /// was replaced after the append.
-    async fn answers(self, call: &Call) -> Vec<(usize, PartitionProduceResponse)> {
+    /// The leader's throttle time, and its answers, each with the index of its topic. Without them the client is told to
+    /// retry, as by a leader that was replaced after the append.
+    async fn answers(self, call: &Call) -> (i32, Vec<(usize, PartitionProduceResponse)>) {
         let Self { batches, answered } = self;
         let response = async { decode::frame::<ProduceRequest>(call.version(), answered?.await.ok()?).ok() };
-        let topics = response.await.unwrap_or_default().responses;
+        let ProduceResponse { responses: topics, throttle_time_ms, .. } = response.await.unwrap_or_default();
         let mut answers = topics.into_iter().flat_map(|topic| topic.partition_responses);
         let mut orders = call.orders();
         let answer = |Batch { partition, at_topic, sequence }| {
@@ -157,7 +157,7 @@ impl Forwarded {
             // The leader's hint is for a client without a zone.
             (at_topic, answer.with_current_leader(Default::default()))
         };
-        batches.into_iter().map(answer).collect()
+        (throttle_time_ms, batches.into_iter().map(answer).collect())
     }
 }
 
@@ -177,8 +177,12 @@ pub(super) fn answer(
         let (mut response, of_leaders) =
             tokio::join!(acknowledged(call.clone(), response, pending, deadline), of_leaders);
         drop(turn);
-        for (at_topic, answer) in of_leaders.into_iter().flatten() {
-            response.responses[at_topic].partition_responses.push(answer);
+        for (throttle_time_ms, answers) in of_leaders {
+            // Only the leader knows a partition's debt in serverless mode.
+            response.throttle_time_ms = response.throttle_time_ms.max(throttle_time_ms);
+            for (at_topic, answer) in answers {
+                response.responses[at_topic].partition_responses.push(answer);
+            }
         }
         if acks == 0 {
             return if matches!(unanswered(&call, &response), Dispatch::None) {
