@@ -46,15 +46,15 @@ impl Remedy {
         let (finding, remedy) = match self {
             Self::ShrinkReplication => (
                 "Followers copy batches from leaders in other zones",
-                "If the producers do not compress, set their compression.type=zstd, and raise linger.ms.",
+                "Compress in the producers. If their writes may be slower, give busy topics replication.path=bucket.",
             ),
             Self::ShrinkWrites => (
                 "Producers write to leaders in other zones",
-                "If they do not compress, set their compression.type=zstd, and raise linger.ms.",
+                "Compress in the producers. With replication.path=bucket, they write to a replica in their zone.",
             ),
             Self::NameZone => (
                 "Producers name no zone of this cluster",
-                "Add zone=ZONE to their client.id, after a comma. A measurement then replaces the estimate.",
+                "Add zone=ZONE to their client.id, after a comma. That replaces the estimate, and relayed topics need it.",
             ),
             Self::SetRack => (
                 "Consumers read from leaders in any zone",

@@ -34,7 +34,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let survey = survey?;
     let settings = visit.optional("settings", settings).unwrap_or_default();
     let warning = super::settings::warning(visit, &settings).await;
-    Ok(page(visit, "").remark(badges(&survey.topic)).refreshed().content(html! {
+    let marks = html! {
+        (badges(&survey.topic))
+        @if storage::is_relayed(&survey, &settings) { " " (parts::badge(Tone::Plain, "relayed")) }
+    };
+    Ok(page(visit, "").remark(marks).refreshed().content(html! {
         (troubles(visit, &survey))
         (warning)
         @if let Some(link) = &survey.topic.link { (copied_by(visit, link)) }

@@ -1,4 +1,4 @@
-//! The way in which a topic keeps its records: retention, compaction, and the bucket.
+//! The way in which a topic keeps its records: retention, compaction, the bucket, and the relay.
 
 use maud::{Markup, html};
 use weir_admin::setting::Setting;
@@ -30,6 +30,23 @@ pub(super) fn sections(survey: &Survey, settings: &[Setting]) -> Markup {
         @if !settings.is_empty() { (parts::section("Retention", retention(settings))) }
         @if survey.leaders().any(|it| it.cleaning.is_some()) { (parts::section("Compaction", compaction(survey))) }
         @if survey.topic.is_tiered { (parts::section("Bucket", bucket(survey, settings))) }
+        @if is_relayed(survey, settings) { (parts::section("Between zones", relay())) }
+    }
+}
+
+/// The key has no effect on a link's copy.
+pub(super) fn is_relayed(survey: &Survey, settings: &[Setting]) -> bool {
+    value(settings, "replication.path") == "bucket" && survey.topic.link.is_none()
+}
+
+fn relay() -> Markup {
+    html! {
+        dl.facts {
+            (fact("Records travel", "through the bucket, or directly if it fails or traffic is low"))
+            (fact("A write waits for", "an upload and a download"))
+            (fact("Clients stay in their zone", html! { "with " code { "zone=ZONE" } " in their client.id" }))
+        }
+        (Command::new("cluster cost"))
     }
 }
 
