@@ -36,7 +36,7 @@ impl Harness {
     pub(crate) fn start_serverless() -> Self {
         let dir = TempDir::new().expect("a directory");
         let mut settings = Scaling::settings(dir.path());
-        settings.push("bucket.upload.interval.ms=1000".to_owned());
+        settings.extend(["bucket.upload.interval.ms=1000", "broker.rack=a"].map(str::to_owned));
         Self::start_in(dir, 1, settings)
     }
 

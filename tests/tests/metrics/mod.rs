@@ -131,11 +131,15 @@ fn traffic_and_requests_are_counted_and_the_level_of_detail_can_be_changed() {
     }
 }
 
-/// The samples of a node in serverless mode, once it has a load, a backup and a tiered topic.
+/// The samples of a node in serverless mode, once it has a load, a backup and a tiered, relayed topic.
 fn serverless_samples(cluster: &Harness) -> Vec<Sample> {
-    const LATE: [&str; 3] =
-        ["weir_scaling_broker_load_ratio", "weir_backup_age_seconds", "weir_topic_bucket_pending_bytes"];
-    cluster.weir(&format!("topic create {TOPIC} -c remote.storage.enable=true"), "");
+    const LATE: [&str; 4] = [
+        "weir_scaling_broker_load_ratio",
+        "weir_backup_age_seconds",
+        "weir_topic_bucket_pending_bytes",
+        "weir_relay_fallback",
+    ];
+    cluster.weir(&format!("topic create {TOPIC} -c remote.storage.enable=true -c replication.path=bucket"), "");
     cluster.weir(&format!("produce {TOPIC}"), "one\n");
     scrape_until(cluster, |samples| LATE.iter().all(|metric| samples.iter().any(|it| it.metric == *metric)))
 }
