@@ -28,6 +28,7 @@ pub mod process;
 pub mod queue_load;
 pub mod readiness;
 pub mod registrations;
+pub mod relay;
 pub mod scaling;
 pub mod seed;
 pub mod services;

@@ -135,6 +135,11 @@ impl Load {
         config.set("queue.buffering.max.messages", "5000");
         // Makes the client log skipped batches.
         config.set("debug", "eos").set_log_level(RDKafkaLogLevel::Debug);
+        if crate::relay::is_on() {
+            config.set("client.id", "zone=zone-1").set("topic.metadata.refresh.interval.ms", "1000");
+            // The default is three refreshes, which a fault outlasts.
+            config.set("metadata.max.age.ms", "900000");
+        }
         for (key, value) in &self.producer {
             config.set(*key, value);
         }

@@ -26,7 +26,7 @@ use weir_wait::PATIENCE;
 
 /// Versions that both Weir and Apache Kafka answer.
 const METADATA: i16 = 9;
-const METADATA_WITH_IDS: i16 = 12;
+pub(crate) const METADATA_WITH_IDS: i16 = 12;
 /// The newest version of Produce that names topics; [`Wire::produce`] uses it.
 pub const PRODUCE: i16 = 12;
 /// The newest version of Fetch that names topics; [`Wire::fetch`] uses it.
@@ -60,6 +60,7 @@ pub struct NewTopic<'a> {
 pub struct Wire {
     stream: TcpStream,
     correlation_id: i32,
+    client_id: Option<&'static str>,
 }
 
 impl Wire {
@@ -74,7 +75,12 @@ impl Wire {
         let stream = TcpStream::connect_timeout(&address, patience)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(patience))?;
-        Ok(Wire { stream, correlation_id: 0 })
+        Ok(Wire { stream, correlation_id: 0, client_id: None })
+    }
+
+    /// Gives its requests another `client.id` than the usual one.
+    pub(crate) fn with_client_id(self, client_id: Option<&'static str>) -> Wire {
+        Wire { client_id, ..self }
     }
 
     /// The socket, for tests that send bytes that are no request.
@@ -95,7 +101,7 @@ impl Wire {
     /// Sends a request and returns its correlation id.
     pub fn send<R: Request>(&mut self, request: &R, version: i16) -> io::Result<i32> {
         self.correlation_id += 1;
-        self.stream.write_all(&encode(request, version, self.correlation_id)?)?;
+        self.stream.write_all(&encode_as(self.client_id, request, version, self.correlation_id)?)?;
         Ok(self.correlation_id)
     }
 
@@ -243,11 +249,20 @@ fn no_answer(topic: &str) -> io::Error {
 
 /// A request as it goes over the socket, its length in front.
 pub fn encode<R: Request>(request: &R, version: i16, correlation_id: i32) -> io::Result<BytesMut> {
+    encode_as(None, request, version, correlation_id)
+}
+
+fn encode_as<R: Request>(
+    client_id: Option<&'static str>,
+    request: &R,
+    version: i16,
+    correlation_id: i32,
+) -> io::Result<BytesMut> {
     let header = RequestHeader::default()
         .with_request_api_key(R::KEY)
         .with_request_api_version(version)
         .with_correlation_id(correlation_id)
-        .with_client_id(Some(StrBytes::from_static_str("weir-tests")));
+        .with_client_id(Some(StrBytes::from_static_str(client_id.unwrap_or("weir-tests"))));
     let mut frame = BytesMut::zeroed(4);
     header.encode(&mut frame, R::header_version(version)).map_err(io::Error::other)?;
     request.encode(&mut frame, version).map_err(io::Error::other)?;

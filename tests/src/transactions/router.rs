@@ -36,6 +36,7 @@ pub(crate) enum Target {
 /// The connections of one client.
 pub(crate) struct Router {
     bootstrap: Vec<String>,
+    client_id: Option<&'static str>,
     retry_patience: Duration,
     /// Number of lookups so far; the brokers take turns to answer them.
     lookups: usize,
@@ -62,6 +63,7 @@ impl Router {
         let bootstrap = bootstrap.split(',').map(str::to_owned).collect();
         Router {
             bootstrap,
+            client_id: crate::relay::next_client_id(),
             retry_patience,
             lookups: 0,
             addresses: HashMap::new(),
@@ -132,7 +134,9 @@ impl Router {
     fn ask<T>(&mut self, address: &str, question: impl FnOnce(&mut Wire) -> io::Result<T>) -> io::Result<T> {
         let wire = match self.wires.entry(address.to_owned()) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(Wire::connect_within(address, ANSWER_PATIENCE)?),
+            Entry::Vacant(entry) => {
+                entry.insert(Wire::connect_within(address, ANSWER_PATIENCE)?.with_client_id(self.client_id))
+            }
         };
         question(wire).inspect_err(|_| drop(self.wires.remove(address)))
     }

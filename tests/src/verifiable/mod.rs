@@ -45,7 +45,8 @@ impl VerifiableClients {
     pub fn begin(bootstrap: &str, topic: &str, dir: &Path, patience: Duration) -> Result<VerifiableClients, AnyError> {
         fs::create_dir_all(dir)?;
         let config = dir.join("producer.properties");
-        fs::write(&config, PRODUCER)?;
+        let zone = if crate::relay::is_on() { "\nclient.id=zone=zone-2\nmetadata.max.age.ms=1000\n" } else { "" };
+        fs::write(&config, [PRODUCER, zone].concat())?;
         let of_producer = ["--acks", "-1", "--throughput", THROUGHPUT, "--command-config"];
         let mut producer = tool("VerifiableProducer", bootstrap, topic);
         producer.args(of_producer).arg(&config);

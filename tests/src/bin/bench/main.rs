@@ -13,6 +13,7 @@ mod options;
 mod pace;
 mod report;
 mod scenario;
+mod sockets;
 mod subject;
 
 use std::env;

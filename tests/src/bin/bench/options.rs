@@ -225,6 +225,8 @@ pub(crate) enum Scenario {
     ManyParts,
     /// Stored bytes for each live one, and the GETs of a replay of slow partitions.
     BucketSpace,
+    /// Three zones, with `replication.path=bucket` and without: bytes between them, latency, throughput, PUTs, an outage.
+    Zones,
     /// Produce and consume with encryption at rest.
     Encryption,
     /// Serverless mode: the load grows eightfold in one step.

@@ -7,7 +7,7 @@
 //!
 //! [`transaction`] is the same world with other clients, and with real logs at the leaders. [`cleaning`] is another world,
 //! which has real logs and their cleaner, [`tiering`] has real logs and a bucket, [`scaling`] is that of serverless
-//! mode, and [`queue`] that of share partitions. `--scene` runs only one of them.
+//! mode, [`queue`] that of share partitions, and [`relay`] that of zones. `--scene` runs only one of them.
 
 mod broker;
 mod checker;
@@ -26,6 +26,7 @@ mod plain_controller;
 mod planted;
 mod queue;
 mod registration;
+mod relay;
 mod replica;
 mod scaling;
 mod schedule;
@@ -54,6 +55,7 @@ const SECONDS_PER_TRANSACTIONS_SECOND: u64 = 11;
 const SECONDS_PER_SCALING_SECOND: u64 = 11;
 const SECONDS_PER_TIERING_SECOND: u64 = 11;
 const SECONDS_PER_QUEUE_SECOND: u64 = 22;
+const SECONDS_PER_RELAY_SECOND: u64 = 45;
 
 /// One of the simulated worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -70,6 +72,8 @@ pub(crate) enum Scene {
     Tiering,
     /// Share partitions and their stored state, with members, leaders and a coordinator that fail.
     Queue,
+    /// Records that travel between zones through a store that fails.
+    Relay,
 }
 
 /// Runs the simulator.
@@ -117,6 +121,7 @@ fn trace(options: &Options) -> Result<(), String> {
         Some(Scene::Scaling) => scaling::trace(options.first).map(drop),
         Some(Scene::Tiering) => tiering::trace(options.first).map(drop),
         Some(Scene::Queue) => queue::trace(options.first).map(drop),
+        Some(Scene::Relay) => relay::run(options.first, options.plant, true).map(drop),
         scene => in_runtime(|| world::trace(scene.unwrap_or(Scene::Cluster), options.first)).map(drop),
     }
 }
@@ -158,6 +163,11 @@ fn run_scene(scene: Scene, options: &Options, tally: &mut Tally) {
             outcomes.iter().for_each(|outcome| sum.add(outcome));
             println!("{how}: {sum}");
             tally.count(replays(options.first, |seed| tiering::run(seed, None)));
+        }
+        Scene::Relay => {
+            let (how, outcomes) = run_seeds(scene, options, |seed| relay::run(seed, None, false), tally);
+            println!("{how}: {} batches reached a follower through the store", outcomes.iter().sum::<usize>());
+            tally.count(replays(options.first, |seed| relay::run(seed, None, false)));
         }
         Scene::Queue => {
             let (how, outcomes) = run_seeds(scene, options, |seed| queue::run(seed, None), tally);
@@ -213,6 +223,7 @@ fn run_seeds<T: Send>(
         (None, Scene::Scaling) => options.seconds / SECONDS_PER_SCALING_SECOND,
         (None, Scene::Tiering) => options.seconds / SECONDS_PER_TIERING_SECOND,
         (None, Scene::Queue) => options.seconds / SECONDS_PER_QUEUE_SECOND,
+        (None, Scene::Relay) => options.seconds / SECONDS_PER_RELAY_SECOND,
         _ => options.seconds,
     };
     let (started, next) = (Instant::now(), AtomicU64::new(options.first));
@@ -262,6 +273,7 @@ fn find(bug: Bug) -> Result<(), String> {
         Scene::Scaling => scaling::run(seed, Some(bug)).map(drop),
         Scene::Tiering => tiering::run(seed, Some(bug)).map(drop),
         Scene::Queue => queue::run(seed, Some(bug)).map(drop),
+        Scene::Relay => relay::run(seed, Some(bug), false).map(drop),
     };
     for seed in 1..=SEEDS_FOR_A_BUG {
         if let Err(broken) = run(seed) {

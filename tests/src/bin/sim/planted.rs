@@ -140,6 +140,26 @@ pub(crate) enum Bug {
     DeliverOnceMore,
     /// It does not wake its fetches when the core has news.
     DropNews,
+    /// A leader acknowledges batches that are still on their way through the bucket.
+    AcknowledgeUnrelayed,
+    /// It uses the locations of an earlier leader epoch.
+    KeepLedger,
+    /// It judges the lag of a relayed follower like that of any other.
+    JudgeAsDirect,
+    /// It accepts any first sequence just after a switch of `replication.path`.
+    IgnoreSwitch,
+    /// A stand-in forwards batches in the order in which their transfers end.
+    ForwardWhenUploaded,
+    /// It does not tell its core the sequences of batches.
+    HideSequences,
+    /// A broker uses downloaded bytes without the sender's checksum.
+    TrustDownloads,
+    /// It does not tell its breaker of failed uploads.
+    IgnoreFailedUploads,
+    /// It never probes a store that has failed.
+    NeverProbe,
+    /// It forgets each listing of the relay's objects before the next.
+    ForgetListings,
 }
 
 impl Bug {
@@ -159,6 +179,9 @@ impl Bug {
             Bug::LeadWithoutBucket | Bug::IgnoreUploadedEpochs | Bug::StartWithoutProducers => Scene::Tiering,
             Bug::DeleteBeforeUpload | Bug::KeepUntilUploaded | Bug::CountBytesTwice => Scene::Tiering,
             Bug::DeleteRecordsOnDisk | Bug::SweepUnsettled | Bug::KeepFailedUploads => Scene::Tiering,
+            Bug::AcknowledgeUnrelayed | Bug::KeepLedger | Bug::JudgeAsDirect | Bug::IgnoreSwitch => Scene::Relay,
+            Bug::ForwardWhenUploaded | Bug::HideSequences | Bug::TrustDownloads => Scene::Relay,
+            Bug::IgnoreFailedUploads | Bug::NeverProbe | Bug::ForgetListings => Scene::Relay,
             _ if self.queue_rule().is_some() => Scene::Queue,
             _ if self.transaction_rule().is_some() => Scene::Transactions,
             _ => Scene::Cluster,

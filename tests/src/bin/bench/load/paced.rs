@@ -1,4 +1,4 @@
-//! Produces one record at a time at a fixed rate, without lingering, to a consumer that waits for each.
+//! Produces one record at a time at a fixed rate, by default without lingering, to a consumer that waits for each.
 
 use std::error::Error;
 use std::io;
@@ -54,8 +54,11 @@ pub(super) fn run(
     let warm_up = WARM_UP_SECONDS * rate;
     let records = warm_up + seconds * rate;
     let context = Acknowledgements { epoch, latencies: Mutex::new(Latencies::new()?), failed: AtomicU64::new(0) };
-    let producer: ThreadedProducer<Acknowledgements> =
-        load.client_config().set("acks", "all").set("linger.ms", "0").create_with_context(context)?;
+    let mut config = load.client_config();
+    if config.get("linger.ms").is_none() {
+        config.set("linger.ms", "0");
+    }
+    let producer: ThreadedProducer<Acknowledgements> = config.set("acks", "all").create_with_context(context)?;
     producer.client().fetch_metadata(Some(topic), PATIENCE)?;
     let consumer = consumed_at.map(|bootstrap| Load { bootstrap: bootstrap.to_owned(), ..load.clone() });
     let consumer = consumer.map(|there| super::consume::assigned(&there, topic, partitions)).transpose()?;

@@ -50,7 +50,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 69] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 70] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     // These three measure both brokers in turns.
     (Scenario::Loads, "loads", loads::plain, false),
@@ -125,6 +125,7 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 69] = [
     (Scenario::SlowPartitions, "uploads of many slow partitions", bucket::slow_partitions::measure, false),
     (Scenario::ManyParts, "a million uploaded parts", bucket::many_parts::measure, false),
     (Scenario::BucketSpace, "the size of the bucket", bucket::space::measure, false),
+    (Scenario::Zones, "three zones, directly and through the bucket", bucket::zones::measure, false),
     (Scenario::Encryption, "encryption at rest", encryption::measure, false),
     (Scenario::Step, "serverless, eight times the load", serverless::step::measure, false),
     (Scenario::TieredStep, "serverless, eight times the load with a bucket", serverless::step::measure_tiered, false),

@@ -7,10 +7,12 @@ use weir_tests::certificates::Certificates;
 use weir_tests::clients::Endpoint;
 use weir_tests::cluster::{Cluster, NodeOptions};
 use weir_tests::ports;
+use weir_tests::relay::{self, Switcher};
 use weir_tests::weir::{Weir, WeirOptions};
 
 use super::AnyError;
 use super::restarts::Restarts;
+use super::zones::{self, SPARED_TOPICS, Zones};
 use crate::drivers;
 
 /// Nodes of a cluster, and replicas of everything in it.
@@ -187,13 +189,19 @@ pub(crate) fn start_reference_cluster(
 }
 
 /// Three nodes of Weir.
-pub(crate) fn start_cluster(work: &Path, certificates: &Certificates) -> Result<(Endpoint, Running), AnyError> {
+pub(super) fn start_cluster(
+    work: &Path,
+    certificates: &Certificates,
+) -> Result<(Endpoint, Running, Option<Zones>), AnyError> {
     let (name, dir) = ("weir-cluster", work.join("weir-cluster"));
-    let (nodes, ssl_bootstrap) = cluster_nodes(&dir, certificates)?;
+    let (mut nodes, ssl_bootstrap) = cluster_nodes(&dir, certificates)?;
+    let zoned = relay::is_on().then(|| zones::prepare(&dir, &mut nodes)).transpose()?;
     let cluster = Cluster::of(nodes)?;
     println!("Weir's {NODES} nodes serve");
     let endpoint = cluster_endpoint(name, &dir, &cluster, ssl_bootstrap, certificates);
-    Ok((endpoint, Running::Cluster(Restarts::new(cluster))))
+    let switcher = Switcher::begin(&cluster, weir_tests::seed::choose(None)?, SPARED_TOPICS);
+    let zones = zoned.zip(switcher).map(|(bootstrap, switcher)| Zones { bootstrap, switcher });
+    Ok((endpoint, Running::Cluster(Restarts::new(cluster)), zones))
 }
 
 /// Nodes with TLS listeners, and the addresses of those listeners.

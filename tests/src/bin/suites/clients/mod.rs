@@ -8,6 +8,7 @@
 mod brokers;
 mod restarts;
 mod secured;
+mod zones;
 
 use std::collections::VecDeque;
 use std::env;
@@ -65,9 +66,10 @@ pub(crate) fn main(arguments: env::Args) -> Result<ExitCode, AnyError> {
     let known = known_differences(subject)?;
 
     let work = work_dir()?;
+    let mut of_relay = weir_tests::verdict::Verdict::new("clients");
     let Run { mut brokers, mut results } = match subject {
         Subject::Secured => secured::run(&drivers, &work)?,
-        _ => run(&drivers, subject, &work)?,
+        _ => run(&drivers, subject, &work, &mut of_relay)?,
     };
     ask_the_reference_again(&mut results, subject, &known, &work)?;
 
@@ -83,6 +85,9 @@ pub(crate) fn main(arguments: env::Args) -> Result<ExitCode, AnyError> {
         passed += good;
         failed += bad;
     }
+    if of_relay.is_broken() {
+        failed += 1;
+    }
     if failed > 0 {
         println!("\noutputs are in {}", work.display());
         for (endpoint, broker) in &mut brokers {
@@ -97,14 +102,24 @@ pub(crate) fn main(arguments: env::Args) -> Result<ExitCode, AnyError> {
 }
 
 /// Starts two brokers or clusters without logins, and runs the drivers at both.
-fn run(drivers: &[Driver], subject: Subject, work: &Path) -> Result<Run, AnyError> {
+fn run(
+    drivers: &[Driver],
+    subject: Subject,
+    work: &Path,
+    of_relay: &mut weir_tests::verdict::Verdict,
+) -> Result<Run, AnyError> {
     let certificates = Certificates::make(&work.join("certificates"))?;
     let (reference, reference_broker) = match subject {
         Subject::Cluster => start_reference_cluster(work, &certificates)?,
         _ => start_reference("reference", work, &certificates)?,
     };
+    let mut zones = None;
     let (subject, mut subject_broker) = match subject {
-        Subject::Cluster => start_cluster(work, &certificates)?,
+        Subject::Cluster => {
+            let (endpoint, running, its_zones) = start_cluster(work, &certificates)?;
+            zones = its_zones;
+            (endpoint, running)
+        }
         Subject::Reference => start_reference("reference-again", work, &certificates)?,
         _ => start_weir(work, &certificates, subject == Subject::Serverless)?,
     };
@@ -112,7 +127,13 @@ fn run(drivers: &[Driver], subject: Subject, work: &Path) -> Result<Run, AnyErro
     let mut results = run_all(&calm, &reference, &subject)?;
     if !others.is_empty() {
         subject_broker.restart_nodes();
-        results.extend(run_all(&others, &reference, &subject)?);
+    }
+    let (zoned, others): (Vec<Driver>, Vec<Driver>) =
+        others.iter().partition(|driver| zones.is_some() && zones::ZONED_DRIVERS.contains(&driver.name));
+    results.extend(run_all(&others, &reference, &subject)?);
+    if let Some(zones::Zones { bootstrap, switcher }) = zones {
+        results.extend(run_all(&zoned, &reference, &Endpoint { bootstrap, ..subject.clone() })?);
+        switcher.end(of_relay);
     }
     Ok(Run { brokers: [(reference, reference_broker), (subject, subject_broker)], results })
 }
@@ -181,6 +202,8 @@ fn known_differences(subject: Subject) -> Result<KnownDifferences, AnyError> {
         Subject::Weir => read("known-differences.txt")?,
         Subject::Serverless => read("known-differences-serverless.txt")?.on_top_of(read("known-differences.txt")?),
         Subject::Secured => read("known-differences-secured.txt")?,
+        Subject::Cluster if weir_tests::relay::is_on() => read("known-differences-relay.txt")?
+            .on_top_of(read("known-differences-cluster.txt")?.on_top_of(read("known-differences.txt")?)),
         Subject::Cluster => read("known-differences-cluster.txt")?.on_top_of(read("known-differences.txt")?),
     })
 }

@@ -26,6 +26,7 @@ use weir_tests::bucket::{Storage, Tiering};
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{AnyError, Load};
 use weir_tests::queue_load::{self, QueueLoad};
+use weir_tests::relay::{self, Switcher};
 use weir_tests::transactions::{self, TransactionLoad};
 use weir_tests::verdict::Verdict;
 use weir_tests::verifiable::VerifiableClients;
@@ -76,13 +77,14 @@ fn run(
 ) -> Result<(), AnyError> {
     let started = Instant::now();
     let tiering = storage.tiering(dir)?;
-    let mut cluster = Cluster::start(dir, NODES, &settings(tiering.as_ref()))?;
+    let mut cluster = Cluster::start(dir, NODES, &[settings(tiering.as_ref()), relay::settings(dir)].concat())?;
     println!("cluster: {NODES} nodes serve after {:?}", started.elapsed());
     let with_jvm = VerifiableClients::are_installed();
     if !with_jvm {
         println!("cluster: skipped: the JVM's clients and tools are not installed");
     }
     let verifiable = with_jvm.then(|| begin_verifiable(&cluster, &dir.join("jvm"))).transpose()?;
+    let switcher = Switcher::begin(&cluster, seed, &[]);
     let queue = QueueLoad::begin(&cluster.bootstrap(), NODES, seed, SETTLE)?;
     let transactions = TransactionLoad::begin(&cluster, seed, SETTLE)?;
     let running = begin(&cluster, pace)?;
@@ -98,6 +100,9 @@ fn run(
         let fault = Fault::draw(number, &mut random, cluster.len());
         let told = strike(&mut cluster, &running, fault)?;
         left_broken.extend(told);
+    }
+    if let Some(switcher) = switcher {
+        switcher.end(verdict);
     }
     verdict.check("the cluster is whole again by itself after each fault", &left_broken);
     let disaster =
@@ -117,7 +122,7 @@ fn run(
         return tiering.lose_and_restore(&cluster.bootstrap(), || cluster.lose(), NODES, verdict);
     }
     drop(cluster);
-    if with_jvm {
+    if with_jvm && !relay::is_on() {
         voters::run(&dir.join("voters"), verdict)?;
     }
     Ok(())

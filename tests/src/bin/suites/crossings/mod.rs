@@ -83,7 +83,11 @@ fn names() -> PossibleValuesParser {
 }
 
 pub(crate) fn main(arguments: std::env::Args) -> Result<ExitCode, AnyError> {
-    let options = Options::parse_from(std::iter::once("crossings".to_owned()).chain(arguments));
+    let mut options = Options::parse_from(std::iter::once("crossings".to_owned()).chain(arguments));
+    if weir_tests::relay::is_on() {
+        options.nodes = Some("3".to_owned());
+        options.storage = Some("bucket".to_owned());
+    }
     let first_seed = options.seed.map_or_else(|| weir_tests::seed::choose(None), Ok)?;
     println!("crossings: {} minutes, seed {first_seed}", options.minutes);
     let is_chosen = |name: &str| {

@@ -91,6 +91,9 @@ impl Run {
                 break;
             }
         }
+        if let Some(switcher) = stage.switcher.take() {
+            switcher.end(verdict);
+        }
         checks::logs(&stage, verdict)?;
         for load in &stage.keyed {
             load.stop();

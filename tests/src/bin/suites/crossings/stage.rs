@@ -16,6 +16,7 @@ use weir_tests::keyed_load::{KeyedLoad, Replica};
 use weir_tests::load::AnyError;
 use weir_tests::queue_load::{self, QueueLoad};
 use weir_tests::registrations::Registrations;
+use weir_tests::relay::{self, Switcher};
 use weir_tests::transactions;
 use weir_wait::{PATIENCE, try_until};
 
@@ -83,6 +84,7 @@ pub(crate) struct Stage {
     /// Held while a topic is deleted and created again.
     pub(crate) deletion: Mutex<()>,
     pub(crate) tiering: Option<Tiering>,
+    pub(crate) switcher: Option<Switcher>,
     pub(crate) fleet: Option<Fleet>,
     /// The last copy of the bucket.
     pub(crate) disaster: Mutex<Option<Disaster>>,
@@ -111,7 +113,8 @@ impl Stage {
         is_keyed_only: bool,
         seed: u64,
     ) -> Result<(Stage, Option<Loads>), AnyError> {
-        let settings = SETTINGS.into_iter().chain(transactions::SETTINGS).chain(queue_load::SETTINGS);
+        let settings =
+            SETTINGS.into_iter().chain(transactions::SETTINGS).chain(queue_load::SETTINGS).chain(relay::SETTINGS);
         let mut settings: Vec<String> = settings.map(str::to_owned).collect();
         // Every acknowledged record is on two nodes, so one of them may forget it.
         settings.push(format!("min.insync.replicas={}", count.min(2)));
@@ -132,6 +135,7 @@ impl Stage {
         }
         let cluster = Cluster::of(nodes)?;
         let fleet = is_serverless.then(|| Fleet::follow(dir, &cluster.bootstrap(), count)).transpose()?;
+        let switcher = Switcher::begin(&cluster, seed, &[]);
         let registry = loads::begin_schemas(&cluster)?;
         let begin_queue = || QueueLoad::begin(&cluster.bootstrap(), count.min(2), seed, PATIENCE);
         let queue = (!is_keyed_only).then(begin_queue).transpose()?;
@@ -166,6 +170,7 @@ impl Stage {
             outage,
             deletion,
             tiering,
+            switcher,
             fleet,
             disaster,
         };

@@ -30,6 +30,7 @@ use weir_tests::group_load::{Group, GroupLoad};
 use weir_tests::load::{AnyError, Load};
 use weir_tests::network::Network;
 use weir_tests::queue_load::{self, QueueLoad};
+use weir_tests::relay::{self, Switcher};
 use weir_tests::transactions::{self, TransactionLoad};
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
@@ -98,8 +99,10 @@ fn run(
     let settings = SETTINGS.into_iter().chain(transactions::SETTINGS).chain(queue_load::SETTINGS);
     let mut settings: Vec<String> = settings.map(str::to_owned).collect();
     settings.extend(tiering.iter().flat_map(Tiering::settings));
+    settings.extend(relay::settings(dir));
     let mut cluster = Cluster::of(NodeOptions::on(network.hosts(), dir, &roles, &settings)?)?;
     println!("network: {NODES} nodes serve after {:?}", started.elapsed());
+    let switcher = Switcher::begin(&cluster, seed, &[]);
     let queue = QueueLoad::begin(&cluster.bootstrap(), NODES.into(), seed, SETTLE)?;
     let transactions = TransactionLoad::begin(&cluster, seed, SETTLE)?;
     let running = Running::begin(&cluster, pace)?;
@@ -125,6 +128,9 @@ fn run(
         let gap = running.group.longest_gap();
         stood_still
             .extend((gap > GROUP_GAP_MAX).then(|| format!("{gap:?} without a commit: {fault} of its coordinator")));
+    }
+    if let Some(switcher) = switcher {
+        switcher.end(verdict);
     }
     verdict.check("the cluster is whole again by itself after each fault", &left_broken);
     verdict.check("a group goes on while the host of its coordinator is cut off", &stood_still);

@@ -8,6 +8,7 @@ pub(super) mod restore;
 pub(super) mod slow_partitions;
 pub(super) mod space;
 pub(super) mod topic_restore;
+pub(super) mod zones;
 
 use std::io;
 use std::path::Path;

@@ -1,9 +1,10 @@
-//! Changes of a topic: its cleanup policy, its retention and the number of its partitions.
+//! Changes of a topic: its cleanup policy, its retention, its path between zones and the number of its partitions.
 
 use rand::rngs::StdRng;
 
 use super::{Effect, Outcome, effect, linger, one_of};
 use crate::crossings::loads::{PLAIN, SCRATCH, STREAM, TABLE, Topic, WINDOW};
+use crate::crossings::site::held;
 use crate::crossings::stage::Stage;
 
 const POLICIES: [&str; 3] = ["compact", "delete", "compact,delete"];
@@ -34,6 +35,18 @@ pub(super) fn retention(stage: &Stage, random: &mut StdRng) -> Outcome {
     linger(random, 3_000);
     stage.insist(&format!("topic alter {topic} --unset retention.ms"))?;
     effect(is_changed)
+}
+
+/// Switches a topic's path between zones back and forth. It has taken effect once records have gone through the bucket.
+pub(super) fn replication_path(stage: &Stage, random: &mut StdRng) -> Outcome {
+    let topic = one_of(random, [PLAIN, TABLE, WINDOW, STREAM]).name;
+    let set = |path: &str| format!("topic alter {topic} --set replication.path={path}");
+    for path in ["bucket", "direct", "bucket"] {
+        stage.attempt(&set(path))?;
+        linger(random, 1_500);
+    }
+    stage.insist(&set(if weir_tests::relay::is_on() { "bucket" } else { "direct" }))?;
+    effect(stage.sites.iter().any(|site| held(&site.node).metric("weir_relay_bytes_total").is_ok_and(|it| it > 0.0)))
 }
 
 /// Adds a partition to a topic, and asks for the same again. For [`PLAIN`] both groups rebalance.

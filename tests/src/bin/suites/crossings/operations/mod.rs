@@ -144,6 +144,7 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     with_bucket("topic-restore", 1, topic_restore::trimmed_and_deleted),
     with_bucket("master-key", 1, bucket::master_key),
     fixed(with_bucket("disaster", 1, bucket::disaster)),
+    fixed(Operation { least_nodes: 3, ..with_bucket("replication-path", 3, configs::replication_path) }),
     serverless("resize", 3, scaling::resize),
     serverless("wide-topic", 1, scaling::wide_topic),
     serverless("drain-added", 1, scaling::drain),
