@@ -5,6 +5,8 @@ import os
 
 import pytest
 from harness import Cluster, eventually, metric, unique
+from test_http import received
+from test_sql import Shell
 
 
 @pytest.fixture(scope="module")
@@ -26,14 +28,14 @@ def over_http(cluster, topic, offset=0):
     return [record["value"]["text"] for page in pages for record in json.loads(page.body)]
 
 
-def test_http_sql_and_deliveries_read_in_their_zone_and_miss_no_new_record(trio, endpoint):
+def test_http_sql_and_deliveries_read_in_their_zone_and_miss_no_new_record(trio, endpoint, tmp_path):
     topic = trio.topic(partitions=3)
     trio.weir("delivery", "create", unique("near"), "--topic", topic, "--http", endpoint.url)
     for offset, text in enumerate(["first", "second"]):
         fill(trio, topic, text)
         assert over_http(trio, topic, offset) == [text] * 3
-        eventually(lambda text=text: sum(call.body.count(f'"{text}"'.encode()) for call in endpoint.calls) == 3)
-    assert trio.weir("sql", f'SELECT text FROM topics."{topic}"').count("second") == 3
+        assert len(received(endpoint, 3 * (offset + 1))) == 3 * (offset + 1)
+    assert Shell(trio, tmp_path).run(f'SELECT text FROM topics."{topic}"').stdout.count("second") == 3
     # Four of the six batches of 85 bytes would cross for HTTP alone. On a busy machine a follower may be late for a few.
     crossed = of_services(trio, topic)
     assert crossed is None or crossed["measured_bytes"] < 300
