@@ -203,7 +203,8 @@ fn known_differences(subject: Subject) -> Result<KnownDifferences, AnyError> {
         Subject::Serverless => read("known-differences-serverless.txt")?.on_top_of(read("known-differences.txt")?),
         Subject::Secured => read("known-differences-secured.txt")?,
         Subject::Cluster if weir_tests::relay::is_on() => read("known-differences-relay.txt")?
-            .on_top_of(read("known-differences-cluster.txt")?.on_top_of(read("known-differences.txt")?)),
+            .on_top_of(read("known-differences-cluster.txt")?)
+            .on_top_of(read("known-differences.txt")?),
         Subject::Cluster => read("known-differences-cluster.txt")?.on_top_of(read("known-differences.txt")?),
     })
 }
