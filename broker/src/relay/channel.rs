@@ -1,12 +1,11 @@
 //! The connection by which a stand-in forwards the requests of one client connection to one leader, as that client's user.
 //!
 //! Requests leave in the order of their arrival, each at most once. The first failure ends the channel, and with it all
-//! later requests. The client's limit of requests in flight bounds the queues.
+//! later requests. The client's limit of requests in flight bounds the queues. The end of a login's session is no failure:
+//! the channel awaits its answers, and goes on over a new connection.
 
-use std::cell::Cell;
 use std::io;
 use std::ops::Range;
-use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -53,8 +52,6 @@ pub(crate) struct Outgoing {
 pub(crate) struct Channel {
     pub(crate) id: u64,
     jobs: mpsc::UnboundedSender<Job>,
-    /// The end of the login's session.
-    usable_until: Rc<Cell<Option<Instant>>>,
 }
 
 struct Job {
@@ -63,6 +60,9 @@ struct Job {
     answer: oneshot::Sender<Bytes>,
     _queued: Queued,
 }
+
+/// A job whose uploads have ended, with its encoded pieces.
+struct Described(Job, Bytes);
 
 /// Counts a request's bytes while it exists.
 struct Queued(Arc<Relay>, u64);
@@ -90,30 +90,16 @@ impl Channel {
     /// Starts the task on the present network thread.
     pub(crate) fn open(relay: Arc<Relay>, leader: BrokerId, user: User) -> Self {
         let (jobs, queue) = mpsc::unbounded_channel();
-        let channel = Self { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), jobs, usable_until: Rc::default() };
-        let usable_until = channel.usable_until.clone();
         tokio::task::spawn_local(async move {
-            let socket = match dial(&relay, leader, user).await {
-                Ok(socket) => socket,
-                Err(error) => {
-                    tracing::warn!(%leader, %error, "cannot forward a client's requests to the leader");
-                    return;
-                }
-            };
-            usable_until.set(socket.usable_until);
-            let (sent, awaited) = mpsc::unbounded_channel();
-            let Socket { reader, mut writer, .. } = socket;
-            if let Err(error) =
-                tokio::try_join!(send_all(&relay, leader, &mut writer, queue, sent), receive_all(reader, awaited))
-            {
+            if let Err(error) = run(&relay, leader, user, queue).await {
                 tracing::debug!(%leader, %error, "a channel to a leader has ended");
             }
         });
-        channel
+        Self { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), jobs }
     }
 
     pub(crate) fn is_usable(&self) -> bool {
-        !self.jobs.is_closed() && self.usable_until.get().is_none_or(|until| Instant::now() < until)
+        !self.jobs.is_closed()
     }
 
     /// Queues a request. The receiver gets the answer's frame. After an error, the leader may have handled the request.
@@ -127,36 +113,68 @@ impl Channel {
     }
 }
 
-async fn dial(relay: &Relay, leader: BrokerId, user: User) -> io::Result<Socket> {
+async fn run(relay: &Relay, leader: BrokerId, user: User, mut queue: mpsc::UnboundedReceiver<Job>) -> io::Result<()> {
+    let client = InProcessClient::User(user);
+    let mut unsent: Option<Described> = None;
+    loop {
+        let Socket { reader, mut writer, usable_until } = dial(relay, leader, &client)
+            .await
+            .inspect_err(|error| tracing::warn!(%leader, %error, "cannot forward a client's requests to the leader"))?;
+        let (sent, awaited) = mpsc::unbounded_channel();
+        let send_all = async {
+            if let Some(first) = unsent.take() {
+                send(first, &mut writer, &sent).await?;
+            }
+            while let Some(job) = queue.recv().await {
+                let next = job.described(relay, leader).await;
+                if usable_until.is_some_and(|until| until <= Instant::now()) {
+                    unsent = Some(next);
+                    break;
+                }
+                send(next, &mut writer, &sent).await?;
+            }
+            drop(sent);
+            io::Result::Ok(())
+        };
+        tokio::try_join!(send_all, receive_all(reader, awaited))?;
+        if unsent.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+async fn dial(relay: &Relay, leader: BrokerId, client: &InProcessClient) -> io::Result<Socket> {
     let RelayParts { node, peers, .. } = &relay.parts;
     let address = peers.address(leader).map_err(io::Error::other)?;
-    let client = InProcessClient::User(user);
-    let open = peers.open(node.controller.clone(), &address, Purpose::Relay, Some(&client));
+    let open = peers.open(node.controller.clone(), &address, Purpose::Relay, Some(client));
     timeout(Purpose::Relay.connect_timeout(), open).await?.map_err(io::Error::other)
 }
 
-async fn send_all(
-    relay: &Relay,
-    leader: BrokerId,
-    writer: &mut Writer,
-    mut queue: mpsc::UnboundedReceiver<Job>,
-    sent: mpsc::UnboundedSender<Awaited>,
-) -> io::Result<()> {
-    while let Some(Job { request, arrived, answer, _queued }) = queue.recv().await {
-        let limit = request.timeout.max(MIN_TIMEOUT);
-        let patience = (Duration::from_millis(relay.patience_ms() as u64) + relay.timeout).min(limit / 2);
-        let message = pieces::encode(&describe(relay, leader, &request, arrived + patience).await);
-        if arrived.elapsed() > limit || (answer.is_closed() && !request.outlives_client) {
-            return Err(io::Error::other("the client has given a request up"));
-        }
-        let frame = framing::encode(PrivateApi::Forwarded, FORWARDED_VERSION, 0, &message);
-        let frame = frame.ok_or_else(|| io::Error::other("a request is too large"))?;
-        // The receiver ends only with this function.
-        let _ = sent.send(Awaited { answer, deadline: Instant::now() + limit + ANSWER_GRACE });
-        writer.write_all(&frame).await?;
-        writer.flush().await?;
+impl Job {
+    /// The time from its arrival in which it may be sent.
+    fn limit(&self) -> Duration {
+        self.request.timeout.max(MIN_TIMEOUT)
     }
-    Ok(())
+
+    async fn described(self, relay: &Relay, leader: BrokerId) -> Described {
+        let patience = (Duration::from_millis(relay.patience_ms() as u64) + relay.timeout).min(self.limit() / 2);
+        let message = pieces::encode(&describe(relay, leader, &self.request, self.arrived + patience).await);
+        Described(self, message)
+    }
+}
+
+async fn send(next: Described, writer: &mut Writer, sent: &mpsc::UnboundedSender<Awaited>) -> io::Result<()> {
+    let Described(job, message) = next;
+    let limit = job.limit();
+    if job.arrived.elapsed() > limit || (job.answer.is_closed() && !job.request.outlives_client) {
+        return Err(io::Error::other("the client has given a request up"));
+    }
+    let frame = framing::encode(PrivateApi::Forwarded, FORWARDED_VERSION, 0, &message);
+    let frame = frame.ok_or_else(|| io::Error::other("a request is too large"))?;
+    // The receiver ends only with the sender.
+    let _ = sent.send(Awaited { answer: job.answer, deadline: Instant::now() + limit + ANSWER_GRACE });
+    writer.write_all(&frame).await?;
+    writer.flush().await
 }
 
 /// The request's frame, with an extent for each batch that the leader has downloaded by the deadline.
