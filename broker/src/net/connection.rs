@@ -55,6 +55,8 @@ const MAX_DISCARDED_BYTES: usize = 64 * 1024 * 1024;
 /// Interval at which a connection that receives nothing, because it has the most requests in flight, checks whether its
 /// peer has gone.
 const HANG_UP_LOOK: Duration = Duration::from_secs(1);
+/// Time without traffic after which such a connection ends although it is to be read to its end.
+const MAX_READ_PAUSE: Duration = Duration::from_secs(60);
 /// Interval of the timer of a connection without time limits.
 const NO_LIMIT: Duration = Duration::from_secs(24 * 3600);
 
@@ -274,6 +276,11 @@ impl<H: Handler> ConnectionTask<H> {
         self.answers.muted_until(now).max(by_handler)
     }
 
+    /// Whether the requests of a peer that has gone are still wanted.
+    fn has_requests_to_read(&self, now: Instant) -> bool {
+        self.connection.reads_to_end.get() && now < self.usage.last_used() + MAX_READ_PAUSE
+    }
+
     fn is_pipeline_full(&self) -> bool {
         self.answers.len() >= MAX_IN_FLIGHT_REQUESTS
     }
@@ -341,7 +348,7 @@ impl<H: Handler> ConnectionTask<H> {
             // A password may wait long for its turn to be hashed.
             if self.is_pipeline_full() || (self.login.is_some() && self.connection.is_held.get()) {
                 if now >= self.looked_at + HANG_UP_LOOK {
-                    if self.transport.is_hung_up() {
+                    if self.transport.is_hung_up() && !self.has_requests_to_read(now) {
                         return Poll::Ready(CloseReason::PeerClosed);
                     }
                     self.looked_at = now;

@@ -95,6 +95,8 @@ pub struct ConnectionContext {
     pub(super) is_held: Cell<bool>,
     /// The end of the last mute by [`ConnectionContext::mute_until`].
     pub(super) muted_until: Cell<Option<Instant>>,
+    /// Set by [`ConnectionContext::read_to_end`].
+    pub(super) reads_to_end: Cell<bool>,
 }
 
 /// Keeps later requests of a connection from their ordered stage until it is dropped.
@@ -134,6 +136,12 @@ impl ConnectionContext {
         self.muted_until.set(self.muted_until.get().max(Some(until)));
     }
 
+    /// Has all requests handled that the client sent before it closed the connection, even behind a full pipeline. A client
+    /// that awaits no answers takes them for delivered.
+    pub(crate) fn read_to_end(&self) {
+        self.reads_to_end.set(true);
+    }
+
     /// A context for handler tests: a loopback plaintext connection.
     pub fn for_tests(id: u64) -> ConnectionContext {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
@@ -154,6 +162,7 @@ impl ConnectionContext {
             in_process: None,
             is_held: Cell::new(false),
             muted_until: Cell::new(None),
+            reads_to_end: Cell::new(false),
         }
     }
 }

@@ -247,6 +247,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         in_process: None,
         is_held: Cell::new(false),
         muted_until: Cell::new(None),
+        reads_to_end: Cell::new(false),
     };
     let connection = Rc::new(Connection { state: handler.connected(&context), context });
     let serving =

@@ -111,6 +111,7 @@ fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batche
     let outlives_client = request.acks == 0;
     if outlives_client {
         request.acks = 1;
+        call.connection.read_to_end();
     }
     let frame = call.frame_of(&request)?;
     // The decoder's slices tell where the encoder has put the batches.
