@@ -1,7 +1,5 @@
 //! The few things that a partition does differently with `replication.path=bucket`.
 
-use std::time::Duration;
-
 use tokio::time::Instant;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
@@ -9,9 +7,6 @@ use weir_protocol::records::batch::BatchHeader;
 
 use super::read::header_at;
 use super::{Partition, PartitionError};
-
-/// The longest time for which a write with acks=1 waits for followers.
-const FOLLOWER_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Partition {
     /// Whether its records travel between zones through the bucket.
@@ -49,7 +44,7 @@ impl Partition {
         if self.replica.with_tenure(|it| it.known_leader_state().is_some_and(|state| state.lock().is_under_min_isr())) {
             return Ok(());
         }
-        match self.replicated(required, None, deadline.min(Instant::now() + FOLLOWER_PATIENCE)).await {
+        match self.replicated(required, None, deadline).await {
             Err(error)
                 if matches!(error.code, ErrorCode::RequestTimedOut | ErrorCode::NotEnoughReplicasAfterAppend) =>
             {

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -20,6 +21,8 @@ use crate::partition::{Appended, Partition};
 
 /// First version whose answer names the current leader if this broker does not lead.
 const FIRST_VERSION_WITH_LEADERS: i16 = 10;
+/// The longest time for which a request with acks=1 waits for the followers of its relayed partitions.
+const FOLLOWER_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The conditions that an acknowledgement still waits for.
 pub(super) struct Pending {
@@ -125,6 +128,11 @@ pub(super) fn unanswered(call: &Call, response: &ProduceResponse) -> Dispatch {
     }
 }
 
+/// Ends well before the request's `deadline`. At that time a client gives up, and writes the records a second time.
+fn followers_deadline(now: Instant, deadline: Instant) -> Instant {
+    now + FOLLOWER_PATIENCE.min(deadline.saturating_duration_since(now) / 4)
+}
+
 /// Waits for all pending acknowledgements, and puts the error of each one that fails into the response.
 pub(super) async fn acknowledged(
     call: Call,
@@ -132,12 +140,16 @@ pub(super) async fn acknowledged(
     pending: Vec<Pending>,
     deadline: Instant,
 ) -> ProduceResponse {
+    let mut for_followers = None;
     for wait in pending {
         let reached = match wait.awaited {
             Awaited::Commit => wait.partition.replicated(wait.required, wait.flushed, deadline).await,
             Awaited::Presence => call.node.still_led(&wait.partition, wait.required.1, wait.flushed, deadline).await,
-            // Boxed, so that the futures of other topics do not grow.
-            Awaited::Relay => Box::pin(wait.partition.replicated_if_possible(wait.required, deadline)).await,
+            Awaited::Relay => {
+                let until = *for_followers.get_or_insert_with(|| followers_deadline(Instant::now(), deadline));
+                // Boxed, so that the futures of other topics do not grow.
+                Box::pin(wait.partition.replicated_if_possible(wait.required, until)).await
+            }
         };
         if let Err(error) = reached {
             let (topic, part) = wait.place;
