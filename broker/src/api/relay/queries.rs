@@ -9,18 +9,20 @@ use std::time::Duration;
 
 use weir_protocol::answer::Answer;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, PartitionIndex};
 use weir_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use weir_protocol::messages::describe_producers_response::{PartitionResponse, TopicResponse};
 use weir_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use weir_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use weir_protocol::messages::{
-    DeleteRecordsRequest, DescribeProducersRequest, ListOffsetsRequest, OffsetForLeaderEpochRequest, Request,
+    DeleteRecordsRequest, DescribeProducersRequest, ListOffsetsRequest, ListOffsetsResponse,
+    OffsetForLeaderEpochRequest, Request,
 };
 use weir_protocol::response::decode;
 
 use crate::api::call::Call;
 use crate::net::Dispatch;
+use crate::partition::Placement;
 use crate::relay::Outgoing;
 
 /// The default of clients' `request.timeout.ms`.
@@ -37,11 +39,18 @@ pub(in crate::api) trait Query: Request + Clone + 'static {
 
     /// Joins answers, with one entry for each topic.
     fn join(answers: Vec<Self::Response>) -> Self::Response;
+
+    /// Fits a leader's answer to the replicas of this broker.
+    fn adjust(_call: &Call, _answer: &mut Self::Response) {}
 }
 
-/// Takes the request with the fields of its topics, a partition's index, the answer's topic, and an answer for an index.
+/// Takes the request with the fields of its topics, a partition's index, the answer's topic, an answer for an index, and
+/// optionally the function for [`Query::adjust`].
 macro_rules! query {
-    ($request:ident { $name:ident, $partitions:ident }, |$asked:ident| $index:expr, $topic:ident, $answer:expr) => {
+    (
+        $request:ident { $name:ident, $partitions:ident }, |$asked:ident| $index:expr, $topic:ident, $answer:expr
+        $(, $adjust:ident)?
+    ) => {
         impl Query for $request {
             fn partitions(&self) -> impl Iterator<Item = (&str, i32)> {
                 self.topics.iter().flat_map(|it| it.$partitions.iter().map(move |$asked| (it.$name.as_str(), $index)))
@@ -73,6 +82,10 @@ macro_rules! query {
                 }
                 Self::Response::default().with_topics(topics.into_values().collect())
             }
+
+            $(fn adjust(call: &Call, answer: &mut Self::Response) {
+                $adjust(call, answer);
+            })?
         }
     };
 }
@@ -81,7 +94,8 @@ query!(
     ListOffsetsRequest { name, partitions },
     |asked| asked.partition_index,
     ListOffsetsTopicResponse,
-    ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index)
+    ListOffsetsPartitionResponse::default().with_partition_index(asked.partition_index),
+    raise_to_log_start
 );
 query!(
     OffsetForLeaderEpochRequest { topic, partitions },
@@ -101,6 +115,24 @@ query!(
     TopicResponse,
     PartitionResponse::default().with_partition_index(*asked)
 );
+
+/// Each replica applies retention by itself, so this log may start after the leader's. A consumer that was given an offset
+/// in between would be out of range here, and ask for that offset again and again.
+fn raise_to_log_start(call: &Call, answer: &mut ListOffsetsResponse) {
+    let image = call.image();
+    for topic in &mut answer.topics {
+        for listed in topic.partitions.iter_mut().filter(|listed| listed.error_code == 0) {
+            let placement =
+                call.node.partitions.find(&image, topic.name.as_str(), PartitionIndex(listed.partition_index));
+            let Placement::Local(partition) = placement else { continue };
+            let start = partition.opened_log().map_or(0, |log| partition.log_start(log.log_start_offset()).get());
+            if (0..start).contains(&listed.offset) {
+                listed.offset = start;
+                listed.leader_epoch = LeaderEpoch::NONE.get();
+            }
+        }
+    }
+}
 
 /// Has `handle` answer the request, unless this broker stands in for one of its partitions.
 pub(in crate::api) fn at_leaders<Q: Query>(call: Call, request: Q, handle: fn(Call, Q) -> Dispatch) -> Dispatch
@@ -126,9 +158,13 @@ where
     }
     call.later(async move |call| {
         let mut answers = Vec::new();
-        for (answered, part) in parts.into_values() {
+        for (broker, (answered, part)) in parts {
             let answer = async { decode::frame::<Q>(call.version(), answered?.await.ok()?).ok() };
-            answers.push(answer.await.unwrap_or_else(|| part.unanswered()));
+            let mut answer = answer.await.unwrap_or_else(|| part.unanswered());
+            if broker != call.node.id() {
+                Q::adjust(&call, &mut answer);
+            }
+            answers.push(answer);
         }
         Q::join(answers)
     })

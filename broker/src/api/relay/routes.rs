@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use weir_controller::decide::common_bucket;
 use weir_controller::image::{MetadataImage, PartitionRegistration};
-use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};
+use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId};
 
 use crate::api::call::Call;
 use crate::api::limiting::is_client_id_of_broker;
 use crate::api::zones::zones;
 use crate::metering::zones::ClientZone;
+use crate::partition::Partition;
 use crate::relay::ClientFault;
 use crate::relay::decide::stand_in;
 use crate::replication::crosses_zones;
@@ -59,6 +60,27 @@ impl Call {
         (routes.stand_in(registration)? == self.node.id()).then_some(registration.leader)
     }
 
+    /// Whether a consumer may take this follower for the leader, although it stands in no longer. The consumer would lag
+    /// with the follower, and reset its position after OFFSET_OUT_OF_RANGE.
+    pub(in crate::api) fn has_stale_route(
+        &self,
+        image: &MetadataImage,
+        partition: &Partition,
+        rack: &str,
+        offset: Offset,
+    ) -> bool {
+        let this = self.node.id();
+        let registration = image.partition(partition.topic().id, partition.index());
+        let Some(registration) = registration.filter(|it| it.leader != this) else { return false };
+        // The leader sends a consumer with a rack to such a follower (KIP-392).
+        let may_be_preferred = !rack.is_empty()
+            && registration.isr.contains(&this)
+            && partition.log().is_ok_and(|log| offset <= log.log_end_offset());
+        !may_be_preferred
+            && matches!(self.zone_for_routes(image), ClientZone::Known(_))
+            && self.stands_in_for(image, &partition.topic().name, partition.index()).is_none()
+    }
+
     /// Nodes and their services need the true leaders, so no request is forwarded twice. Weir's commands need them too,
     /// whichever listener they use.
     fn zone_for_routes(&self, image: &MetadataImage) -> ClientZone {
@@ -86,8 +108,9 @@ impl Routes<'_> {
             })
         };
         let chosen = stand_in(registration.leader, &registration.isr, is_near)?;
-        // A broker that is cut off does not learn that it has left the ISR, and would keep its clients for ever.
-        let is_cut_off = chosen == call.node.id() && call.node.partitions.local().unheard_since_ms().is_some();
+        // A broker that is cut off does not learn that it has left the ISR, and would keep its clients for ever. It names
+        // no other stand-in either: without a quorum all brokers are cut off, and would send clients to each other.
+        let is_cut_off = call.node.partitions.local().unheard_since_ms().is_some();
         (crosses_zones(image, chosen, registration.leader) && !is_cut_off).then_some(chosen)
     }
 }

@@ -332,6 +332,12 @@ fn read_partition(
                 });
             }
         }
+        Requester::Consumer { rack }
+            if call.node.relay.get().is_some()
+                && call.has_stale_route(image, &partition, rack, wanted.fetch_offset) =>
+        {
+            return Err(failed(ErrorCode::NotLeaderOrFollower));
+        }
         Requester::Consumer { rack } if !rack.is_empty() && may_redirect(call, log, wanted, params, is_first) => {
             if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
                 partition.check_leadership(wanted.current_leader_epoch)?;
