@@ -51,12 +51,14 @@ pub struct FetchedBatches {
     pub error_code: i16,
     /// The batches or the error of each partition.
     pub partitions: Vec<PartitionData>,
+    /// Whether records came from a follower that had not yet learnt the leader's end.
+    pub follower_lags: bool,
 }
 
 impl From<FetchResponse> for FetchedBatches {
     fn from(response: FetchResponse) -> Self {
         let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions).collect();
-        Self { error_code: response.error_code, partitions }
+        Self { error_code: response.error_code, partitions, follower_lags: false }
     }
 }
 

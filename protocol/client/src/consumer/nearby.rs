@@ -33,7 +33,7 @@ impl Client {
         let request = bounds.request(vec![bounds.topic(positions).with_topic_id(topic_id)]).with_rack_id(zone);
         Box::pin(async move {
             let mut fetched = FetchedBatches::from(self.ask_broker(leader, &request).await?);
-            let filled = self.fill_from_followers(&mut fetched.partitions, topic_id, positions, bounds);
+            let filled = self.fill_from_followers(&mut fetched, topic_id, positions, bounds);
             if timeout(FOLLOWER_TIMEOUT, filled).await == Ok(Some(())) {
                 return Ok(fetched);
             }
@@ -52,11 +52,12 @@ impl Client {
     /// Adds the records for which the leader has named a replica. `None` if a replica fails, or sends nothing.
     async fn fill_from_followers(
         &self,
-        partitions: &mut [PartitionData],
+        fetched: &mut FetchedBatches,
         topic_id: TopicId,
         positions: &[FetchPosition],
         bounds: FetchBounds,
     ) -> Option<()> {
+        let FetchedBatches { partitions, follower_lags, .. } = fetched;
         let mut room_bytes = (bounds.max_bytes as usize).saturating_sub(size_bytes(partitions));
         for (replica, wanted) in by_replica(partitions, positions) {
             let bounds = FetchBounds { max_wait: FOLLOWER_WAIT, max_bytes: room_bytes.max(1) as i32, ..bounds };
@@ -67,6 +68,7 @@ impl Client {
             }
             for near in answered {
                 let data = partitions.iter_mut().find(|data| data.partition_index == near.partition_index)?;
+                *follower_lags |= near.high_watermark < data.high_watermark;
                 data.records = near.records;
                 data.aborted_transactions = near.aborted_transactions;
                 data.high_watermark = data.high_watermark.max(near.high_watermark);

@@ -37,6 +37,7 @@ pub(super) struct Request {
 /// An answer, which is charged until it is dropped.
 pub(super) struct Fetched {
     pub(super) partitions: Vec<PartitionData>,
+    pub(super) follower_lags: bool,
     _charge: OwnedSemaphorePermit,
 }
 
@@ -61,10 +62,10 @@ pub(super) async fn send(
     memory: &Memory,
 ) -> Result<Fetched, Refusal> {
     let fetched = client.fetch_batches_nearby(leader, request.topic_id, &request.positions, request.bounds).await;
-    let FetchedBatches { error_code, partitions } = fetched.map_err(|error| of_client(&error))?;
+    let FetchedBatches { error_code, partitions, follower_lags } = fetched.map_err(|error| of_client(&error))?;
     refusals::check(error_code, None)?;
     let bytes = partitions.iter().flat_map(|data| &data.records).map(|records| records.len()).sum();
-    Ok(Fetched { partitions, _charge: memory.charge(bytes)? })
+    Ok(Fetched { partitions, follower_lags, _charge: memory.charge(bytes)? })
 }
 
 /// The batch that has `offset`, committed or not. It is empty if the leader has nothing to send yet.

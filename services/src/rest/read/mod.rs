@@ -43,7 +43,10 @@ pub(super) async fn answer(call: &Call<'_>) -> Result<Response, Refusal> {
 
     let mut page = view.page(max_bytes)?;
     write!(page, "[");
-    while page.is_empty() {
+    let mut first_end = None;
+    let mut is_short = false;
+    while page.is_empty() || is_short {
+        is_short = false;
         let (before, wait) = (position, deadline.saturating_duration_since(Instant::now()));
         let fetched = fetch_patiently(client, &view, (index, position), Fetch { isolation, max_bytes, wait }).await?;
         if !view.caller.is_logged_in() {
@@ -51,6 +54,13 @@ pub(super) async fn answer(call: &Call<'_>) -> Result<Response, Refusal> {
         }
         for data in &fetched.partitions {
             position = fetch::fill(&mut page, data, position, &Layout::Array).await?;
+            // A client that reads after its write expects that record, even if a follower has yet to learn of the commit.
+            let end = match isolation {
+                Isolation::ReadCommitted => data.last_stable_offset,
+                Isolation::ReadUncommitted => data.high_watermark,
+            };
+            let end = *first_end.get_or_insert(end);
+            is_short = fetched.follower_lags && before < position && position < end && !page.is_full();
         }
         // A reader that goes by the offsets of its records must get past aborted ones even without a timeout.
         if Instant::now() >= if position == before { deadline } else { deadline + PATIENCE } {
