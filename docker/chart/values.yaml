@@ -67,6 +67,9 @@ resources:
 
 # Each broker takes the zone of its Kubernetes node. That needs a ClusterRole which may get nodes.
 zoneFromNode: true
+# Zones such as [eu-west-1a, eu-west-1b]. Clients that use port 9101 count as in the first, 9102 in the second, and so on.
+# For topics with replication.path=bucket, they then stay in their zone. Add further zones only at the end.
+clientZones: []
 # What the scheduler does with a pod that cannot be spread evenly: ScheduleAnyway or DoNotSchedule.
 spread:
   nodes: ScheduleAnyway

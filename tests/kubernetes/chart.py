@@ -55,6 +55,17 @@ RENDERED = {
         ['- "schemas.example"', '.svc.cluster.local,schemas.example"', 'WEB_SECURITY_LISTENER_NAME, value: "SASL_SSL"'],
     ),
     "the values of a chart without web": (SECURED | {"web": None}, ["port: 9080, targetPort: web", "name: web, containerPort: 9080"]),
+    "a listener for each zone": (
+        EVERYTHING | {"clientZones": ["eu-1a", "eu-1b"]},
+        [
+            'WEIR_LISTENER_ZONE_MAP, value: "ZONE1:eu-1a,ZONE2:eu-1b"',
+            'EXTERNAL:SASL_SSL,ZONE1:SASL_SSL,ZONE2:SASL_SSL"',
+            "ZONE2://:9102 advertised=$advertised,ZONE2://$POD_HOST:9102",
+            "name: zone2, containerPort: 9102",
+            "port: 9102, targetPort: zone2",
+        ],
+    ),
+    "the values of a chart without clientZones": ({"clientZones": None}, ['CONTROLLER:PLAINTEXT"']),
     "TLS without users": ({"tls": {"secretName": "tls"}}, ['CONTROLLER_SSL_CLIENT_AUTH, value: "required"']),
     "a node port for each broker": (
         {"mode": "serverless", "external": {"type": "NodePort", "allowUnsecured": True}},
@@ -136,6 +147,9 @@ RENDERED = {
 # Values, and a word of their refusal.
 REFUSED = [
     ({"replica": 5}, "replica"),
+    ({"clientZones": ["a,b"]}, "clientZones"),
+    ({"clientZones": ["a"], "zoneFromNode": False}, "zoneFromNode=true"),
+    ({"settings": {"default.replication.path": "bucket"}}, "needs bucket.url"),
     ({"fullnameOverride": "a" * 41}, "at most 40"),
     ({"mode": "elastic"}, "serverless"),
     ({"controllers": 2}, "controllers"),

@@ -50,6 +50,12 @@
 {{- if and .bucket.region (not (hasPrefix "s3://" .bucket.url)) }}
 {{- fail "Remove bucket.region: it applies only to S3" }}
 {{- end }}
+{{- if and (eq (get (.settings | default dict) "default.replication.path" | toString) "bucket") (not .bucket.url) }}
+{{- fail "The setting default.replication.path=bucket needs bucket.url" }}
+{{- end }}
+{{- if and .clientZones (not .zoneFromNode) }}
+{{- fail "clientZones needs brokers that know their zones: set zoneFromNode=true" }}
+{{- end }}
 {{- $restore := .restoreOptions | default dict }}
 {{- if and .restore (not .bucket.url) }}
 {{- fail "restore needs bucket.url" }}

@@ -41,6 +41,13 @@ After `helm upgrade --reuse-values`, the values lack all that earlier charts did
 {{ if .Values.users.secretName }}SASL_{{ end }}{{ if include "weir.tlsSecret" . }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
+{{/* The listener of each of `clientZones`, as a list in YAML. */}}
+{{- define "weir.zoneListeners" -}}
+{{- range $index, $zone := .Values.clientZones }}
+- {name: ZONE{{ add1 $index }}, port: {{ add 9101 $index }}, zone: {{ quote $zone }}}
+{{- end }}
+{{- end }}
+
 {{/* The Secret with the certificate; empty without TLS. */}}
 {{- define "weir.tlsSecret" -}}
 {{ if .Values.tls.issuerRef }}{{ include "weir.name" . }}-tls{{ else }}{{ .Values.tls.secretName }}{{ end }}

@@ -57,6 +57,9 @@ roles=broker listeners={{ $protocol }}://:9092 advertised={{ $protocol }}://$POD
 {{- if eq $component (include "weir.voters" .) }}
 if [ "$ordinal" -lt {{ int .Values.controllers }} ]; then roles=broker,controller listeners=$listeners,CONTROLLER://:9093; fi
 {{- end }}
+{{- range include "weir.zoneListeners" . | fromYamlArray }}
+listeners=$listeners,{{ .name }}://:{{ .port }} advertised=$advertised,{{ .name }}://$POD_HOST:{{ .port }}
+{{- end }}
 {{- if eq .Values.external.type "NodePort" }}
 case $EXTERNAL_HOST in *:*) EXTERNAL_HOST="[$EXTERNAL_HOST]" ;; esac
 port=$(({{ add .Values.external.firstPort ($added | ternary 100 1) }} + ordinal))

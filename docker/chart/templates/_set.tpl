@@ -56,6 +56,9 @@ template:
         ports:
           {{- if $isBroker }}
           - {name: kafka, containerPort: 9092}
+          {{- range include "weir.zoneListeners" . | fromYamlArray }}
+          - {name: {{ lower .name }}, containerPort: {{ .port }}}
+          {{- end }}
           {{- end }}
           {{- if $hasVoters }}
           - {name: controller, containerPort: 9093}

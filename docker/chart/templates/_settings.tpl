@@ -14,6 +14,13 @@ controller.quorum.voters: {{ join "," $voters | quote }}
 controller.listener.names: CONTROLLER
 inter.broker.listener.name: {{ $protocol }}
 listener.security.protocol.map: {{ $protocol }}:{{ $protocol }},CONTROLLER:{{ $protocol }}{{ if .Values.external.type }},EXTERNAL:{{ $protocol }}{{ end }}
+{{- $zones := list }}
+{{- range include "weir.zoneListeners" . | fromYamlArray }},{{ .name }}:{{ $protocol }}
+{{- $zones = append $zones (print .name ":" .zone) }}
+{{- end }}
+{{- with $zones }}
+listener.zone.map: {{ join "," . | quote }}
+{{- end }}
 
 {{- if include "weir.hasWeb" . }}
 {{- $hosts := list }}

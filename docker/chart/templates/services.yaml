@@ -7,6 +7,9 @@ spec:
   selector: {{- include "weir.podSelector" (dict "root" . "component" "broker") | nindent 4 }}
   ports:
     - {name: kafka, port: 9092}
+    {{- range include "weir.zoneListeners" . | fromYamlArray }}
+    - {name: {{ lower .name }}, port: {{ .port }}, targetPort: {{ lower .name }}}
+    {{- end }}
     {{- if include "weir.hasWeb" . }}
     # The target is a name, so that during an upgrade a pod without this port gets no request.
     - {name: web, port: 9080, targetPort: web}
