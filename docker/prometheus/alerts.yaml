@@ -357,3 +357,13 @@ groups:
         annotations:
           summary: "The link {{ $labels.link }} of {{ $labels.job }} does not copy everything"
           description: "Its source is unreachable, or a topic is blocked. `weir link describe {{ $labels.link }}` has the cause and the remedy."
+
+      - alert: WeirRelayFallsBack
+        expr: |
+          sum by (job) (rate(weir_relay_direct_bytes_total{reason=~"late|failed"}[10m]))
+            > 0.1 * sum by (job) (rate(weir_relay_bytes_total[10m]))
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Relayed topics of {{ $labels.job }} fall back to direct replication"
+          description: "The bucket is slow or fails. No record is at risk, but traffic between zones costs more. `weir health` has the cause."
