@@ -15,6 +15,8 @@ class Store(ThreadingHTTPServer):
     def __init__(self, rule=lambda request: None):
         super().__init__(("127.0.0.1", 0), Request)
         self.rule, self.objects, self.served = rule, {}, []
+        # Keys that a bulk deletion reports as throttled.
+        self.undeletable = set()
         self.settings = {
             "bucket.url": "s3://store",
             "bucket.endpoint": f"http://127.0.0.1:{self.server_port}",
@@ -63,9 +65,7 @@ class Request(BaseHTTPRequestHandler):
             return self.answer(200)
         if self.command == "POST":
             keys = re.findall("<Key>(.*?)</Key>", body.decode())
-            for key in keys:
-                objects.pop(key, None)
-            return self.answer(200, f"<DeleteResult>{''.join(f'<Deleted><Key>{key}</Key></Deleted>' for key in keys)}</DeleteResult>")
+            return self.answer(200, f"<DeleteResult>{''.join(map(self.deletion, keys))}</DeleteResult>")
         if not self.key:
             return self.listing(dict(parse_qsl(url.query)))
         content = objects.pop(self.key, None) if self.command == "DELETE" else objects.get(self.key)
@@ -77,6 +77,12 @@ class Request(BaseHTTPRequestHandler):
             first, last = int(asked[1]), min(int(asked[2]), len(content) - 1)
             return self.answer(206, content[first : last + 1], {"Content-Range": f"bytes {first}-{last}/{len(content)}"})
         return self.answer(200, content)
+
+    def deletion(self, key):
+        if key in self.server.undeletable:
+            return f"<Error><Key>{key}</Key><Code>SlowDown</Code><Message>Slow down.</Message></Error>"
+        self.server.objects.pop(key, None)
+        return f"<Deleted><Key>{key}</Key></Deleted>"
 
     def listing(self, query):
         prefix, entries = query.get("prefix", ""), set()
