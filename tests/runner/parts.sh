@@ -227,6 +227,9 @@ install_old_kafka() { from_maven tests/links/old-kafka/pom.xml old-kafka; }
 part drills python3 "pytest and a client, for drills (pip)"
 install_drills() { from_pip tests/drills drills; }
 
+part relay python3 "pytest and a client, for the relay (pip)"
+install_relay() { from_pip tests/relay relay; }
+
 part examples "python3 java javac mvn go node npm" "the clients of docs/examples, and Spring Kafka (Maven, pip, npm, Go modules)"
 install_examples() {
   from_pip docs/examples/python examples-python && from_npm docs/examples/javascript examples-node &&

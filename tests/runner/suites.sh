@@ -139,6 +139,25 @@ suite drills run_drills drills
 # The drills mostly wait, so three files run at a time.
 run_drills() { run_pytest drills drills "${2:-}" -p xdist.plugin -n 3 --dist loadfile; }
 
+for relayed in cluster network crossings clients-cluster drills; do
+  suite "$relayed-relay" run_relayed "${needs[$relayed]}" "${wants[$relayed]}"
+  suite "$relayed-switched" run_relayed "${needs[$relayed]}" "${wants[$relayed]}"
+done
+# run_relayed SUITE-relay|SUITE-switched [ARGUMENT] : the suite with replication.path=bucket, or with that key switched at random.
+run_relayed() {
+  local -x WEIR_TESTS_RELAY=on
+  local name=${1%-*}
+  [ "$1" = "$name-relay" ] || WEIR_TESTS_RELAY=random
+  if [ "$name" = drills ]; then
+    run_pytest drills drills "${2:-test_drills.py}"
+  else
+    "${runners[$name]}" "$name" "${@:2}"
+  fi
+}
+
+suite relay run_relay "relay java"
+run_relay() { run_pytest relay relay "${2:-}" -p xdist.plugin -n 2 --dist loadfile; }
+
 suite release run_release "java applications schemas deliveries valgrind" "python quix node go seaweedfs"
 # The binary of the README's first command. Optimisation has changed a result before, and takes the assertions away.
 run_release() {
@@ -197,6 +216,7 @@ open_released() {
 
 suite upgrade-deliveries run_beside_earlier deliveries
 suite upgrade-links run_beside_earlier links
+suite upgrade-relay run_beside_earlier relay
 run_beside_earlier() {
   local source="$cache/released-0f91dd8"
   git cat-file -e "0f91dd8^{commit}" 2>/dev/null || { skip "$1 needs commit 0f91dd8 in the history"; return; }

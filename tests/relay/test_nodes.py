@@ -1,0 +1,71 @@
+"""Brokers that die, pause and return."""
+
+import signal
+
+import pytest
+from connection import Connection
+from harness import eventually
+from region import running
+
+
+@pytest.fixture(scope="module")
+def shared():
+    with running({"broker.session.timeout.ms": 8_000, "controller.quorum.fetch.timeout.ms": 2_000}) as region:
+        yield region
+
+
+@pytest.mark.debug_build
+@pytest.mark.parametrize("point", ["relay-before-upload", "relay-after-upload"])
+@pytest.mark.parametrize("replicas", [(1, 2, 3), (2, 1, 3)], ids=["stand_in", "leader"])
+def test_the_relaying_broker_dies(region, replicas, point):
+    topic = region.relayed(replicas=[replicas])
+    producer = topic.producer()
+    topic.write_through_bucket(producer, ["follower"])
+    node = region.nodes[2]
+    hold = node.folder / point
+    reached = hold.with_suffix(".reached")
+    hold.touch()
+    topic.send(producer)
+    eventually(reached.exists)
+    node.kill()
+    hold.unlink()
+    reached.unlink()
+
+    # The producer's zone has lost its replica.
+    topic.flush(producer)
+    topic.write_through_bucket(producer, ["follower"])
+    node.start()
+    topic.until_leaders([2])
+    # No write follows the restart, so none can refresh the high watermark.
+    topic.verify()
+
+
+def test_the_leader_changes_during_an_upload(region):
+    topic = region.relayed(replicas=[(1, 3, 2)])
+    producer = topic.producer()
+    topic.write_through_bucket(producer)
+    end = len(topic.expected[0])
+    with region.bucket.holding_upload(lambda: topic.send(producer)):
+        region.nodes[1].kill()
+        topic.until_leaders([3], "no-zone")
+    topic.flush(producer)
+    with Connection(topic) as stand_in:
+        assert stand_in.end_of_epoch(0) == (0, end)
+    region.heal()
+    topic.until_leaders([1], "zone=zone-a")
+    topic.verify()
+
+
+@pytest.mark.parametrize("paused", [2, 1], ids=["stand_in", "leader"])
+def test_a_paused_broker_keeps_no_client(region, paused):
+    topic = region.relayed(replicas=[(1, 3, 2)])
+    process = region.nodes[paused].process
+    with topic.under_load({"request.timeout.ms": 10_000, "socket.timeout.ms": 10_000}) as progress:
+        process.send_signal(signal.SIGSTOP)
+        try:
+            progress()
+        finally:
+            process.send_signal(signal.SIGCONT)
+        topic.until_leaders([2])
+        progress()
+    topic.verify()
