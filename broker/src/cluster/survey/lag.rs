@@ -203,6 +203,21 @@ impl Known {
         })
     }
 
+    /// [`Self::lag`], unless it is 0 with an offset beyond the end, which says nothing about the records that the group has read.
+    pub(super) fn reported_lag(&self, committed: &Committed, now_ms: i64) -> Option<GroupLag> {
+        self.lag(committed, now_ms).filter(|lag| lag.records > 0 || self.beyond_end(committed).is_none())
+    }
+
+    /// [`Self::by_partition`], without a lag for an offset beyond the end.
+    pub(super) fn reported_partitions(&self, committed: &Committed, now_ms: i64) -> Vec<PartitionLag> {
+        let is_any_beyond = self.beyond_end(committed).is_some();
+        let reported = |lag: PartitionLag| {
+            let is_beyond = is_any_beyond && lag.end.is_some_and(|end| lag.offset > end);
+            if is_beyond { PartitionLag { records: None, age_ms: None, ..lag } } else { lag }
+        };
+        self.by_partition(committed, now_ms).map(reported).collect()
+    }
+
     /// The lag of a group in a topic, over the partitions whose end is known; `None` if there are none.
     pub(super) fn lag(&self, committed: &Committed, now_ms: i64) -> Option<GroupLag> {
         let mut with_end = self.by_partition(committed, now_ms).filter(|lag| lag.end.is_some()).peekable();
@@ -302,6 +317,16 @@ mod tests {
         assert_eq!(known.beyond_end(&committed(&[5])), None);
         assert_eq!(known.beyond_end(&committed(&[6])), Some(0));
         assert_eq!(known.about(&[committed(&[6])]).beyond_end(&committed(&[6])), None);
+    }
+
+    #[test]
+    fn an_offset_beyond_the_end_is_not_reported_as_no_lag() {
+        let mut known = Known::default();
+        known.learn(question(0, 6), answer(5, None));
+        for (offset, records) in [(5, Some(0)), (6, None)] {
+            assert_eq!(known.reported_lag(&committed(&[offset]), NOW_MS).map(|lag| lag.records), records);
+            assert_eq!(known.reported_partitions(&committed(&[offset]), NOW_MS)[0].records, records);
+        }
     }
 
     #[test]

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use ahash::AHashMap;
 use weir_coordinator::group::GroupSummary;
-use weir_private::groups::{
-    BOOKMARK_SUFFIX, Group, LONG_MS, PartitionLag, PartitionProgress, Pending, QueueCounts, TopicLag,
-};
+use weir_private::groups::{BOOKMARK_SUFFIX, Group, LONG_MS, PartitionProgress, Pending, QueueCounts, TopicLag};
 
 use super::lag::{Committed, Known};
 use super::tracker::{Findings, subscription};
@@ -119,18 +117,13 @@ fn is_notable(progress: &PartitionProgress) -> bool {
 
 fn topic_lag(committed: &Committed, known: &Known, now_ms: i64, with_partitions: bool) -> TopicLag {
     let beyond_end = known.beyond_end(committed);
-    // An offset beyond the end says nothing about the records that the group has read.
-    let lag = known.lag(committed, now_ms).filter(|lag| lag.records > 0 || beyond_end.is_none());
-    let partitions = known.by_partition(committed, now_ms).map(|lag| {
-        let is_beyond = beyond_end.is_some() && lag.end.is_some_and(|end| lag.offset > end);
-        if is_beyond { PartitionLag { records: None, age_ms: None, ..lag } } else { lag }
-    });
+    let lag = known.reported_lag(committed, now_ms);
     let count = |count: i64| u64::try_from(count).unwrap_or(0);
     TopicLag {
         topic: committed.topic.name.to_string(),
         records: lag.as_ref().map(|lag| lag.records),
         age_ms: lag.as_ref().and_then(|lag| lag.age_ms),
-        partitions: if with_partitions { partitions.collect() } else { Vec::new() },
+        partitions: if with_partitions { known.reported_partitions(committed, now_ms) } else { Vec::new() },
         queue: lag.and_then(|lag| lag.backlog).map(|it| QueueCounts {
             held: count(it.held),
             delayed: count(it.delayed),

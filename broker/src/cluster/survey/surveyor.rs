@@ -57,9 +57,9 @@ impl Measured {
     fn lags(&self, detailed: &AHashSet<GroupId>) -> Vec<GroupLag> {
         let now_ms = now_ms();
         let lag = |committed: &Committed| {
-            let mut lag = self.known.lag(committed, now_ms)?;
+            let mut lag = self.known.reported_lag(committed, now_ms)?;
             if detailed.contains(&committed.group) {
-                lag.partitions.extend(self.known.by_partition(committed, now_ms));
+                lag.partitions = self.known.reported_partitions(committed, now_ms);
             }
             Some(lag)
         };

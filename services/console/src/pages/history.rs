@@ -281,6 +281,7 @@ impl Past {
                 "Each point stands for " (figures::span(STRIDES[chosen_period(visit)] * interval_ms))
                 ", so shorter peaks may not show. A broker’s history begins when it starts."
                 " Rates and lag leave out a partition while it has no leader."
+                " Lag also leaves it out while the group’s offset exceeds its end."
             }
             @if self.samples.iter().any(|it| it.coverage == Coverage::Partial) {
                 small { "The lines have gaps, because a broker keeps the past of only its largest topics, groups and deliveries." }
