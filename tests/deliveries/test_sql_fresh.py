@@ -510,6 +510,33 @@ def test_empty_values_come_back_at_any_depth_or_fail_their_query(laptop):
             assert "lacks values" in failure(laptop, f"select count({column}) from {name}")
 
 
+def test_the_fields_of_an_empty_object_from_php_are_null(laptop):
+    empty, full = ({"box": it, "o": {"n": 1, "part": it}} for it in ([], {"w": 2}))
+    for records in ([empty, full], [full, empty]):
+        topic = topic_with(laptop, records)
+        assert sql(laptop, f"select count(box.w), max(box['w']), count(o.part.w) from {topic}")[0] == [(1, 2, 1)]
+        assert "lacks values" in failure(laptop, f"select count(box) from {topic}")
+    assert "lacks values" in failure(laptop, f"select box.w from {topic_with(laptop, [full, full, {'box': [{'w': 3}]}])}")
+
+
+def test_an_early_empty_list_in_a_map_is_not_silently_null(laptop):
+    topic, item = laptop.topic(partitions=1), {"type": "object", "properties": {"n": {"type": "integer"}}}
+    schema = {"type": "object", "properties": {"m": {"type": "object", "additionalProperties": item}}}
+    first = register(laptop, f"{topic}-value", schema, "JSON") + b'{"m": {"a": {"n": 1}}}'
+    laptop.produce(topic, [first] + [json.dumps({"m": {"a": {"n": 1, "tags": it}}}) for it in ([], ["x"])])
+    assert "tags may have NULL for a []" in sql(laptop, f'select m from "{topic}"')[1]
+    assert "lacks values" in failure(laptop, f"""select count(m['a'].tags) from "{topic}" """)
+
+
+def test_topics_that_differ_in_case_get_one_error_with_a_remedy(laptop):
+    lower = topic_with(laptop, [{"n": 1}])
+    upper = lower.upper()
+    laptop.weir("topic", "create", upper.strip('"'))
+    laptop.produce(upper.strip('"'), ['{"n": 2}'])
+    assert sql(laptop, f"select n from {lower} union select n from topics.{upper} order by n")[0] == [(1,), (2,)]
+    assert failure(laptop, f"select n from {lower} union select n from {upper}").count("as topics.NAME") == 1
+
+
 def test_a_whole_struct_warns_of_the_values_that_its_fields_lack(laptop):
     topic = topic_with(laptop, [{"box": {"w": it}} for it in (1, 2, "n/a")])
     assert "box.w lacks values" in sql(laptop, f"select count(distinct box) from {topic}")[1]

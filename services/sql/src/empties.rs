@@ -3,15 +3,14 @@
 use weir_table::types::names::{REST, is_ours, outer_field};
 use weir_table::types::{Field, Schema, Type};
 
-use crate::gaps::has_rest;
+use crate::gaps::{UNTYPED, has_rest};
 use crate::syntax::{identifier, joined, one_line_text, pointer_step};
 use crate::words::Words;
 
-/// The patterns of compact JSON that has no string, number or boolean, and of such a list that has no inner brackets.
-const UNTYPED: &str = r#"([][{},]|null|"(\\.|[^"\\])*":)*"#;
+/// The pattern of an [`UNTYPED`] list that has no inner brackets.
 const UNTYPED_FLAT: &str = r"\[(null,?)*\]";
 
-/// Fills in the empty values at any depth. One that is not of its column's type stays null, and `gaps` guards it.
+/// Fills in the empty values at any depth. One in a map, or not of its column's type, stays null, and `gaps` guards it.
 pub(crate) fn restored(query: String, columns: &[Field]) -> String {
     if !has_rest(columns) {
         return query;

@@ -13,6 +13,8 @@ use crate::words::Words;
 
 /// The most warnings about one view.
 const MAX_WARNINGS: usize = 5;
+/// The pattern of compact JSON that has no string, number or boolean.
+pub(crate) const UNTYPED: &str = r#"([][{},]|null|"(\\.|[^"\\])*":)*"#;
 
 /// The gaps of one view.
 pub(crate) struct Gaps<'a> {
@@ -125,6 +127,8 @@ impl<'a> Gaps<'a> {
         };
         if may_be_wrong && (field.has_misfits() || !earlier.is_empty()) {
             self.warnings.push(problem);
+        } else if may_be_wrong && is_unrestored(path) {
+            self.warnings.push(format!("{}{names} may have NULL for a [] or {{}} that is in {REST}", self.view));
         }
         None
     }
@@ -160,19 +164,38 @@ fn unread_values(words: &Words, path: &[&Field], earlier: &[&Field], may_be_in_r
             let columns = earlier.iter().copied().chain([field]);
             parts.extend(columns.map(|it| format!("{} IS NULL", identifier(&it.name))));
         }
-        parts.push(if is_outermost || field.has_misfits() {
-            format!("json_type({REST}, {}) <> 'NULL'", pointer(path))
+        // PHP writes an empty object as `[]`, whose fields are rightly NULL.
+        let allows_empty = matches!(field.kind, Type::Struct(_) | Type::Map(_)) && words.takes_only_fields(&field.name);
+        if is_outermost || field.has_misfits() {
+            let pointer = pointer(path);
+            parts.push(format!("json_type({REST}, {pointer}) <> 'NULL'"));
+            if allows_empty {
+                // An empty value inside a map has no guard of its own.
+                let pattern = if field.kind.is_repeated() { r"\[\]" } else { UNTYPED };
+                parts.push(format!("NOT regexp_full_match(json_extract({REST}, {pointer}), '{pattern}')"));
+            }
+        } else if allows_empty {
+            return conditions;
         } else {
-            early_empty(field, &path[..path.len() - 1])
-        });
+            parts.push(early_empty(field, path));
+        }
         conditions.push(parts.join(" AND "));
     }
     conditions
 }
 
-/// The SQL that finds a `[]` or `{}` of an inner field which later got a column of another type.
-fn early_empty(field: &Field, outer: &[&Field]) -> String {
+/// Whether `path` leads to a list or a struct in a struct inside a map, where a view fills in no early `[]` or `{}`.
+fn is_unrestored(path: &[&Field]) -> bool {
+    let [outer @ .., parent, field] = path else { return false };
+    matches!((&parent.kind, &field.kind), (Type::Struct(_), Type::List(_) | Type::Struct(_)))
+        && outer.iter().any(|it| matches!(it.kind, Type::Map(_)))
+}
+
+/// The SQL that finds an early `[]` or `{}` that the column of the inner `field` at `path` lacks.
+fn early_empty(field: &Field, path: &[&Field]) -> String {
+    let outer = &path[..path.len() - 1];
     let starts: &[&str] = match field.kind {
+        _ if is_unrestored(path) => &["[", "{}"],
         Type::List(_) => &["{}"],
         Type::Struct(_) | Type::Map(_) => &["["],
         Type::Primitive(_) => &["[", "{"],

@@ -273,7 +273,9 @@ async fn topics_of(
         let has_rival = others.iter().any(|it| *it != parts && it.join(".").eq_ignore_ascii_case(&parts.join(".")));
         let problem = match exact.unwrap_or(first).to_string() {
             _ if alike.len() > 1 && (exact.is_none() || has_rival) => {
-                format!("several topics are named {name} in different cases: use one of them, spelt exactly")
+                format!(
+                    "several topics are named {name} in different cases: spell each exactly, and write a second one as {TOPICS}.NAME"
+                )
             }
             topic if topics.len() < MAX_TOPICS || topics.contains_key(&topic) => {
                 topics.entry(topic).or_default().insert(parts.to_vec());
@@ -281,7 +283,7 @@ async fn topics_of(
             }
             _ => format!("a query reads {MAX_TOPICS} topics at most"),
         };
-        let failure = views.fail(problem);
+        let failure = views.failure(&problem);
         views.add_view(parts, &failure);
     }
     Ok(topics)

@@ -113,10 +113,15 @@ impl Views {
 
     /// Remarks on a problem, and returns a query that fails with it.
     pub(crate) fn fail(&mut self, problem: String) -> String {
-        let failure = syntax::failure(&problem);
+        let failure = self.failure(&problem);
         self.remarks.push(problem);
-        self.has_failure = true;
         failure
+    }
+
+    /// Returns a query that fails with a problem.
+    pub(crate) fn failure(&mut self, problem: &str) -> String {
+        self.has_failure = true;
+        syntax::failure(problem)
     }
 
     /// Completes the script, after the last view.

@@ -231,6 +231,16 @@ impl Words {
         self.0.iter().any(|token| matches!(token, Token::Name(parts, _) if is_column(parts)))
     }
 
+    /// Whether it names a struct or a map only to read its fields, as in `box.w`, `box['w']` or `box.*`.
+    pub(crate) fn takes_only_fields(&self, column: &str) -> bool {
+        let is_column = |parts: &[String]| parts.last().is_some_and(|last| last.eq_ignore_ascii_case(column));
+        let is_whole = |place: usize| {
+            matches!(&self.0[place], Token::Name(parts, _) if is_column(parts))
+                && !matches!(self.0.get(place + 1), Some(Token::Symbol('[' | '.')))
+        };
+        self.names(column) && !(0..self.0.len()).any(is_whole)
+    }
+
     /// Whether it has `SELECT *`, a pivot, or a `FROM` without `SELECT`. It may then sort or group by a column without naming it.
     pub(crate) fn takes_all_columns(&self) -> bool {
         let is_star = |pair: &[Token]| {
