@@ -65,6 +65,8 @@ def test_a_search_says_that_it_applies_no_avro_default(laptop):
     laptop.weir("produce", topic, "--schema", "latest", "--value", '{"n": 2, "unit": "EUR"}')
     pages = [laptop.visitor().get(f"topics/{topic}/records", where=it) for it in ("unit = EUR", "unit not exists", "n = 2")]
     assert [(offsets(it), "no Avro defaults" in it) for it in pages] == [([1], True), ([0], False), ([1], False)]
+    told = [laptop.weir("consume", topic, "--decode", "--where", it, check=False).stderr for it in ("unit = EUR", "n = 2")]
+    assert [it.count("no Avro defaults") for it in told] == [1, 0]
 
 
 def test_a_dead_letter_is_listed_with_the_schema_of_its_own_topic(laptop):

@@ -170,8 +170,25 @@ def test_fields_in_an_unknown_encoding_are_counted_and_meet_no_condition(laptop)
     for where, found in {"n = 1": [0], "n != 1": [1], "name = absent": [], "key.n != 1": [1]}.items():
         page = laptop.visitor().get(f"topics/{topic}/records", where=where, order="oldest")
         assert "5 records could be searched only as bytes" in page and offsets(page) == found, where
-    for where in ("value = 7", "key = 7", "absent"):
+    for where in ("value = 7", "absent"):  # The four bytes of MessagePack are shown, and searched, as an integer.
+        assert "4 records could be searched only as bytes" in laptop.visitor().get(f"topics/{topic}/records", where=where), where
+    for where in ("value = null", "key = 7"):
         assert "only as bytes" not in laptop.visitor().get(f"topics/{topic}/records", where=where), where
+
+
+def test_malformed_json_is_counted_and_meets_no_condition(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, ['{"s":"paid"}', '{"s":"new"}\n', '{"s":"pa', '{"s":"paid",}', "{'s': 'paid'}"])
+    for where, found in {"s = paid": [0], "s != paid": [1]}.items():
+        page = laptop.visitor().get(f"topics/{topic}/records", where=where)
+        assert "3 records could be searched only as bytes" in page and offsets(page) == found, where
+
+
+def test_the_syntax_of_another_language_gets_its_own_hint(laptop):
+    topic = laptop.topic()
+    for value, hint in {"PAID|NEW": "write a in (1, 2)", "`PAID`": "Backticks", "None": "write a = null"}.items():
+        pages = [laptop.visitor().get(f"topics/{topic}/records", where=f"s = {it}") for it in (value, f'"{value}"')]
+        assert [hint in page for page in pages] == [True, False], value
 
 
 def test_a_bound_that_is_compared_as_text_gets_a_warning(laptop):

@@ -271,8 +271,9 @@ impl Arguments {
                 TopicChoice::Named(name) => Some(name.as_str()),
                 TopicChoice::Matching(_) => None,
             });
-            schemas =
-                Some(SchemaDecoder::start(registry, Admin::new(client.clone()), &self.subjects, topic, style).await?);
+            let admin = Admin::new(client.clone());
+            let compared = self.search.compared_fields();
+            schemas = Some(SchemaDecoder::start(registry, admin, &self.subjects, topic, style, compared).await?);
         }
         let hides_keys = self.exec.is_none() && matches!(layout, Layout::Line(fields) if !fields.contains(&Field::Key));
         Ok(Decoder::new(self.chosen_decoders(), schemas, !hides_keys))

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use serde::de::IgnoredAny;
 use weir_admin::records::payload::Part;
 use weir_client::Admin;
+use weir_delivery::filter::query::default_remark;
 use weir_protocol::records::Record;
 use weir_schema::frame::SchemaId;
 use weir_schema::{JsonStyle, Schema};
@@ -19,6 +20,7 @@ use weir_schema::{JsonStyle, Schema};
 use super::requests::Requests;
 use super::subjects::{SubjectOptions, Subjects};
 use crate::error::CommandError;
+use crate::output::remark;
 use crate::registry::{Registry, RegistryError, Route};
 
 /// The most ids that are remembered. All are forgotten when one more comes.
@@ -36,6 +38,10 @@ pub(super) struct SchemaDecoder {
     style: JsonStyle,
     /// By subject too, because each context of a registry has its own ids.
     known: HashMap<(String, SchemaId), Known>,
+    /// The fields that a search compares, until the user is told that one has a default.
+    compared: Vec<String>,
+    /// Whether the subjects of keys and of values were checked for such a default.
+    is_subject_checked: [bool; 2],
 }
 
 #[derive(Debug)]
@@ -53,6 +59,7 @@ impl SchemaDecoder {
         options: &SubjectOptions,
         first_topic: Option<&str>,
         style: JsonStyle,
+        compared: Vec<String>,
     ) -> Result<Self, CommandError> {
         match registry.get::<IgnoredAny>(Route::to(&["schemas", "types"])).await {
             Err(error) if !matches!(error.status(), Some(403 | 404)) => return Err(error.at("reach the registry")),
@@ -60,7 +67,14 @@ impl SchemaDecoder {
         }
         options.check(&registry, &admin, first_topic).await?;
         let subjects = Subjects::new(options.clone(), admin);
-        Ok(Self { requests: Requests::new(registry), subjects, style, known: HashMap::new() })
+        Ok(Self {
+            requests: Requests::new(registry),
+            subjects,
+            style,
+            known: HashMap::new(),
+            compared,
+            is_subject_checked: [false; 2],
+        })
     }
 
     /// `None` if the part is null, or names no schema.
@@ -76,7 +90,15 @@ impl SchemaDecoder {
         if part.of(record).is_none() {
             return Ok(None);
         }
-        Ok(match self.subjects.versions(&self.requests, topic, part)? {
+        let versions = self.subjects.versions(&self.requests, topic, part)?;
+        if let Some(Ok(versions)) = &versions
+            && !std::mem::replace(&mut self.is_subject_checked[part as usize], true)
+        {
+            for (version, _) in versions.all() {
+                remark_on_defaults(&mut self.compared, &version.schema);
+            }
+        }
+        Ok(match versions {
             Some(Ok(versions)) => part.decode_bare(record, versions, self.style).map(|decoded| {
                 decoded.map(|(version, json)| (SchemaId::Number(version.id), json)).map_err(|cause| cause.0)
             }),
@@ -99,6 +121,9 @@ impl SchemaDecoder {
         let key = (subject, id);
         if self.known.get(&key).is_none_or(|it| it.schema.is_err() && it.asked_at.elapsed() > ASK_AGAIN_AFTER) {
             let schema = self.fetch(key.0.clone(), id)?;
+            if let Ok(schema) = &schema {
+                remark_on_defaults(&mut self.compared, schema);
+            }
             if self.known.len() >= MAX_KNOWN_IDS {
                 self.known.clear();
             }
@@ -122,6 +147,13 @@ impl SchemaDecoder {
             Err(error) if is_about_id(&error, id) => Ok(Err(error.to_string())),
             Err(error) => Err(error.at(format!("get schema {id}"))),
         }
+    }
+}
+
+fn remark_on_defaults(compared: &mut Vec<String>, schema: &Schema) {
+    if let Some(sentence) = default_remark(compared, schema) {
+        remark(&sentence);
+        compared.clear();
     }
 }
 

@@ -72,6 +72,14 @@ pub(super) struct SearchOptions {
     position: Option<Position>,
 }
 
+impl SearchOptions {
+    /// The names of the fields that the search compares.
+    pub(super) fn compared_fields(&self) -> Vec<String> {
+        let of_query = self.query.as_deref().and_then(|text| outline(text).ok()).unwrap_or_default().fields;
+        of_query.into_iter().chain(self.fields.iter().map(|it| it.path.clone())).collect()
+    }
+}
+
 fn checked_query(text: &str) -> Result<String, QueryError> {
     outline(text).map(|_| text.to_owned())
 }

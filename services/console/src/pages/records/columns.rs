@@ -1,7 +1,5 @@
 //! Fields as columns of the table and of CSV: those that the search compares, and those that the user has added.
 
-use std::cell::LazyCell;
-
 use bytes::Bytes;
 use maud::{Markup, html};
 use weir_admin::records::csv;
@@ -65,15 +63,8 @@ pub(super) fn of(visit: &Visit, query: &Outline) -> Result<Vec<Column>, Problem>
 
 /// A remark if the search compares a field that a consumer may see with a default.
 pub(super) fn default_remark(columns: &[Column], schemas: &Schemas) -> Option<String> {
-    let defaulted = LazyCell::new(|| schemas.fields_with_defaults());
-    let has_default = |column: &&Column| match &column.path {
-        FieldPath::Field(_, names) => names.iter().any(|it| defaulted.contains(it)),
-        FieldPath::Header(_) | FieldPath::Time => false,
-    };
-    let name = text::plain(&columns.iter().filter(|it| it.removal.is_none()).find(has_default)?.name);
-    Some(format!(
-        "A search applies no Avro defaults. Records from before the schema had this field are found by “{name} not exists”."
-    ))
+    let compared = columns.iter().filter(|it| it.removal.is_none()).map(|it| text::plain(&it.name));
+    schemas.default_remark(&Vec::from_iter(compared))
 }
 
 /// The content of a record in a column.

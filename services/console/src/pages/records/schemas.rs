@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde_json::Value;
 use tokio::time::timeout;
 use weir_admin::records::payload::Part;
 use weir_client::host::Caller;
+use weir_delivery::filter::query::default_remark;
 use weir_protocol::records::Record;
+use weir_schema::JsonStyle;
 use weir_schema::frame::SchemaId;
 use weir_schema::frame::bare::{Version, Versions};
-use weir_schema::{Format, JsonStyle};
 use weir_services::registry::{Registered, Registry};
 use weir_services::web::Refusal;
 
@@ -77,23 +77,10 @@ impl Schemas {
             || id_in(record, part).and_then(|id| self.known.get(&(part, id))).is_some_and(Result::is_ok)
     }
 
-    /// The names of the fields, at any depth, to which a loaded Avro schema gives a default other than null.
-    pub(super) fn fields_with_defaults(&self) -> Vec<String> {
+    /// A remark if a loaded schema gives a default to one of the `compared` fields.
+    pub(super) fn default_remark(&self, compared: &[String]) -> Option<String> {
         let bare = self.bare.iter().flatten().flatten().flat_map(Versions::all).map(|(it, _)| &it.schema);
-        let all = self.known.values().flatten().map(|it| &it.schema).chain(bare);
-        let mut names = Vec::new();
-        for schema in all.filter(|it| it.format() == Format::Avro) {
-            let mut unvisited = Vec::from_iter(serde_json::from_str::<Value>(&schema.text()).ok());
-            while let Some(json) = unvisited.pop() {
-                names.extend(json["name"].as_str().filter(|_| !json["default"].is_null()).map(str::to_owned));
-                match json {
-                    Value::Array(items) => unvisited.extend(items),
-                    Value::Object(members) => unvisited.extend(members.into_iter().map(|member| member.1)),
-                    _ => {}
-                }
-            }
-        }
-        names
+        self.known.values().flatten().map(|it| &it.schema).chain(bare).find_map(|it| default_remark(compared, it))
     }
 
     /// The usual subject of a part, in the topic's context.

@@ -34,6 +34,16 @@ impl Condition {
         <[Self; 1]>::try_from(parts).map_or_else(join, |[only]| only)
     }
 
+    /// Whether it looks for a text anywhere in a record.
+    pub(super) fn has_text(&self) -> bool {
+        match self {
+            Self::All(parts) | Self::Any(parts) => parts.iter().any(Self::has_text),
+            Self::Not(inside) => inside.has_text(),
+            Self::Text(_) => true,
+            Self::Header(..) | Self::Time(_) | Self::Field(_) => false,
+        }
+    }
+
     /// Whether one of the `records` of a batch may meet it without being decoded.
     pub(super) fn may_hold_in(&self, records: &[u8], scratch: &mut Vec<u8>) -> bool {
         match self {

@@ -54,14 +54,14 @@ impl Matcher {
         if fields.len() > MAX_FIELDS {
             return Err(QueryError("the search compares too many fields: leave some out".to_owned()));
         }
+        let condition = Condition::joined(all, Condition::All);
         let reader = |part: Part| {
             let decoder = filter.decoders[part as usize].as_deref().map_or(Ok(Decoder::Auto), str::parse::<Decoder>);
-            decoder.map(|decoder| PartReader::new(part, decoder, &fields)).map_err(QueryError)
+            decoder.map(|decoder| PartReader::new(part, decoder, &fields, condition.has_text())).map_err(QueryError)
         };
         let parts = [reader(Part::Key)?, reader(Part::Value)?];
         let unseen = (0..fields.len()).filter(|index| fields[*index].label.is_some()).collect();
         let reader = Reader { fields, parts, source, scratch: Vec::new() };
-        let condition = Condition::joined(all, Condition::All);
         Ok(Self { condition, reader, unseen, has_judged: false, may_match_plainly: true })
     }
 
@@ -191,7 +191,12 @@ impl Reader {
         if !needs_whole_json && let Some(typed) = part.typed(record, fields, &mut **source) {
             return typed.meets(&field.names, rule);
         }
-        Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(&field.rule) == Some(true)
+        let content = Content::of(part.json(record, &mut **source).unwrap_or(stored));
+        let is_met = content.passes(&field.rule) == Some(true);
+        if matches!(content, Content::Text(text) if text.trim_start().starts_with('{')) {
+            part.note_malformed();
+        }
+        is_met
     }
 
     /// Judges all of a key or a value, as it is shown.
@@ -234,8 +239,10 @@ impl Reader {
 
 /// Whether a key or a value has failed to decode, and is no text, integer or UUID either.
 fn is_opaque(part: &PartReader, record: &RecordView<'_>) -> bool {
-    let is_encoded =
-        |bytes: &[u8]| (bytes.contains(&0) || decoder::is_binary(bytes)) && decoder::guess(bytes).is_none();
+    let is_encoded = |bytes: &[u8]| {
+        (bytes.contains(&0) || decoder::is_binary(bytes) || str::from_utf8(bytes).is_err())
+            && decoder::guess(bytes).is_none()
+    };
     part.has_failed(record) && part.stored(record).is_some_and(is_encoded)
 }
 

@@ -10,10 +10,12 @@
 //! | `probe` | judges fields of Avro and Protobuf without making JSON of the whole record |
 //! | `parts` | the key and the value of the current record, decoded only as far as a condition needs |
 //! | `matcher` | decides about one record |
+//! | `defaults` | the remark on fields with an Avro default |
 //!
 //! A query is data: it has no script and no regular expression, and its size and depth are limited.
 
 mod condition;
+mod defaults;
 mod matcher;
 mod meaning;
 mod parse;
@@ -26,6 +28,7 @@ mod text;
 mod tokens;
 mod typed;
 
+pub use defaults::default_remark;
 pub use matcher::Matcher;
 pub use meaning::Meaning;
 pub use parse::{Outline, QueryError, outline};

@@ -33,6 +33,9 @@ const ESCAPES: &str =
     r"In quotes, a backslash begins an escape: \t is a tab, and \n a line break. Write \\ for each backslash.";
 const TEXT_ORDER: &str = "The value after < or > was taken for a text: it is compared character by character, \
     and never with a number. Write a number like 1000.5, and a date like 2026-01-02. For fields in other formats, use SQL.";
+const BAR: &str = "| was taken for a part of the text. For one of several values, write a in (1, 2).";
+const BACKTICKS: &str = "Backticks were taken for a part of the text. Put a text in double quotes.";
+const NO_VALUE: &str = "None, nil and undefined are taken for texts. For a field without a value, write a = null.";
 const WHOLE_VALUE: &str = "a query cannot compare a whole array or object: write a = 1 for an item, a.b = 1 for a field, \
     or a not exists for an array that is empty or absent";
 
@@ -222,6 +225,7 @@ impl Parser<'_> {
 
     /// Takes a value for an equality. `TRUE` and `+1` without quotes also get their spelling in JSON.
     fn spellings(&mut self) -> Result<Vec<String>, QueryError> {
+        self.outline.doubt = self.outline.doubt.or(self.rest.first().and_then(foreign_syntax));
         let in_json = match self.rest.first() {
             Some(token) if token.is("null") => {
                 return Err(QueryError("a list takes no null: write a in (1, 2) or a = null".into()));
@@ -305,6 +309,16 @@ impl Parser<'_> {
     fn expected<T>(&self, wanted: &str) -> Result<T, QueryError> {
         let found = self.rest.first().map_or_else(|| "the end of the query".to_owned(), Token::to_string);
         Err(QueryError(format!("expected {wanted}, but found {found}")))
+    }
+}
+
+/// A remark on a value without quotes that has a meaning in another language.
+fn foreign_syntax(token: &Token<'_>) -> Option<&'static str> {
+    match token {
+        Token::Word(word) if word.contains('|') => Some(BAR),
+        Token::Word(word) if word.starts_with('`') => Some(BACKTICKS),
+        Token::Word("None" | "nil" | "undefined") => Some(NO_VALUE),
+        _ => None,
     }
 }
 

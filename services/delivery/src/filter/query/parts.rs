@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use weir_admin::records::decoder::Decoder;
+use weir_admin::records::decoder::{Decoder, guess};
 use weir_admin::records::payload::Part;
 use weir_protocol::records::RecordView;
 use weir_schema::frame::bare::Versions;
@@ -12,6 +12,7 @@ use weir_schema::{Format, JsonStyle, Schema};
 use super::condition::Field;
 use super::probe::{Hits, Probes};
 use super::typed::{Typed, may_be_wrapper};
+use crate::filter::pattern::Rule;
 
 /// The start of a key or a value in which a binary format has a tag or a length.
 const HEAD_BYTES: usize = 16;
@@ -31,7 +32,7 @@ enum Decoding {
     /// The part names no schema.
     Plain,
     Json,
-    /// It does not fit its decoder, seems to name a schema that is unknown or does not fit, or hides wanted fields.
+    /// It does not fit its decoder, seems to name a schema that is unknown or does not fit, or may hide what is wanted.
     Failed,
 }
 
@@ -41,6 +42,8 @@ pub(super) struct PartReader {
     pub(super) decoder: Decoder,
     /// Whether the search compares a field inside it.
     needs_fields: bool,
+    /// Whether the search can judge it only as a text, an integer or a UUID.
+    needs_text: bool,
     probes: Probes,
     /// The outcomes for the current record; `None` until they are needed.
     hits: Option<Option<Hits>>,
@@ -49,9 +52,21 @@ pub(super) struct PartReader {
 }
 
 impl PartReader {
-    pub(super) fn new(part: Part, decoder: Decoder, fields: &[Field]) -> Self {
+    pub(super) fn new(part: Part, decoder: Decoder, fields: &[Field], has_text: bool) -> Self {
         let needs_fields = fields.iter().any(|it| it.part == part && !is_whole(it));
-        Self { part, decoder, needs_fields, probes: Probes::default(), hits: None, decoding: None, json: Vec::new() }
+        // A search for tombstones reads no content.
+        let is_compared = fields.iter().any(|it| it.part == part && !matches!(it.demand.rule, Rule::Present));
+        let needs_text = part == Part::Value && decoder != Decoder::Hex && (has_text || is_compared);
+        Self {
+            part,
+            decoder,
+            needs_fields,
+            needs_text,
+            probes: Probes::default(),
+            hits: None,
+            decoding: None,
+            json: Vec::new(),
+        }
     }
 
     /// Forgets the last record.
@@ -77,6 +92,11 @@ impl PartReader {
         let may_be_number =
             self.uses_schemas() && self.part == Part::Key && record.key.is_some_and(|it| it.len() == size_of::<i64>());
         self.decoding == Some(Decoding::Failed) && !may_be_number
+    }
+
+    /// Notes that it begins like an object, but is no JSON.
+    pub(super) fn note_malformed(&mut self) {
+        self.decoding = Some(Decoding::Failed);
     }
 
     /// The verdicts on all its `fields`, if it is Avro or Protobuf.
@@ -164,7 +184,13 @@ impl PartReader {
 
     /// Whether `data` cannot be judged as they are stored, even if they name no schema.
     fn is_encoded(&self, data: &[u8], source: &dyn SchemaSource) -> bool {
-        source.has_subject(self.part) || self.needs_fields && !is_text(data)
+        if source.has_subject(self.part) {
+            true
+        } else if self.needs_fields {
+            is_truncated_object(data) || !is_text(data)
+        } else {
+            self.needs_text && !is_text(data) && guess(data).is_none()
+        }
     }
 
     /// The versions of the part's subject, unless a header has its id.
@@ -187,6 +213,11 @@ impl PartReader {
 /// Whether `field` may stand for all of its part: `value != 1` asks about the value, and about a field of that name.
 pub(super) fn is_whole(field: &Field) -> bool {
     field.names.is_empty() || field.part == Part::Value && field.names == ["value"]
+}
+
+/// Other malformed JSON is noticed only if it has a trace of the wanted value, because no other record is parsed.
+fn is_truncated_object(data: &[u8]) -> bool {
+    data.starts_with(b"{") && !data.trim_ascii_end().ends_with(b"}")
 }
 
 /// Protobuf and UTF-16 can be valid UTF-8, but have control bytes. Tabs, line breaks and ESC also occur in logs.

@@ -128,7 +128,9 @@ fn documents(value_bytes: usize) -> Vec<Vec<u8>> {
             let number: u32 = random.random();
             text.push_str(&format!("\"{name}\":\"{word} {number}\","));
         }
-        text.truncate(value_bytes);
+        // A search counts an object without its end as undecoded.
+        text.truncate(value_bytes - 1);
+        text.push('}');
         text.into_bytes()
     };
     (0..DOCUMENTS).map(|_| document()).collect()
