@@ -34,7 +34,7 @@ def test_a_letter_is_corrected_or_discarded_and_no_redrive_sends_it_again(laptop
     assert [visitor.act(f"{letters}/{offset}/retry").status for offset in (2, 3, 9)] == [409, 409, 404]
     assert dead(laptop, queue) == 2
     states = [row["State"] for row in visitor.get(f"queues/{queue}/dead-letters").rows("letters")]
-    assert states == ["Retried or discarded"] * 2 + ["Dead"] * 2
+    assert states == ["Settled"] * 2 + ["Dead"] * 2
 
     assert "redrove 1 dead letter" in laptop.weir("queue", "redrive", queue, "--max", 1)
     assert "redrove 1 dead letter" in laptop.weir("queue", "redrive", queue)

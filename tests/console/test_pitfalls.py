@@ -112,6 +112,13 @@ def test_a_group_whose_offset_lies_outside_the_log_is_told_so(laptop):
     eventually(lambda: f"offset 1 in {topic}-0, whose records before 3 are deleted" in visitor.get(f"groups/{group}"))
 
 
+def test_the_page_of_a_missing_record_names_the_cause(laptop):
+    topic, visitor = topic_with(laptop, ["v"] * 5), laptop.visitor()
+    visitor.act(f"topics/{topic}/trim", before=3, sure=True)
+    assert "The records before offset 3 are deleted" in visitor.get(f"topics/{topic}/records/0/2")
+    assert "not written yet: the partition ends at 5" in visitor.get(f"topics/{topic}/records/0/5")
+
+
 def test_a_group_is_not_up_to_date_in_a_partition_without_a_commit(laptop):
     topic, group = topic_with(laptop, [at_minute(0, 0), at_minute(0, 1)], 2), unique()
     commit(laptop, group, topic, [1])

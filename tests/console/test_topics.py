@@ -113,13 +113,16 @@ def test_a_compacted_topic_tells_its_last_pass(laptop):
     eventually(lambda: "saved" in visitor.get(page.path).facts["Last pass"])
 
 
-def test_a_tiered_topic_tells_its_size_in_the_bucket(new_cluster, tmp_path):
+def test_a_tiered_topic_tells_its_size_in_the_bucket_and_its_backup(new_cluster, tmp_path):
     cluster = new_cluster(settings={"bucket.url": tmp_path.as_uri(), "bucket.upload.interval.ms": 1000})
     topic, visitor = eventually(lambda: cluster.topic(settings={"remote.storage.enable": "true"})), cluster.visitor()
     cluster.produce(topic, [bytes(100_000)])
     eventually(lambda: listed(visitor, topic)["In bucket"] == "100 kB")
     eventually(lambda: visitor.get(f"topics/{topic}").facts["To upload"] == "0 offsets")
     assert "only in the bucket will be deleted" in visitor.preview(f"topics/{topic}/change", unset="remote.storage.enable")
+    for name, copied in {topic: "its records", cluster.topic(): "none of its records"}.items():
+        check = visitor.get(f"topics/{name}").link("Check whether it is backed up")
+        assert visitor.get(check).facts["New backups have"] == copied
 
 
 def test_form_and_command_create_the_same_topic(laptop):

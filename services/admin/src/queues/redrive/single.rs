@@ -74,7 +74,7 @@ impl LetterState {
             Self::Dead => "dead",
             Self::Retried => "retried",
             Self::Discarded => "discarded",
-            Self::Settled => "retried or discarded",
+            Self::Settled => "settled",
         }
     }
 }
@@ -115,7 +115,7 @@ pub enum SingleError {
     #[error("the record is no dead letter")]
     NoLetter,
     /// It is settled.
-    #[error("the letter was retried or discarded already")]
+    #[error("the letter was retried, skipped, purged or discarded already")]
     Settled,
     /// The leader cannot mark it.
     #[error("single letters can be marked only by brokers of Weir, in this release or a later one; redrive them all")]

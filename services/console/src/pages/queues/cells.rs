@@ -31,7 +31,9 @@ pub(super) fn state(state: Option<LetterState>) -> Markup {
         Some(LetterState::Dead) => parts::badge(Tone::Warning, "Dead"),
         Some(LetterState::Retried) => parts::badge(Tone::Plain, "Retried"),
         Some(LetterState::Discarded) => parts::badge(Tone::Plain, "Discarded"),
-        Some(LetterState::Settled) => parts::badge(Tone::Plain, "Retried or discarded"),
+        Some(LetterState::Settled) => html! {
+            span title="Retried, skipped, purged or discarded" { (parts::badge(Tone::Plain, "Settled")) }
+        },
     }
 }
 

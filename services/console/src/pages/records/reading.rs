@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
+use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::search::{Bound, Found, MAX_MEMORY_BYTES, Position, Query, Search, SearchError};
-use weir_client::Client;
+use weir_client::{Client, Isolation};
+use weir_protocol::ids::TopicPartition;
 use weir_services::web::Memory;
 
 use crate::problem::Problem;
@@ -13,6 +16,8 @@ use crate::visit::Visit;
 
 /// The longest wait for a single record, which may be in the bucket.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// The longest wait for the start or the end of a log, which only explain an absence.
+const BOUND_PATIENCE: Duration = Duration::from_secs(2);
 
 /// A search, whose memory is charged until it is dropped.
 pub(super) struct Reading {
@@ -70,15 +75,31 @@ impl<'a> Address<'a> {
     }
 
     pub(super) async fn read(self, visit: &Visit, cut_bytes: u32) -> Result<Found, Problem> {
-        first(visit, self.query(cut_bytes)).await?.ok_or_else(|| self.absence())
+        match first(visit, self.query(cut_bytes)).await? {
+            Some(found) => Ok(found),
+            None => Err(self.absence(visit).await),
+        }
     }
 
-    pub(super) fn absence(self) -> Problem {
-        Problem::not_found(format_args!(
-            "Partition {} has no record at offset {}. Retention or compaction has removed it, it is the marker of a \
-             transaction, or it is not written yet.",
-            self.partition, self.offset
-        ))
+    /// Tells why the offset has no record, as far as the start and the end of the log show it.
+    pub(super) async fn absence(self, visit: &Visit) -> Problem {
+        let Self { partition, offset, .. } = self;
+        let start = self.locate(visit, LogPosition::Earliest).await;
+        let end = self.locate(visit, LogPosition::Latest).await;
+        let cause = match (start, end) {
+            (Some(start), _) if offset < start => format!("The records before offset {start} are deleted"),
+            (_, Some(end)) if offset >= end => format!("It is not written yet: the partition ends at {end}"),
+            (Some(_), Some(_)) => "It is the marker of a transaction, or compaction has removed it".to_owned(),
+            _ => "It is deleted, is the marker of a transaction, or is not written yet".to_owned(),
+        };
+        Problem::not_found(format!("Partition {partition} has no record at offset {offset}. {cause}."))
+    }
+
+    async fn locate(self, visit: &Visit, position: LogPosition) -> Option<i64> {
+        let partitions = [TopicPartition::new(self.topic, self.partition)];
+        let asked = resolve(visit.client(), &partitions, position, Isolation::ReadUncommitted);
+        let offsets = timeout(BOUND_PATIENCE, asked).await.ok()?.ok()?;
+        offsets.into_values().next()
     }
 
     /// The command that prints it as a line of JSON.

@@ -70,7 +70,7 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
         .button(true, "Older", with_view(visit, here.clone()).with("go", "older"))
         .button(true, "Newer", with_view(visit, here.clone()).with("go", "newer"));
     let Some(found) = first(visit, address.query(MAX_DECODED_BYTES)).await? else {
-        let Problem { status, message, .. } = address.absence();
+        let Problem { status, message, .. } = address.absence(visit).await;
         return Ok(page.status(status).content(parts::empty("No record", &message, "")));
     };
     if first(visit, Query { uncommitted: false, ..address.query(0) }).await?.is_none() {

@@ -5,10 +5,12 @@
 //! | `survey`, `readers` | the brokers' figures of one topic; the groups that read topics |
 //! | `list` | all topics |
 //! | `settings`, `storage` | the tab of settings; the parts about retention, compaction and the bucket |
+//! | `backup` | whether backups copy a topic |
 //! | `overview`, `partitions` | two more tabs |
 //! | `setting_fields` | the inputs for settings, which two forms share |
 //! | `create`, `change`, `grow`, `replicas`, `trim`, `delete` | the actions |
 
+mod backup;
 pub(crate) mod change;
 pub(crate) mod create;
 pub(crate) mod delete;

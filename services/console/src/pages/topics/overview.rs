@@ -7,7 +7,7 @@ use weir_private::topics::State;
 use weir_protocol::acl::Operation;
 
 use super::survey::Survey;
-use super::{badges, link, offset_count, page, readers, storage, tone_and_word};
+use super::{backup, badges, link, offset_count, page, readers, storage, tone_and_word};
 use crate::pages::{clients, history, schemas};
 use crate::problem::Problem;
 use crate::ui::{Page, Tone, figures, parts};
@@ -38,7 +38,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         (badges(&survey.topic))
         @if storage::is_relayed(&survey, &settings) { " " (parts::badge(Tone::Plain, "relayed")) }
     };
-    Ok(page(visit, "").remark(marks).refreshed().content(html! {
+    let backup = backup::section(visit, &survey.topic).await;
+    let page = page(visit, "").remark(marks);
+    let page = if backup::is_requested(visit) { page } else { page.refreshed() };
+    Ok(page.content(html! {
         (troubles(visit, &survey))
         (warning)
         @if let Some(link) = &survey.topic.link { (copied_by(visit, link)) }
@@ -46,7 +49,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         (charts)
         (clients)
         (groups)
-        div.columns { (storage::sections(&survey, &settings)) }
+        div.columns { (storage::sections(&survey, &settings)) (backup) }
         (schemas)
     }))
 }
