@@ -7,6 +7,7 @@ use weir_bucket::BucketError;
 
 use super::Relay;
 use super::pieces::Section;
+use crate::durability::tiering::is_lost;
 
 impl Relay {
     pub(super) fn folder(&self) -> String {
@@ -39,6 +40,10 @@ impl Relay {
     async fn in_time<T>(&self, request: impl Future<Output = Result<T, BucketError>>) -> Option<T> {
         match tokio::time::timeout(self.timeout, request).await {
             Ok(Ok(answer)) => return Some(answer),
+            // Its own message would advise a restore.
+            Ok(Err(error)) if is_lost(&error) => {
+                self.on_failure("the store has lost or corrupted an object".to_owned())
+            }
             Ok(Err(error)) => self.on_failure(error.to_string()),
             Err(_) => self.on_failure(format!("no answer within {} ms", self.timeout.as_millis())),
         }
