@@ -4,7 +4,7 @@ import json
 import os
 
 import pytest
-from harness import Cluster, eventually, metric, unique
+from harness import PATIENCE_S, Cluster, eventually, metric, unique
 from test_http import received
 from test_sql import Shell
 
@@ -39,6 +39,17 @@ def test_http_sql_and_deliveries_read_in_their_zone_and_miss_no_new_record(trio,
     # Four of the six batches of 85 bytes would cross for HTTP alone. On a busy machine a follower may be late for a few.
     crossed = of_services(trio, topic)
     assert crossed is None or crossed["measured_bytes"] < 300
+
+
+def test_a_page_has_the_record_that_was_just_acknowledged(trio):
+    topic = trio.topic(partitions=3)
+    producer = trio.producer({"linger.ms": 0})
+    visitor = trio.visitor()
+    for number in range(45):
+        producer.produce(topic, "{}", partition=number % 3)
+        assert producer.flush(PATIENCE_S) == 0
+        page = visitor.get(f"/topics/{topic}/partitions/{number % 3}/records", offset=0, timeout=0)
+        assert len(json.loads(page.body)) == number // 3 + 1
 
 
 def test_records_without_a_replica_in_the_zone_come_from_their_leader(trio):

@@ -34,13 +34,6 @@ def test_acks_0_loses_nothing_when_the_client_closes_behind_a_full_pipeline(regi
     topic.verify()
 
 
-def test_acks_1_is_answered_before_the_client_gives_up(region, topic):
-    producer = topic.producer({"client.id": "app", "enable.idempotence": False, "acks": 1, "retries": 0, "request.timeout.ms": 1900, "socket.timeout.ms": 1900})
-    with region.bucket.holding_upload(lambda: topic.send(producer, 1)):
-        topic.flush(producer)
-    topic.verify()
-
-
 def test_a_former_stand_in_does_not_judge_a_consumers_offset(topic):
     def error():
         connection.fetch(7)

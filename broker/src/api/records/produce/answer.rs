@@ -161,3 +161,15 @@ pub(super) async fn acknowledged(
     name_leaders(&call, &mut response);
     response
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn acks_1_is_answered_before_the_client_gives_up() {
+        let now = Instant::now();
+        let wait_ms = |timeout_ms| (followers_deadline(now, now + Duration::from_millis(timeout_ms)) - now).as_millis();
+        assert_eq!([0, 1_000, 30_000].map(wait_ms), [0, 250, 2_000]);
+    }
+}
