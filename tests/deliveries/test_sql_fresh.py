@@ -542,6 +542,14 @@ def test_a_whole_struct_warns_of_the_values_that_its_fields_lack(laptop):
     assert "box.w lacks values" in sql(laptop, f"select count(distinct box) from {topic}")[1]
 
 
+def test_an_object_with_more_keys_than_columns_gets_a_warning(laptop):
+    topic, told = topic_with(laptop, [{"n": 1, "m": {f"u{it}": it for it in range(301)}}]), "m has columns for only 300 keys"
+    assert told in sql(laptop, f"select to_json(m)->>'u300' from {topic}")[1]
+    assert told in failure(laptop, f"select m.u300 from {topic}")
+    rows, remarks = sql(laptop, f"select n, _rest->'/m'->>'u300' from {topic}")
+    assert rows == [(1, "300")] and told not in remarks
+
+
 def test_a_query_gets_the_columns_that_it_uses_without_naming_them(laptop):
     topic = topic_with(laptop, [{"Ab": 7, "other": {"l": [1]}}])
     for query in ("aB from {0}", "ab.abs() from {0}", "#1 from {0}", "columns('^A') from {0}", "{0}['Ab'] from {0}", "x from {0} t(x)"):

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use weir_table::rows::MAX_INNER_FIELDS;
 use weir_table::types::names::{REST, is_ours, outer_field};
 use weir_table::types::{Field, Primitive, Type};
 
@@ -69,8 +70,23 @@ impl<'a> Gaps<'a> {
             let path = [outer, &[field]].concat();
             let found = [self.other_field(outer, field, fields), self.missing_values(&path, fields)];
             self.found.extend(found.into_iter().flatten());
+            self.warnings.extend(self.missing_fields(&path));
             self.collect(field.kind.children(), &path);
         }
+    }
+
+    /// The warning for an object that gets no further columns, usually because its keys are data.
+    fn missing_fields(&self, path: &[&Field]) -> Option<String> {
+        let count = path.last()?.kind.children().len();
+        let is_used = |words: &Words| words.takes_all_columns() || words.may_use(&path[0].name);
+        (self.has_rest && count >= MAX_INNER_FIELDS && self.words.is_none_or(is_used)).then(|| {
+            let names = String::from_iter(path.iter().map(|it| format!(".{}", it.name)));
+            format!(
+                "{}{names} has columns for only {count} keys; any others are in {REST}->{}",
+                self.view,
+                pointer(path)
+            )
+        })
     }
 
     /// The query spells the name of `field`, which DuckDB takes for the column of a sibling.

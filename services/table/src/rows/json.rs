@@ -16,7 +16,7 @@ use crate::entry::BadRecord;
 use crate::types::{Primitive, names};
 
 /// The most inferred fields of an inner object. One whose keys are data must not use up the columns of the whole table.
-const MAX_INNER_FIELDS: usize = 300;
+pub const MAX_INNER_FIELDS: usize = 300;
 const STRING: Kind = Kind::Primitive(Primitive::String);
 
 /// Reads an object into the outermost columns.

@@ -58,6 +58,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub use self::convert::{Encoding, days_of, decimal, nanos_of};
+pub use self::json::MAX_INNER_FIELDS;
 pub use self::misfits::Fit;
 use self::misfits::Misfits;
 use self::ours::Ours;
