@@ -114,10 +114,41 @@ def test_a_query_that_is_not_understood_is_an_error(laptop, query):
 def test_a_misspelt_field_is_named_unless_an_earlier_step_has_seen_it(laptop):
     topic, visitor = laptop.topic(), laptop.visitor()
     laptop.produce(topic, ['{"rare": 1, "n": 1}'] + ['{"n": 1}'] * 120)
-    path, told = f"topics/{topic}/records", "No searched record has a value in the field stauts."
+    path, told = f"topics/{topic}/records", "No searched record has a value in the field stauts that is a number."
     assert told in visitor.get(path, where="stauts = 1 and n = 1")
     assert told in laptop.weir("consume", topic, "--where", "stauts = 1", check=False).stderr
     assert "No searched record" not in walk(visitor, path, where="n = 1 or rare = 2", order="oldest")[1]
+
+
+@pytest.mark.parametrize("kind", ["JSON", *SCHEMAS])
+def test_a_comparison_that_no_record_could_answer_is_named(laptop, kind):
+    path, visitor = f"topics/{orders(laptop, kind)}/records", laptop.visitor()
+    for where, told in {
+        "status != 0": "status that is a number",
+        "note > 10": "note that is a number",
+        "note = 2026-01-01": "note that is a time",
+        "customer > 2026-01-01": "customer that is a time",
+        "header.H != 1": "header.H",
+    }.items():
+        assert f"has a value in the field {told}" in visitor.get(path, where=where), where
+    for where in ("total > 5000", "customer.id = 7", "at < 2020-01-01", "status in (1, LOST)", "header.h = 7"):
+        assert "has a value in the field" not in visitor.get(path, where=where), where
+
+
+def test_times_and_durations_are_read_as_common_libraries_write_them(laptop):
+    topic, visitor = laptop.topic(), laptop.visitor()
+    times = ["2026-01-05 10:00:00 +0100 CET", "2026-01-05 09:00:00 +0000 UTC m=+0.1", [2026, 1, 5, 9, 0], "20260105090000", 20260105, [2026, 1, 5]]
+    laptop.produce(topic, [json.dumps({"a": it}) for it in [*times, "PT3S", "P1DT2H", "PT0.5S", "P1M"]])
+    for where, found in {"a = 2026-01-05T09:00": [0, 1, 2, 3], "a = 2026-01-05": [0, 1, 2, 3, 4, 5], "a < 2026-01-05": [], "a > 1s": [6, 7]}.items():
+        assert offsets(visitor.get(f"topics/{topic}/records", where=where, order="oldest")) == found, where
+
+
+def test_several_objects_in_a_value_are_counted_as_undecodable(laptop):
+    topic = laptop.topic()
+    laptop.produce(topic, ['{"n": 1}\r\n{"n": 5}\r\n', '{"list": [\n{},\n{}]}'])
+    for where, found in {"n != 5": [1], "n = absent": []}.items():
+        page = laptop.visitor().get(f"topics/{topic}/records", where=where)
+        assert offsets(page) == found and "1 record could be searched only as bytes" in page and "No decodable record" in page, where
 
 
 def test_the_field_of_an_address_takes_jsonpath_and_refuses_two_conditions(laptop):

@@ -62,7 +62,8 @@ impl Coverage {
     /// A sentence about the fields of the query that may be misspelt.
     pub fn doubt(&self) -> Option<String> {
         let names = self.unseen_fields.as_ref().filter(|names| !names.is_empty())?;
-        Some(format!("No searched record has a value in the field {}.", names.join(", nor in ")))
+        let which = if self.undecoded > 0 { "decodable" } else { "searched" };
+        Some(format!("No {which} record has a value in the field {}.", names.join(", nor in ")))
     }
 
     /// The number of offsets that were searched.

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use weir_client::timestamp;
+use weir_json::Json;
 
 use super::comparison::{Scalar, normalized};
 
@@ -44,6 +45,17 @@ impl Bound {
             .unwrap_or_else(|| Self::Text(text.to_owned()))
     }
 
+    /// The kind of value that it is compared with, for the user.
+    pub(super) fn kind(&self) -> &'static str {
+        match self {
+            Self::Number { .. } => "a number",
+            Self::Time { .. } => "a time in a known format",
+            Self::TimeOfDay(_) => "a time of day",
+            Self::Duration(_) => "a duration with a unit",
+            Self::Text(_) => "a text",
+        }
+    }
+
     /// The side of the bound on which `scalar` is; `None` if it is of another kind.
     pub(super) fn side_of(&self, scalar: &Scalar<'_>) -> Option<Ordering> {
         let (Scalar::Text(text) | Scalar::Word(text)) = scalar;
@@ -52,7 +64,10 @@ impl Bound {
                 let side = text.parse::<f64>().ok()?.partial_cmp(rounded)?;
                 Some(side.then_with(|| compare_digits(text, digits).unwrap_or(Ordering::Equal)))
             }
-            Self::Time { .. } => self.side_of_time(time_of(text).map(|(ns, _)| ns).or_else(|| since_1970_ns(text))?),
+            Self::Time { .. } => {
+                let written = time_of(text).or_else(|| time_of(&with_separators(text)?));
+                self.side_of_time(written.map(|(ns, _)| ns).or_else(|| since_1970_ns(text))?)
+            }
             Self::TimeOfDay(bound_ns) => Some(time_of_day_ns(text)?.cmp(bound_ns)),
             Self::Duration(bound_ns) => Some(duration_ns(text)?.cmp(bound_ns)),
             Self::Text(bound) => matches!(scalar, Scalar::Text(_)).then(|| str::cmp(text, bound)),
@@ -91,8 +106,13 @@ pub(super) fn time_of_day_ns(text: &str) -> Option<i128> {
     Some(i128::from(hours.parse::<u8>().ok()?) * HOUR_NS + i128::from(minutes) * MINUTE_NS + seconds_ns)
 }
 
-/// Reads `1.5s`, as Protobuf writes it, or `250ms` and `1h30m`, as Go does.
+/// Reads `1.5s`, as Protobuf writes it, `250ms` and `1h30m`, as Go does, or `PT1H30M`, as Java does.
 pub(super) fn duration_ns(text: &str) -> Option<i128> {
+    if let Some(period) = text.strip_prefix('P') {
+        let (days, time) = period.split_once('T').unwrap_or((period, ""));
+        // Before the `T`, an `M` counts months, which have no fixed length.
+        return if days.contains('M') { None } else { duration_ns(&[days, time].concat().to_ascii_lowercase()) };
+    }
     let mut rest = text.strip_prefix('-').unwrap_or(text);
     let mut sum_ns = 0_i128;
     loop {
@@ -125,7 +145,8 @@ fn scaled(count: &str, unit_ns: i128) -> Option<i128> {
 /// The start and the length of a written time. Java adds the name of its zone in brackets, and the console ` UTC` or ` UTC+1`.
 fn time_of(text: &str) -> Option<(i128, i128)> {
     let text = text.split_once('[').map_or(text, |(time, _)| time).trim_end_matches(" UTC");
-    let with_offset = text.split_once(" UTC").and_then(|(time, zone)| {
+    let with_offset = with_joined_offset(text).or_else(|| {
+        let (time, zone) = text.split_once(" UTC")?;
         let (sign, offset) = zone.split_at_checked(1)?;
         let (hours, minutes) = offset.split_once(':').unwrap_or((offset, "00"));
         Some(format!("{time}{sign}{hours:0>2}:{minutes}"))
@@ -139,6 +160,36 @@ fn time_of(text: &str) -> Option<(i128, i128)> {
         start_ns += i128::from(digit) * length_ns;
     }
     Some((start_ns, length_ns))
+}
+
+/// Rewrites `2026-01-02 03:04:05 +0100` of Ruby, to which Go adds the name of the zone.
+fn with_joined_offset(text: &str) -> Option<String> {
+    let mut words = text.split(' ');
+    let [date, time, offset] = [words.next()?, words.next()?, words.next()?];
+    offset.starts_with(['+', '-']).then(|| format!("{date} {time}{offset}"))
+}
+
+/// Rewrites `20260102` and `20260102030405`. As counts since 1970, they would be in that year or after 2500.
+fn with_separators(text: &str) -> Option<String> {
+    if !matches!(text.len(), 8 | 14)
+        || !text.bytes().all(|it| it.is_ascii_digit())
+        || !matches!(&text[..2], "19" | "20")
+    {
+        return None;
+    }
+    let date = format!("{}-{}-{}", &text[..4], &text[4..6], &text[6..8]);
+    Some(if text.len() == 8 { date } else { format!("{date}T{}:{}:{}", &text[8..10], &text[10..12], &text[12..]) })
+}
+
+/// The text of a time that Jackson has written as `[2026, 1, 2, 3, 4]`.
+pub(super) fn time_in_array(json: Json<'_>) -> Option<String> {
+    let mut parts = [0_u32; 7];
+    for (place, item) in json.items().enumerate() {
+        *parts.get_mut(place)? = item.text().parse().ok()?;
+    }
+    let [year, month, day, hour, minute, second, nanos] = parts;
+    let text = format!("{year}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{nanos:09}");
+    timestamp::parse(&text).is_some().then_some(text)
 }
 
 /// A count of days, seconds, milliseconds, microseconds or nanoseconds. Its size tells which, from the year 1974 on.

@@ -3,6 +3,7 @@
 use weir_json::{Json, Kind, write_string};
 
 use super::comparison::{Comparison, Scalar};
+use super::order::{Bound, time_in_array};
 
 /// The deepest nesting of a pattern, and of the arrays in a record that are searched.
 const MAX_DEPTH: usize = 32;
@@ -90,6 +91,12 @@ impl Rule {
         if items.peek().is_some() {
             if let Self::Item(index, rule) = self {
                 return rule.matches(items.nth(*index), depth);
+            }
+            if let Self::OneOf(all) = self
+                && all.iter().any(|it| matches!(it, Comparison::Ordered(_, Bound::Time { .. })))
+                && let Some(time) = json.and_then(time_in_array)
+            {
+                return self.accepts(Some(&Scalar::Text(time.into())));
             }
             return depth < MAX_DEPTH && items.any(|item| self.matches(Some(item), depth + 1));
         }

@@ -44,6 +44,16 @@ impl Condition {
         }
     }
 
+    /// The names of the headers that it asks about.
+    pub(super) fn headers(&self) -> Vec<String> {
+        match self {
+            Self::All(parts) | Self::Any(parts) => parts.iter().flat_map(Self::headers).collect(),
+            Self::Not(inside) => inside.headers(),
+            Self::Header(name, _) => vec![name.clone()],
+            Self::Text(_) | Self::Time(_) | Self::Field(_) => Vec::new(),
+        }
+    }
+
     /// Whether one of the `records` of a batch may meet it without being decoded.
     pub(super) fn may_hold_in(&self, records: &[u8], scratch: &mut Vec<u8>) -> bool {
         match self {
@@ -100,15 +110,18 @@ impl Demand {
 
     /// A place on one of the `sides` of `bound`.
     pub(super) fn ordered(sides: &'static [Ordering], bound: &Bound) -> Self {
-        let on = |sides| Rule::OneOf(vec![Comparison::Ordered(sides, bound.clone())]);
-        // A bare number has no unit, so the user is told if a field has nothing else.
-        let kind = match bound {
-            Bound::TimeOfDay(_) => "a time of day",
-            Bound::Duration(_) => "a duration with a unit",
-            _ => return Self::of(on(sides)),
-        };
-        let presence = on(&[Ordering::Less, Ordering::Equal, Ordering::Greater]);
-        Self { presence, kind: Some(kind), ..Self::of(on(sides)) }
+        Self::of(Rule::OneOf(vec![Comparison::Ordered(sides, bound.clone())])).of_kind(bound)
+    }
+
+    /// Counts only values of the kind of `bound` as present, so that the user is told if a field has none.
+    fn of_kind(self, bound: &Bound) -> Self {
+        let mut comparable =
+            vec![Comparison::Ordered(&[Ordering::Less, Ordering::Equal, Ordering::Greater], bound.clone())];
+        // A probe tries the rule only on a value that is present.
+        if let Rule::OneOf(comparisons) = &self.rule {
+            comparable.extend_from_slice(comparisons);
+        }
+        Self { presence: Rule::OneOf(comparable), kind: Some(bound.kind()), ..self }
     }
 
     /// Equality with one of `texts`, each as a string and as the number, boolean or time that it spells.
@@ -125,7 +138,14 @@ impl Demand {
             }
         }
         let bytes = texts.iter().filter_map(|text| hex::literal(text)).collect();
-        Self { bytes, trace, ..Self::of(Rule::OneOf(comparisons)) }
+        let demand = Self { bytes, trace, ..Self::of(Rule::OneOf(comparisons)) };
+        let mut bounds = texts.iter().map(|text| Bound::of(text));
+        if let Some(first @ (Bound::Number { .. } | Bound::Time { .. })) = bounds.next()
+            && bounds.all(|it| it.kind() == first.kind())
+        {
+            return demand.of_kind(&first);
+        }
+        demand
     }
 
     /// The value of `--field`: `42` is the number and the string, and `"42"` only the string.

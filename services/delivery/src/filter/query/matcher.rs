@@ -31,6 +31,8 @@ pub struct Matcher {
     reader: Reader,
     /// The indexes of the fields with a label for which no record has had a value.
     unseen: Vec<usize>,
+    /// The headers of the query that no record has had.
+    unseen_headers: Vec<String>,
     has_judged: bool,
     /// Whether a record of the current batch may match without being decoded.
     may_match_plainly: bool,
@@ -48,8 +50,11 @@ impl Matcher {
     pub fn new(filter: &Filter, source: Box<dyn SchemaSource>) -> Result<Self, QueryError> {
         let mut fields = Vec::new();
         let mut all = condition::of_options(filter, &mut fields);
+        let mut unseen_headers = Vec::new();
         if let Some(query) = &filter.query {
-            all.push(parse(query, &mut fields)?.0);
+            let (condition, _) = parse(query, &mut fields)?;
+            unseen_headers = condition.headers();
+            all.push(condition);
         }
         if fields.len() > MAX_FIELDS {
             return Err(QueryError("the search compares too many fields: leave some out".to_owned()));
@@ -62,7 +67,7 @@ impl Matcher {
         let parts = [reader(Part::Key)?, reader(Part::Value)?];
         let unseen = (0..fields.len()).filter(|index| fields[*index].label.is_some()).collect();
         let reader = Reader { fields, parts, source, scratch: Vec::new() };
-        Ok(Self { condition, reader, unseen, has_judged: false, may_match_plainly: true })
+        Ok(Self { condition, reader, unseen, unseen_headers, has_judged: false, may_match_plainly: true })
     }
 
     /// Takes the uncompressed bytes of the records that are judged next.
@@ -74,6 +79,7 @@ impl Matcher {
     /// Decides about a record.
     pub fn judge(&mut self, record: &RecordView<'_>, timestamp_ms: i64) -> Verdict {
         self.has_judged = true;
+        self.unseen_headers.retain(|name| record.headers().all(|it| it.0 != name.as_bytes()));
         let Reader { parts: [key, value], source, .. } = &mut self.reader;
         if !self.may_match_plainly
             && self.unseen.is_empty()
@@ -87,7 +93,9 @@ impl Matcher {
         let is_match = self.reader.meets(&self.condition, record, timestamp_ms, false);
         let has_failed = self.reader.parts.iter().any(|part| part.has_failed(record));
         while let Some(seen) = self.unseen.iter().copied().find(|index| self.reader.has_value(*index, record)) {
-            let fields = &self.reader.fields;
+            let fields = &mut self.reader.fields;
+            // This saves a probe a second comparison of each further record.
+            fields[seen].demand.presence = Rule::Present;
             self.unseen.retain(|index| fields[*index].label != fields[seen].label);
         }
         if is_match {
@@ -102,6 +110,7 @@ impl Matcher {
     /// The fields of the query for which no record has had a value. `None` before the first record.
     pub fn unseen_fields(&self) -> Option<Vec<String>> {
         let mut labels: Vec<_> = self.unseen.iter().filter_map(|it| self.reader.fields[*it].label.clone()).collect();
+        labels.extend(self.unseen_headers.iter().map(|name| format!("header.{name}")));
         labels.sort_unstable();
         labels.dedup();
         self.has_judged.then_some(labels)

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use memchr::memchr_iter;
 use weir_admin::records::decoder::{Decoder, guess};
 use weir_admin::records::payload::Part;
 use weir_protocol::records::RecordView;
@@ -187,7 +188,7 @@ impl PartReader {
         if source.has_subject(self.part) {
             true
         } else if self.needs_fields {
-            is_truncated_object(data) || !is_text(data)
+            is_malformed_object(data) || !is_text(data)
         } else {
             self.needs_text && !is_text(data) && guess(data).is_none()
         }
@@ -215,9 +216,13 @@ pub(super) fn is_whole(field: &Field) -> bool {
     field.names.is_empty() || field.part == Part::Value && field.names == ["value"]
 }
 
+/// Whether `data` are a truncated object, or several objects on lines of their own.
+///
 /// Other malformed JSON is noticed only if it has a trace of the wanted value, because no other record is parsed.
-fn is_truncated_object(data: &[u8]) -> bool {
-    data.starts_with(b"{") && !data.trim_ascii_end().ends_with(b"}")
+fn is_malformed_object(data: &[u8]) -> bool {
+    let is_closed = |text: &[u8]| text.trim_ascii_end().ends_with(b"}");
+    let begins_another = |at: usize| data.get(at + 1) == Some(&b'{') && is_closed(&data[..at]);
+    data.starts_with(b"{") && (!is_closed(data) || memchr_iter(b'\n', data).any(begins_another))
 }
 
 /// Protobuf and UTF-16 can be valid UTF-8, but have control bytes. Tabs, line breaks and ESC also occur in logs.
