@@ -28,7 +28,9 @@ async fn list(call: &PrivateCall, question: Groups) -> Outcome<Groups> {
     }
     let mut list = call.broker.surveys.groups(question).await.ok_or(ErrorCode::CoordinatorNotAvailable)?;
     list.blockers = blockers;
-    for (mut group, count) in std::mem::take(&mut list.groups).into_iter().zip(1_usize..) {
+    let all = std::mem::take(&mut list.groups);
+    list.groups.reserve_exact(all.len());
+    for (mut group, count) in all.into_iter().zip(1_usize..) {
         if call.allows(Operation::Describe, Resource::Group(&group.name)) {
             let topics = group.topics.len();
             group.topics.retain(|lag| is_visible(&lag.topic));

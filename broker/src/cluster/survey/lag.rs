@@ -14,7 +14,6 @@ use weir_private::groups::PartitionLag;
 use weir_private::next_record::NextRecord;
 use weir_private::share::Backlog;
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex};
-use weir_protocol::ordered::Ordered;
 
 use crate::partition::{Isolation, PartitionKey};
 
@@ -109,7 +108,15 @@ pub(super) struct Known {
 impl Known {
     /// The part that concerns these offsets.
     pub(super) fn about(&self, committed: &[Committed]) -> Self {
-        let mut known = Self { times_asked_ms: self.times_asked_ms, ..Self::default() };
+        let offsets: usize = committed.iter().map(|group| group.partitions.len()).sum();
+        let ends = self.ends.len().min(offsets);
+        let mut known = Self {
+            ends: AHashMap::with_capacity(ends),
+            fresh_ends: AHashSet::with_capacity(ends),
+            times_ms: AHashMap::with_capacity(self.times_ms.len().min(offsets)),
+            times_asked_ms: self.times_asked_ms,
+            ..Self::default()
+        };
         let positions =
             committed.iter().flat_map(|group| group.positions().map(|position| (position, group.isolation)));
         for ((partition, offset), isolation) in positions {
@@ -136,16 +143,14 @@ impl Known {
 
     /// Every question that these offsets need.
     pub(super) fn questions(&self, committed: &[Committed]) -> BTreeSet<Question> {
-        let of_group = |committed: &Committed| {
-            let question = |(partition, offset): (PartitionKey, Offset)| {
-                let leader = committed.topic.partition(partition.1)?.leader;
-                let is_known = !self.doubts_times && self.times_ms.contains_key(&(partition, offset));
-                let offset = if is_known { Offset::NONE } else { offset };
-                Some(Question { leader, isolation: committed.isolation, partition, committed: offset })
-            };
-            committed.positions().filter_map(question).collect::<Vec<_>>()
-        };
-        committed.iter().flat_map(of_group).into_set()
+        let positions = committed.iter().flat_map(|group| group.positions().map(move |position| (group, position)));
+        let questions = positions.filter_map(|(group, (partition, offset))| {
+            let leader = group.topic.partition(partition.1)?.leader;
+            let is_known = !self.doubts_times && self.times_ms.contains_key(&(partition, offset));
+            let offset = if is_known { Offset::NONE } else { offset };
+            Some(Question { leader, isolation: group.isolation, partition, committed: offset })
+        });
+        questions.collect()
     }
 
     pub(super) fn learn(&mut self, question: Question, answer: Answer) {

@@ -1,9 +1,8 @@
 //! Joins the groups of this broker with their lag, for the console.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
-use ahash::AHashMap;
+use ahash::{AHashMap, AHashSet};
 use weir_coordinator::group::GroupSummary;
 use weir_private::groups::{BOOKMARK_SUFFIX, Group, LONG_MS, PartitionProgress, Pending, QueueCounts, TopicLag};
 
@@ -16,8 +15,8 @@ const NOTABLE_WAIT_MS: u64 = 5_000;
 /// The groups and topics that a survey covers; by default all.
 #[derive(Default)]
 pub(super) struct Scope {
-    pub(super) groups: Option<HashSet<String>>,
-    pub(super) topics: Option<HashSet<String>>,
+    pub(super) groups: Option<AHashSet<String>>,
+    pub(super) topics: Option<AHashSet<String>>,
     /// Whether one group is asked for, with all its partitions.
     pub(super) is_detailed: bool,
 }
@@ -44,7 +43,7 @@ pub(super) fn groups(
     mut findings: Findings,
     now_ms: i64,
 ) -> Vec<Group> {
-    let mut lags: AHashMap<&str, (Vec<TopicLag>, Option<i64>)> = AHashMap::new();
+    let mut lags: AHashMap<&str, (Vec<TopicLag>, Option<i64>)> = AHashMap::with_capacity(summaries.len());
     for committed in committed {
         let (topics, last_commit_ms) = lags.entry(&committed.group).or_insert_with(|| (Vec::with_capacity(1), None));
         topics.push(topic_lag(committed, known, now_ms, scope.is_detailed));

@@ -2,7 +2,6 @@
 //!
 //! Waits for no partition: on a disk that does not answer, its locks may be held until the disk does.
 
-use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -107,13 +106,13 @@ impl Surveyor {
         if only_queues {
             summaries.retain(|it| it.group_type == GroupType::Share);
         }
-        if let Some(named) = with_members_or.map(HashSet::<String>::from_iter) {
+        if let Some(named) = with_members_or.map(AHashSet::<String>::from_iter) {
             let wall_ms = now_ms();
             summaries.retain(|it| is_attended(it, wall_ms) || named.contains(it.id.as_str()));
         }
         let scope = Scope {
             groups: is_narrowed.then(|| summaries.iter().map(|it| it.id.as_str().to_owned()).collect()),
-            topics: topics.map(HashSet::from_iter),
+            topics: topics.map(AHashSet::<String>::from_iter),
             is_detailed: group.is_some(),
         };
         let mut list = GroupList { is_partial, ..GroupList::default() };
@@ -186,7 +185,10 @@ impl Surveyor {
                 return;
             }
             for (name, partitions) in topics.iter().filter(|(name, _)| scope.has(group, name)) {
-                let Some(topic) = image.topic_by_name(name) else { continue };
+                // The lookup by id is quicker than that by name. An offset may lack the id, or have that of a deleted topic.
+                let by_id = partitions.values().next().and_then(|offset| image.topic(offset.value.topic_id));
+                let by_id = by_id.filter(|topic| *topic.name == *name.as_str());
+                let Some(topic) = by_id.or_else(|| image.topic_by_name(name)) else { continue };
                 let offsets = partitions.iter().filter(|(_, offset)| !offset.is_of_another_topic(topic.id));
                 // As for Kafka's own tool, a negative offset stands for none.
                 let offsets = offsets.filter(|(_, offset)| offset.value.offset >= 0);

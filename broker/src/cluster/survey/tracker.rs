@@ -94,12 +94,15 @@ impl Tracker {
         wall_ms: i64,
     ) -> Vec<Subject> {
         let of_groups = committed.chunk_by(|one, next| one.group == next.group);
-        let offsets: AHashMap<&str, &[Committed]> = of_groups.map(|all| (all[0].group.as_str(), all)).collect();
+        let mut offsets: AHashMap<&str, &[Committed]> = AHashMap::with_capacity(summaries.len());
+        for all in of_groups {
+            offsets.insert(all[0].group.as_str(), all);
+        }
         let commits =
             |it: &&GroupSummary| it.group_type != GroupType::Share && !it.id.starts_with(DELIVERY_GROUP_PREFIX);
         let (with_members, others): (Vec<_>, Vec<_>) = summaries.iter().filter(commits).partition(|it| it.members > 0);
         let groups = self.groups.lock();
-        let mut subjects = Vec::new();
+        let mut subjects = Vec::with_capacity(summaries.len());
         let mut room = MAX_UNCOMMITTED;
         for summary in with_members.into_iter().chain(others) {
             let offsets = offsets.get(summary.id.as_str()).copied().unwrap_or_default();
