@@ -3,6 +3,7 @@
 import time
 from contextlib import closing
 
+import zones
 from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicPartition
 from harness import PATIENCE_S
 from rig import COMPACTED, TIERED
@@ -41,9 +42,9 @@ def create_topics(cluster):
 def write(cluster, ledger, topics=TOPICS):
     """Writes to each topic, and returns the acknowledged records. An aborted transaction precedes the committed one."""
     quick = {"topic.metadata.refresh.interval.ms": 1000, "retry.backoff.ms": 20}
-    written = _send(cluster.producer(quick), ledger, [topic for topic in topics if topic not in TRANSACTIONAL_TOPICS])
+    written = _send(cluster.producer(quick | zones.next_client()), ledger, [topic for topic in topics if topic not in TRANSACTIONAL_TOPICS])
     if transactional := [topic for topic in topics if topic in TRANSACTIONAL_TOPICS]:
-        producer = cluster.producer({"transactional.id": "teller", **quick})
+        producer = cluster.producer({"transactional.id": "teller", **quick, **zones.next_client()})
         producer.init_transactions(PATIENCE_S)
         producer.begin_transaction()
         ledger.aborted |= _send(producer, ledger, transactional)

@@ -6,13 +6,14 @@ import time
 from contextlib import contextmanager
 
 import load
+import zones
 from harness import eventually
 from ledger import Ledger, of_topics, stored_in, summary
 
 SWEEP_INTERVAL_MS = 1000
 # An object that nothing needs is deleted within four sweeps, after a check of the retention and a backup.
 HARM_S = 6 * SWEEP_INTERVAL_MS / 1000
-SETTINGS = {"log.retention.ms": -1, "bucket.sweep.interval.ms": SWEEP_INTERVAL_MS}
+SETTINGS = {"log.retention.ms": -1, "bucket.sweep.interval.ms": SWEEP_INTERVAL_MS} | (zones.SETTINGS if zones.MODE else {})
 # The number of nodes. "split" has three controllers and one broker.
 SHAPES = {"single": 1, "three": 3, "split": 4}
 # A path that is the same on each node, and leads to a folder of its own.
@@ -37,6 +38,7 @@ class Scene:
         self.key = new_key() if plan.is_encrypted else None
         self.delivered = site.folder / "delivered"
         self.worked_jobs = set()
+        self.relayed_hops = set()
         self.live = self.new_cluster({"bucket.url": UNSHARED_BUCKET} if plan.is_unshared else {})
         self.standby_bucket = site.new_bucket()
         self.standby = self.new_cluster({"bucket.url": self.standby_bucket}, "single")
@@ -63,6 +65,8 @@ class Scene:
         self.standby.start()
         self.cluster_id = self.live.json("cluster", "describe")["cluster_id"]
         load.create_topics(self.live)
+        if zones.MODE:
+            zones.switch_on(self.live, load.TOPICS)
         files = ("--files", "--to", self.delivered / DELIVERY, "--interval", "1s", "--wait", "0s")
         self.live.weir("delivery", "create", DELIVERY, "--topic", load.DELIVERED_TOPIC, *files)
         self.standby.weir("link", "create", LINK, *self.link_options(self.live))
@@ -85,7 +89,8 @@ class Scene:
 
     def write(self, topics=load.TOPICS):
         """Writes at `live`, and returns the records."""
-        return load.write(self.live, self.ledger, topics)
+        with zones.writing(self.live, topics, self.relayed_hops):
+            return load.write(self.live, self.ledger, topics)
 
     def write_safely(self):
         """Writes, and waits until the records are in a backup, at the standby, delivered, and off the disks if tiered."""

@@ -9,6 +9,7 @@ import oracles
 import pytest
 import remedies
 import schedule
+import zones
 from procedures import PROCEDURES
 from rig import Site
 from scene import LINK, Scene
@@ -24,6 +25,13 @@ NAMED = {
 # With the named drills, these run every procedure that takes the cluster back in time.
 SEEDS = [12, 494, 658]
 FIXED = NAMED | {"failover_drill": "single: failover_drill+wrong_order"} | {f"seed_{seed}": str(seed) for seed in SEEDS}
+if zones.MODE:
+    # The relay needs three brokers.
+    FIXED = {
+        name: f"three{' encrypted' if procedure.encryption else ''}: {name}"
+        for name, procedure in PROCEDURES.items()
+        if "three" in procedure.shapes
+    }
 DRILLS = {"chosen": os.environ["DRILL"]} if os.environ.get("DRILL") else FIXED
 LONG_RUN_S = 60 * float(os.environ.get("DRILL_MINUTES", "60"))
 
@@ -42,6 +50,7 @@ def run(text):
             # The named drills leave the last checks to the seeds, which keeps the suite short.
             if not plan.is_unshared and text not in NAMED.values():
                 finish(scene)
+            assert not zones.MODE or scene.relayed_hops == zones.HOPS, f"only {scene.relayed_hops} went through the bucket"
     except Exception as error:
         error.add_note(f"The drill is {plan}. Replay it with: DRILL='{text}' tests/run drills:test_drill")
         raise
