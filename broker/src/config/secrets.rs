@@ -16,6 +16,9 @@ pub(crate) const HIDDEN: &str = "[hidden]";
 /// The longest name of an unknown setting that is shown. Known names are less than half as long.
 const MAX_NAME_BYTES: usize = 128;
 
+/// The secret fields of Azure's connection strings and SAS tokens, in lower case.
+const AZURE_FIELDS: [&str; 2] = ["accountkey=", "sig="];
+
 /// `value`, or [`HIDDEN`] if it must not be shown.
 pub(crate) fn shown_value<'v>(key: &str, value: &'v str) -> &'v str {
     // The key may have a prefix that it does not take.
@@ -32,8 +35,14 @@ pub(crate) fn shown_url(url: &str) -> &str {
 pub(super) fn invalid_value(key: &str, value: &str, reason: &str) -> String {
     let shown = shown_value(key, value);
     let lower = shown.to_ascii_lowercase();
-    if ["password=", "secret=", "secret.key=", "jaas.config=", "credentials="].iter().any(|name| lower.contains(name)) {
+    let sensitive = BROKER_KEYS.iter().filter(|known| known.is_sensitive()).map(|known| known.name);
+    let mut names = sensitive.chain(["password", "secret", "secret.key", "jaas.config", "credentials"]);
+    if names.any(|name| lower.contains(&format!("{name}="))) {
         let reason = "It holds the setting of a secret; a stray backslash may have joined two lines";
+        return format!("Invalid value {HIDDEN} for configuration {key}: {reason}");
+    }
+    if AZURE_FIELDS.iter().any(|field| lower.contains(field)) {
+        let reason = "It holds a key or a SAS token of Azure; give only that, in bucket.azure.key";
         return format!("Invalid value {HIDDEN} for configuration {key}: {reason}");
     }
     let sentence = format!("Invalid value {shown} for configuration {key}: {reason}");
@@ -146,6 +155,10 @@ mod tests {
     fn a_secret_in_the_value_of_another_key_is_not_shown() {
         let files = [
             format!("num.partitions=1\\\nssl.key.password={SECRET}"),
+            format!("num.partitions=1\\\nbucket.azure.key={SECRET}"),
+            format!("num.partitions=1\\\nbucket.secret.access.key={SECRET}"),
+            format!("bucket.url=AccountName=firm;AccountKey={SECRET}"),
+            format!("bucket.url=sp=rwdl&sig={SECRET}"),
             format!("listeners=PLAINTEXT://alice:{SECRET}@host:port"),
         ];
         for file in files {
