@@ -1,9 +1,12 @@
 //! The change that would lower the cost of each flow.
 
 use serde::Serialize;
-use weir_private::cost::{Cause, Flow, Via};
+use weir_private::cost::{Cause, Flow, Measurement, Prices, Via};
 
-use super::Amount;
+use super::{Amount, MONTH_SECONDS, seconds};
+
+/// The uploads of a relaying broker, at the default of `bucket.relay.interval.ms`.
+const RELAY_UPLOADS_PER_SECOND: f64 = 4.0;
 
 /// A change, with the traffic that it concerns. It may save less than that traffic costs.
 #[derive(Debug, Serialize)]
@@ -19,6 +22,7 @@ pub struct Advice {
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Remedy {
+    Relay,
     ShrinkReplication,
     ShrinkWrites,
     NameZone,
@@ -28,9 +32,9 @@ pub(super) enum Remedy {
 }
 
 impl Remedy {
-    pub(super) fn of(flow: &Flow) -> Option<Self> {
+    pub(super) fn of(flow: &Flow, relay_pays: bool) -> Option<Self> {
         if flow.cause == Cause::Replication {
-            return Some(Self::ShrinkReplication);
+            return Some(if relay_pays { Self::Relay } else { Self::ShrinkReplication });
         }
         Some(match (flow.cause, flow.client.as_ref()?.via) {
             (_, Via::ShareFetch) => Self::ShrinkQueues,
@@ -45,6 +49,10 @@ impl Remedy {
     pub(super) fn advice(self, amount: Amount) -> Advice {
         let (finding, remedy) = match self {
             Self::ShrinkReplication => (
+                "Followers copy batches from leaders in other zones",
+                "Compress in the producers. This traffic is too small to pay for the requests of a relay.",
+            ),
+            Self::Relay => (
                 "Followers copy batches from leaders in other zones",
                 "Compress in the producers. If their writes may be slower, give busy topics replication.path=bucket.",
             ),
@@ -71,4 +79,12 @@ impl Remedy {
         };
         Advice { finding, remedy, amount }
     }
+}
+
+/// Whether a broker's replication costs more than the relay's requests would: its uploads, and a read from each other zone.
+pub(super) fn relay_pays(answer: &Measurement, zones: usize, prices: &Prices) -> bool {
+    let copies = answer.flows.iter().filter(|(flow, _)| flow.cause == Cause::Replication);
+    let costs = copies.map(|(flow, bytes)| Amount::new(flow, *bytes, seconds(answer), zones, prices).per_month);
+    let per_million = prices.writes_per_million + zones.saturating_sub(1) as f64 * prices.reads_per_million;
+    costs.sum::<f64>() > RELAY_UPLOADS_PER_SECOND * MONTH_SECONDS / 1e6 * per_million
 }

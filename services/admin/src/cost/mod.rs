@@ -124,6 +124,7 @@ impl Report {
         let bucket = requests(answers, &prices);
         let costs = traffic.iter().map(|it| it.per_month).chain(bucket.iter().map(|it| it.per_month));
         let per_month = costs.reduce(|sum, cost| sum + cost);
+        let relay_pays = answers.values().any(|it| advice::relay_pays(it, zones.len(), &prices));
         Some(Self {
             per_month,
             window_ms: answers.iter().map(|(id, it)| (id.get(), it.window_ms)).collect(),
@@ -133,7 +134,7 @@ impl Report {
             bucket,
             topics: dearest(topics(&flows), top, |it| it.amount),
             clients: dearest(clients(&flows), top, |it| it.amount),
-            advice: dearest(advice(&flows), usize::MAX, |it| it.amount),
+            advice: dearest(advice(&flows, relay_pays), usize::MAX, |it| it.amount),
             warnings: notes::warnings(answers, &zones, &prices),
             prices,
             zones,
@@ -250,9 +251,9 @@ fn clients(flows: &[(&Flow, Amount)]) -> Vec<ClientCost> {
     sums.into_iter().map(|((client, cause), amount)| ClientCost { client, cause, amount }).collect()
 }
 
-fn advice(flows: &[(&Flow, Amount)]) -> Vec<Advice> {
-    let sums = sums_by(flows, Remedy::of).into_iter().filter(|(_, amount)| amount.per_month >= 0.01);
-    sums.map(|(remedy, amount)| remedy.advice(amount)).collect()
+fn advice(flows: &[(&Flow, Amount)], relay_pays: bool) -> Vec<Advice> {
+    let sums = sums_by(flows, |flow| Remedy::of(flow, relay_pays)).into_iter();
+    sums.filter(|(_, amount)| amount.per_month >= 0.01).map(|(remedy, amount)| remedy.advice(amount)).collect()
 }
 
 fn requests(answers: &BTreeMap<BrokerId, Measurement>, prices: &Prices) -> Vec<RequestCost> {

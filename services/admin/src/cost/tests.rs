@@ -44,3 +44,12 @@ fn a_broker_without_a_zone_or_with_other_prices_is_named() {
     let warnings = report(vec![first, second]).warnings;
     assert!(warnings[0].contains("not counted on broker 2") && warnings[1].contains("prices of broker 2"));
 }
+
+#[test]
+fn the_relay_is_advised_only_if_one_brokers_replication_costs_more_than_its_requests() {
+    // The requests cost 60.97 a month, and each GiB an hour 14.60.
+    for (gib, is_advised) in [(4, false), (5, true)] {
+        let report = report(vec![broker(1, gib, Cause::Replication, true); 3]);
+        assert_eq!(report.advice[0].remedy.contains("replication.path=bucket"), is_advised);
+    }
+}
