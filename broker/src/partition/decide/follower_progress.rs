@@ -11,6 +11,10 @@
 
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 
+/// The most log ends that are kept for a relayed follower, and the least time between two of them.
+const MAX_GOALS: usize = 64;
+const GOAL_SPACING_MS: i64 = 50;
+
 /// The number of a broker's roll call (`partition/roll_call.rs`). They rise, over all its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RollCall(pub u64);
@@ -67,8 +71,8 @@ pub struct FollowerProgress {
     takes_records: bool,
     /// The leader's log end offset at the follower's last fetch.
     seen_end: Offset,
-    /// For a relayed follower: an earlier end of the leader's log that it has yet to reach, with its time.
-    goal: Option<(Offset, i64)>,
+    /// For a relayed follower: the earlier ends of the leader's log that it has yet to reach, with their times.
+    goals: Vec<(Offset, i64)>,
     last_caught_up_ms: i64,
     answered: RollCall,
 }
@@ -86,7 +90,7 @@ impl FollowerProgress {
             last_fetch_ms: i64::MIN,
             takes_records: true,
             seen_end: Offset::NONE,
-            goal: None,
+            goals: Vec::new(),
             last_caught_up_ms: if was_in_sync { now_ms } else { i64::MIN },
             answered: RollCall::NONE,
         }
@@ -164,10 +168,14 @@ impl FollowerProgress {
     /// Judges the last fetch as that of a follower whose records come through the bucket. Under steady load such a follower
     /// is always an object behind, so it may take several fetches to reach an end that the leader's log has had.
     pub(super) fn on_relayed_fetch(&mut self) {
-        if let Some((_, at_ms)) = self.goal.take_if(|(end, _)| self.log_end_offset >= Some(*end)) {
+        let reached = self.goals.partition_point(|(end, _)| self.log_end_offset >= Some(*end));
+        for (_, at_ms) in self.goals.drain(..reached) {
             self.last_caught_up_ms = self.last_caught_up_ms.max(at_ms);
         }
-        self.goal.get_or_insert((self.seen_end, self.last_fetch_ms));
+        let is_due = self.goals.last().is_none_or(|(_, at_ms)| self.last_fetch_ms - at_ms >= GOAL_SPACING_MS);
+        if is_due && self.goals.len() < MAX_GOALS {
+            self.goals.push((self.seen_end, self.last_fetch_ms));
+        }
     }
 
     /// Whether the follower has the whole log, or had it no longer than `max_lag_ms` ago. A follower without room is
@@ -245,6 +253,16 @@ mod tests {
             })
         };
         assert_eq!([is_in_sync(10), is_in_sync(8)], [true, false]);
+    }
+
+    #[test]
+    fn a_relayed_follower_may_lag_by_more_than_half_of_the_allowed_time() {
+        let mut follower = FollowerProgress::new(BrokerId(2), true, 0);
+        for round in 0..20 {
+            assert!(!follower.is_late(round * 650, MAX_LAG_MS), "before fetch {round}");
+            follower.on_fetch(round * 650, &fetch(round), Offset(round + 3)).unwrap();
+            follower.on_relayed_fetch();
+        }
     }
 
     #[test]
