@@ -4,19 +4,37 @@ import struct
 import time
 
 import pytest
+from bucket import Bucket
 from connection import PRODUCE, Connection, Identity, string
-from harness import PATIENCE_S, eventually
-from region import running
+from harness import eventually
+from region import Region
 
 OFFSET_OUT_OF_RANGE = 1
 NOT_LEADER_OR_FOLLOWER = 6
 SESSION_S = 3
+BROKER_LOGINS = {
+    "inter.broker.listener.name": "BROKERS",
+    "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,BROKERS:SASL_PLAINTEXT",
+    "sasl.enabled.mechanisms": "PLAIN",
+    "sasl.mechanism.inter.broker.protocol": "PLAIN",
+    "listener.name.brokers.plain.sasl.jaas.config": (
+        'org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="secret" user_node="secret";'
+    ),
+    "connections.max.reauth.ms": SESSION_S * 1000,
+}
 
 
 @pytest.fixture(scope="module")
-def secured_region():
-    with running({"connections.max.reauth.ms": SESSION_S * 1000}, secured=True) as region:
-        yield region
+def uneven(tmp_path_factory):
+    """Its brokers log in to each other for short sessions, and only node 2 has a retention time."""
+    with Bucket() as bucket:
+        settings = BROKER_LOGINS | {"log.initial.task.delay.ms": 0, "log.retention.check.interval.ms": 100}
+        region = Region(tmp_path_factory.mktemp("uneven"), bucket, False, settings)
+        for node in region.brokers:
+            node.settings["listeners"] += f",BROKERS://127.0.0.1:{region.free_port()}"
+            node.settings["log.retention.ms"] = 86_400_000 if node.id == 2 else -1
+        with region:
+            yield region
 
 
 def test_acks_0_loses_nothing_when_the_client_closes_behind_a_full_pipeline(region, topic):
@@ -45,26 +63,20 @@ def test_a_former_stand_in_does_not_judge_a_consumers_offset(topic):
         eventually(lambda: error() == NOT_LEADER_OR_FOLLOWER)
 
 
-def test_the_end_of_a_brokers_session_fails_no_write(secured_region):
-    topic = secured_region.relayed()
-    producer = topic.producer({"enable.idempotence": False, "retries": 0})
-    topic.write_through_bucket(producer)
-    end = time.monotonic() + 2 * SESSION_S
-    while time.monotonic() < end:
-        topic.send(producer, 1)
-        producer.poll(0.02 if len(producer) < 8 else PATIENCE_S)
-    topic.flush(producer)
-    topic.verify()
+def test_the_end_of_a_brokers_session_fails_no_write(uneven):
+    topic = uneven.relayed()
+    identity = Identity(topic)
+    with Connection(topic) as connection:
+        with uneven.bucket.holding_upload(lambda: connection.produce(identity, 0)):
+            time.sleep(SESSION_S + 0.3)
+            connection.produce(identity, 1)
+        assert connection.offsets(2) == [0, 1]
 
 
-def test_a_consumer_starts_where_retention_has_left_its_stand_in(secured_region):
-    stand_in = secured_region.nodes[2]
-    stand_in.stop()
-    stand_in.settings["log.retention.check.interval.ms"] = 100
-    stand_in.start()
-    topic = secured_region.relayed()
+def test_a_consumer_starts_where_retention_has_left_its_stand_in(uneven):
+    topic = uneven.relayed()
     topic.until_leaders([2])
-    secured_region.produce(topic.name, [{"value": b"expired", "timestamp": 1}])
+    uneven.produce(topic.name, [{"value": b"expired", "timestamp": 1}])
     eventually(lambda: topic.read(2) == [[]])
     topic.write(topic.producer())
     eventually(lambda: topic.read(2) == topic.expected)
