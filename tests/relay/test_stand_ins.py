@@ -28,7 +28,7 @@ BROKER_LOGINS = {
 def uneven(tmp_path_factory):
     """Its brokers log in to each other for short sessions, and only node 2 has a retention time."""
     with Bucket() as bucket:
-        settings = BROKER_LOGINS | {"log.initial.task.delay.ms": 0, "log.retention.check.interval.ms": 100}
+        settings = BROKER_LOGINS | {"log.retention.check.interval.ms": 100}
         region = Region(tmp_path_factory.mktemp("uneven"), bucket, False, settings)
         for node in region.brokers:
             node.settings["listeners"] += f",BROKERS://127.0.0.1:{region.free_port()}"
