@@ -158,7 +158,7 @@ impl AddAssign for Sample {
 /// The part of its subject that a sample covers. A sum has the greatest of its parts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Coverage {
-    /// The broker did not have the group's offsets.
+    /// The broker did not have the group's offsets, or did not know its lag.
     Elsewhere,
     /// All that the broker had of it.
     #[default]

@@ -244,7 +244,9 @@ impl Ledger {
 fn of_group(group: Option<&Entry<GroupId, 2>>, step: Step) -> Sample {
     let Some(group) = group.filter(|it| it.was_here(step)) else { return blank(step, Coverage::Elsewhere) };
     let Some(mean) = group.mean(step) else { return blank(step, Coverage::Partial) };
-    Sample { lag: lag(mean), ..blank(step, Coverage::Whole) }
+    // The mean still counts if another broker has the rest of the step.
+    let coverage = if group.was_absent(step) { Coverage::Elsewhere } else { Coverage::Whole };
+    Sample { lag: lag(mean), ..blank(step, coverage) }
 }
 
 fn blank(step: Step, coverage: Coverage) -> Sample {

@@ -30,6 +30,8 @@ pub(super) struct Entry<K, const N: usize> {
 #[derive(Default)]
 struct Past<const N: usize> {
     whole: Series<N>,
+    /// Counts the readings that lacked the subject.
+    absences: Series<1>,
     partitions: Partitions,
 }
 
@@ -58,6 +60,11 @@ impl<K, const N: usize> Entry<K, N> {
 
     pub(super) fn was_here(&self, step: Step) -> bool {
         self.first_seen_ms < step.end_ms && step.start_ms <= self.last_seen_ms
+    }
+
+    /// Whether a reading of the step lacked it, after its series had begun.
+    pub(super) fn was_absent(&self, step: Step) -> bool {
+        self.series.as_ref().is_some_and(|it| it.absences.mean(step)[0] > 0.0)
     }
 
     pub(super) fn is_active(&self) -> bool {
@@ -130,7 +137,9 @@ impl<K: Deref<Target = str> + Eq + Hash, const N: usize> Subjects<K, N> {
             }
         }
         for entry in claimants {
-            entry.series.get_or_insert_default().whole.add(tick, entry.present);
+            let past = entry.series.get_or_insert_default();
+            past.whole.add(tick, entry.present);
+            past.absences.add(tick, [f32::from(entry.last_seen_ms < tick.time_ms)]);
         }
     }
 }

@@ -75,6 +75,13 @@ fn only_a_much_larger_subject_takes_a_series_and_lost_readings_are_no_zeros() {
 }
 
 #[test]
+fn a_time_of_unknown_lag_stays_a_gap_when_the_lag_is_known_again() {
+    let mut ledger = Ledger::new(1000);
+    (1..=3).for_each(|second| add_lags(&mut ledger, second, (second != 2).then_some((0, 5.0))));
+    assert_eq!(coverage(&ledger, 0), [Whole, Elsewhere, Whole]);
+}
+
+#[test]
 fn a_group_that_moves_away_leaves_its_past_here() {
     let mut ledger = Ledger::new(1000);
     (1..=3).for_each(|second| add_lags(&mut ledger, second, (second == 2).then_some((0, 5.0))));
