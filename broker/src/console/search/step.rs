@@ -91,6 +91,7 @@ impl Job {
         }
         answer.reports_unstable = true;
         answer.unseen_fields = matcher.unseen_fields();
+        answer.incomparable = matcher.incomparable();
         Done { body: encoded(&Ok(answer)), read_bytes, sent_bytes, time: began.elapsed() }
     }
 }

@@ -29,6 +29,11 @@ pub trait Matcher {
 
     /// The fields of the query for which no record has had a value. `None` before the first record.
     fn unseen_fields(&self) -> Option<Vec<String>>;
+
+    /// The comparisons that have met a value of another kind, each like `price with a number`.
+    fn incomparable(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// The decision about one record.

@@ -110,6 +110,9 @@ pub struct StepAnswer {
     /// See [`Matcher::unseen_fields`](super::Matcher::unseen_fields).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unseen_fields: Option<Vec<String>>,
+    /// See [`Matcher::incomparable`](super::Matcher::incomparable). An earlier release reports none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incomparable: Vec<String>,
     /// Whether the leader fills in [`Scanned::unstable`]. An earlier release does not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reports_unstable: bool,
