@@ -97,10 +97,17 @@ impl<N: AsRef<Administration>> Call<N> {
 
     /// Encodes an answer with the longest time that a quota makes the client wait, and mutes the connection for it.
     pub(super) fn throttled<M: Answer>(&self, message: &M, encode: impl FnOnce(&M) -> Response) -> Response {
-        let Some(accounts) = self.connection.state.accounts.get() else { return encode(message) };
-        let own = (self.header.api_key == ApiKey::Produce).then_some(QuotaKey::ProducerByteRate);
-        // A handler sets only the time that the controller has answered.
-        match self.wait_ms(&accounts, own, Instant::now()).max(message.throttle_time_ms()) {
+        let wait_ms = match (self.connection.state.accounts.get(), self.tenancy()) {
+            (Some(accounts), _) => {
+                let own = (self.header.api_key == ApiKey::Produce).then_some(QuotaKey::ProducerByteRate);
+                self.wait_ms(&accounts, own, Instant::now())
+            }
+            // A forwarded request has no quotas here, but its partitions have limits.
+            (None, Some(tenancy)) if self.connection.state.is_forwarded() => tenancy.throttle_time_ms(Instant::now()),
+            (None, _) => return encode(message),
+        };
+        // A handler sets only the time that the controller or a leader has answered.
+        match wait_ms.max(message.throttle_time_ms()) {
             0 => encode(message),
             time_ms => {
                 let mut message = message.clone();
