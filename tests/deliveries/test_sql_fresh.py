@@ -550,6 +550,17 @@ def test_an_object_with_more_keys_than_columns_gets_a_warning(laptop):
     assert rows == [(1, "300")] and told not in remarks
 
 
+def test_the_limits_of_columns_and_levels_get_a_warning(laptop):
+    deep, fitting = (json.loads('{"a":' * levels + "1" + "}" * levels) for levels in (21, 3))
+    for fields, warnings in (({f"c{it}": it for it in range(2001)}, 1), (deep, 1), (fitting, 0)):
+        rows, remarks = sql(laptop, f"select n from {topic_with(laptop, [{'n': 1, **fields}])}")
+        assert rows == [(1,)] and remarks.count("beyond 2000 columns or 20 levels") == warnings
+
+
+def test_show_tables_says_that_it_omits_topics(laptop):
+    assert "topics are not listed" in laptop.weir("sql", "show tables", check=False).stderr
+
+
 def test_a_query_gets_the_columns_that_it_uses_without_naming_them(laptop):
     topic = topic_with(laptop, [{"Ab": 7, "other": {"l": [1]}}])
     for query in ("aB from {0}", "ab.abs() from {0}", "#1 from {0}", "columns('^A') from {0}", "{0}['Ab'] from {0}", "x from {0} t(x)"):

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use weir_table::rows::MAX_INNER_FIELDS;
+use weir_table::rows::{MAX_COLUMNS, MAX_DEPTH, MAX_INNER_FIELDS};
 use weir_table::types::names::{REST, is_ours, outer_field};
 use weir_table::types::{Field, Primitive, Type};
 
@@ -39,6 +39,9 @@ impl<'a> Gaps<'a> {
     /// Finds those that concern a query, or all if its `words` are unknown. A query that reads the other values has no gap.
     pub(crate) fn of(view: &'a str, columns: &'a [Field], words: Option<&'a Words>) -> Self {
         let mut gaps = Self { view, words, has_rest: has_rest(columns), found: Vec::new(), warnings: Vec::new() };
+        if gaps.has_rest && (count(columns) >= MAX_COLUMNS || depth(columns) >= MAX_DEPTH) {
+            gaps.warnings.push(format!("{view}: {}", limits_warning()));
+        }
         gaps.collect(columns, &[]);
         if words.is_none() && gaps.has_rest && gaps.warnings.is_empty() {
             gaps.warnings.push(format!("{view} has values in {REST}, which its other columns may lack"));
@@ -232,4 +235,18 @@ fn pointer(path: &[&Field]) -> String {
         }
     }
     one_line_text(&pointer)
+}
+
+/// The number of columns, with the nested ones.
+fn count(fields: &[Field]) -> usize {
+    fields.iter().map(|it| 1 + count(it.kind.children())).sum()
+}
+
+fn depth(fields: &[Field]) -> usize {
+    fields.iter().map(|it| 1 + depth(it.kind.children())).max().unwrap_or(0)
+}
+
+/// The warning for a view that has reached a limit of its columns.
+pub(crate) fn limits_warning() -> String {
+    format!("fields beyond {MAX_COLUMNS} columns or {MAX_DEPTH} levels, or with very long names, are only in {REST}")
 }

@@ -85,6 +85,11 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
                 .push("there is no table that you may read; `weir delivery create TOPIC --table` makes one".to_owned());
         }
     }
+    if words.is_listing() && topics.is_empty() && !is_confined {
+        views
+            .remarks
+            .push("topics are not listed here, but a query can name any that `weir topic list` shows".to_owned());
+    }
     let known_words = wanted.query.map(|_| &words);
     views.add_tables(&tables, known_words, s3_endpoint);
 
@@ -115,8 +120,10 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
         let query = match topic::view(client, &topic, selection, &mut views.files).await {
             Ok(view) => {
                 views.lacks_records |= view.lacks_records;
-                views.remarks.extend(view.remarks);
                 let mut gaps = Gaps::of(&topic, &view.columns, known_words);
+                // The brokers may have told of a limit already.
+                gaps.warnings.retain(|warning| !view.remarks.iter().any(|it| it.ends_with(warning.as_str())));
+                views.remarks.extend(view.remarks);
                 views.remarks.append(&mut gaps.warnings);
                 gaps.guarded(view.query)
             }

@@ -19,6 +19,7 @@ use weir_table::types::names::{HEADERS, OURS, REST};
 use weir_table::types::{Field, Schema};
 
 use crate::files::Files;
+use crate::gaps::limits_warning;
 use crate::syntax::{error, identifier, joined, text};
 use crate::words::POSITION_COLUMNS;
 use crate::{empties, namesakes, scan};
@@ -312,6 +313,7 @@ fn findings(read: &Read) -> impl Iterator<Item = String> {
         (undecoded > 0).then(|| format!("{undecoded} of them cannot be decoded, and have their bytes in _value")),
         (too_large > 0)
             .then(|| format!("{too_large} more are missing, because they are too large for the broker's memory")),
+        read.summary.has_met_limit.then(limits_warning),
         is_schema_denied.then(|| "some records stay bytes, because you may not read their schemas".to_owned()),
     ]
     .into_iter()

@@ -76,6 +76,9 @@ pub struct ExcerptSummary {
     pub is_schema_denied: bool,
     /// Whether a record is a dead letter of a queue or a delivery.
     pub has_letters: bool,
+    /// Whether a limit has denied a field its column.
+    #[serde(default)]
+    pub has_met_limit: bool,
     /// The timestamp of the oldest row of each partition.
     pub oldest_ms: BTreeMap<i32, i64>,
 }
@@ -90,6 +93,7 @@ impl ExcerptSummary {
         self.too_large += other.too_large;
         self.is_schema_denied |= other.is_schema_denied;
         self.has_letters |= other.has_letters;
+        self.has_met_limit |= other.has_met_limit;
         other.oldest_ms.iter().for_each(|(&partition, &time_ms)| self.note_time(partition, time_ms));
     }
 

@@ -149,6 +149,7 @@ impl Builder {
         let mut files = Vec::new();
         for rows in [&self.decoded].into_iter().chain(&self.raw) {
             self.summary.byte_values += rows.byte_values();
+            self.summary.has_met_limit |= rows.has_met_limit();
             schema = schema.union(&rows.schema(), 0).map_err(|cause| unfit(cause.to_string()))?;
         }
         let wider = self.decoded.wider(&schema);

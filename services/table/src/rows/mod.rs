@@ -64,8 +64,8 @@ use self::misfits::Misfits;
 use self::ours::Ours;
 pub(crate) use self::ours::readable;
 use self::row::{Bypass, Row, Scratch};
-pub use self::tree::MAX_COLUMNS;
 use self::tree::{Kind, Node, ROW, Tree};
+pub use self::tree::{MAX_COLUMNS, MAX_DEPTH};
 use self::trial::Trial;
 pub use self::value::Mode;
 use self::value::{Meaning, ValueReader};
@@ -225,6 +225,11 @@ impl Rows {
     /// The number of batches.
     pub fn periods(&self) -> usize {
         self.batches.len()
+    }
+
+    /// Whether a field got no column, because of their number, its depth or the length of its name.
+    pub fn has_met_limit(&self) -> bool {
+        self.tree.has_met_limit
     }
 
     /// Whether this period has a batch.

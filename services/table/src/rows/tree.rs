@@ -13,7 +13,7 @@ pub(super) const ROW: usize = 0;
 /// The most columns that records may make, with the nested ones.
 pub const MAX_COLUMNS: usize = 2000;
 /// The deepest column. A schema may need one level for a value that is no record.
-const MAX_DEPTH: usize = shape::MAX_DEPTH + 1;
+pub const MAX_DEPTH: usize = shape::MAX_DEPTH + 1;
 /// The field with which Debezium's `ExtractNewRecordState` marks deletes.
 const DELETED: &str = "__deleted";
 
@@ -53,6 +53,8 @@ pub(super) struct Node {
 
 /// The nodes, each after its parent.
 pub(super) struct Tree {
+    /// Whether a limit has denied a field its column.
+    pub(super) has_met_limit: bool,
     nodes: Vec<Node>,
     /// The earlier kinds of the nodes that have been widened.
     widened: Vec<(usize, Kind)>,
@@ -108,6 +110,7 @@ impl Node {
 impl Tree {
     pub(super) fn new() -> Self {
         Self {
+            has_met_limit: false,
             nodes: vec![Node::new(usize::MAX, "", Kind::Struct)],
             widened: Vec::new(),
             declared: Declared::default(),
@@ -159,6 +162,7 @@ impl Tree {
             || self.ancestors(parent).count() >= MAX_DEPTH;
         // A map cannot do without its key or its value.
         if is_too_much && self.nodes[parent].kind != Kind::Map {
+            self.has_met_limit = true;
             return None;
         }
         let declared = self.declared_kind(parent, source);
