@@ -78,6 +78,10 @@ impl search::Matcher for Contained {
     fn unseen_fields(&self) -> Option<Vec<String>> {
         self.0.unseen_fields()
     }
+
+    fn incomparable(&self) -> Vec<String> {
+        self.0.incomparable()
+    }
 }
 
 impl Schemas {

@@ -59,6 +59,11 @@ def test_a_tombstone_for_a_named_partition_tells_where_its_key_stays(laptop):
     assert "deletes nothing. The key's records in partition 2 stay." in page and "deletes the records" not in page
 
 
+def test_the_text_null_is_said_to_be_no_tombstone(laptop):
+    path, visitor = f"topics/{laptop.topic()}/write", laptop.visitor()
+    assert ["is no tombstone" in visitor.preview(path, key="k", value=it) for it in ("null", "nullable")] == [True, False]
+
+
 def test_a_quota_takes_a_user_as_acls_spell_it(secured):
     visitor, name = secured.visitor(), unique("bob")
     principal = f"User:{name}"

@@ -58,6 +58,7 @@ QUERIES = {
     'at > "2026-01-02 00:00:00.005Z"': [2],
     "key = k1 or header.h = 2": [1, 2],
     "MÜLLER": [0],
+    "placed": [0],
     '"paid" and not "okafor"': [1],
     '"sku": "A-1"': [1],
     "status = paid": [],
@@ -114,7 +115,7 @@ def test_a_query_that_is_not_understood_is_an_error(laptop, query):
 def test_a_misspelt_field_is_named_unless_an_earlier_step_has_seen_it(laptop):
     topic, visitor = laptop.topic(), laptop.visitor()
     laptop.produce(topic, ['{"rare": 1, "n": 1}'] + ['{"n": 1}'] * 120)
-    path, told = f"topics/{topic}/records", "No searched record has a value in the field stauts that is a number."
+    path, told = f"topics/{topic}/records", "No searched record has a value in the field stauts."
     assert told in visitor.get(path, where="stauts = 1 and n = 1")
     assert told in laptop.weir("consume", topic, "--where", "stauts = 1", check=False).stderr
     assert "No searched record" not in walk(visitor, path, where="n = 1 or rare = 2", order="oldest")[1]
@@ -124,15 +125,29 @@ def test_a_misspelt_field_is_named_unless_an_earlier_step_has_seen_it(laptop):
 def test_a_comparison_that_no_record_could_answer_is_named(laptop, kind):
     path, visitor = f"topics/{orders(laptop, kind)}/records", laptop.visitor()
     for where, told in {
-        "status != 0": "status that is a number",
-        "note > 10": "note that is a number",
-        "note = 2026-01-01": "note that is a time",
-        "customer > 2026-01-01": "customer that is a time",
-        "header.H != 1": "header.H",
+        "status != 0": "values of status with a number",
+        "note > 10": "values of note with a number",
+        "note = 2026-01-01": "values of note with a time",
+        "customer > 2026-01-01": "values of customer with a time",
+        "total = PAID": "values of total with a text",
+        "key > 1": "values of key with a number",
+        "header.h > 1s": "values of header.h with a duration",
+        "header.H != 1": "has a value in the field header.H",
     }.items():
-        assert f"has a value in the field {told}" in visitor.get(path, where=where), where
-    for where in ("total > 5000", "customer.id = 7", "at < 2020-01-01", "status in (1, LOST)", "header.h = 7"):
-        assert "has a value in the field" not in visitor.get(path, where=where), where
+        assert told in visitor.get(path, where=where), where
+    for where in ("total > 5000", "customer.id = 7", "at < 2020-01-01", "status in (1, LOST)", "header.h = 7", "note = A"):
+        page = visitor.get(path, where=where)
+        assert "has a value in the field" not in page and "not compare" not in page, where
+
+
+def test_one_incomparable_value_among_comparable_ones_is_named_everywhere(laptop):
+    topic, visitor, told = laptop.topic(), laptop.visitor(), "not compare some values of p with a number"
+    laptop.produce(topic, ['{"p": 123, "n": null}', '{"p" : "50%", "n": "7", "o": {"n": "x"}}'] + ['{"p": 123}'] * 120)
+    for where in ("p > 10", "p = 123"):
+        assert told in walk(visitor, f"topics/{topic}/records", where=where, order="oldest")[1]
+        assert told in laptop.weir("consume", topic, "--where", where, check=False).stderr
+        assert told in json.loads(visitor.get(f"topics/{topic}/export", where=where).body.splitlines()[-1])["warning"]
+    assert "not compare" not in visitor.get(f"topics/{topic}/records", where="n > 10")
 
 
 def test_times_and_durations_are_read_as_common_libraries_write_them(laptop):

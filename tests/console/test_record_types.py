@@ -111,7 +111,7 @@ def test_patterns_durations_and_times_of_day_in_plain_json(laptop):
     laptop.produce(topic, [json.dumps({"s": "PAÏD", "t": "a_5%", "o": {"k": "deep"}, "took": "1m30s", "opens": "09:30:00", "n": 7})])
     found = ["s like pa_d", "s like ____", "s like %a_d%", "s like _%_d", r't like "a\_5\%"', "t contains _", "o contains deep", "took > 89s", "opens > 9:00"]
     check(laptop, topic, found, ["s like ___", "s like %d_%", "s like ___%__", r"s like pa\_d", "s contains _", "took > 2m", "opens > 10:00"])
-    assert "field n that is a duration with a unit" in laptop.visitor().get(f"topics/{topic}/records", where="n > 5s")
+    assert "some values of n with a duration" in laptop.visitor().get(f"topics/{topic}/records", where="n > 5s")
 
 
 @pytest.mark.parametrize(

@@ -74,6 +74,12 @@ impl Walker {
         if let Steps::Avro(steps) = &self.steps { steps[shape].fraction_digits() } else { 6 }
     }
 
+    /// The defaults of Protobuf's enums, which the JSON of a payload leaves out.
+    pub fn default_symbols(&self) -> Vec<String> {
+        let Steps::Protobuf(steps) = &self.steps else { return Vec::new() };
+        steps.iter().filter_map(protobuf::Step::default_symbol).collect()
+    }
+
     /// The format of its schema.
     pub fn format(&self) -> Format {
         self.schema.format()

@@ -2,7 +2,7 @@
 //!
 //! It speaks of offsets, not of records: compaction and transactions leave offsets without a record.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
@@ -28,6 +28,8 @@ pub struct Coverage {
     pub throttled: Duration,
     /// The fields of the query for which no searched record has a value. `None` before the first record.
     pub unseen_fields: Option<Vec<String>>,
+    /// The comparisons that have met a value of another kind, each like `price with a number`.
+    pub incomparable: BTreeSet<String>,
 }
 
 /// The work in one partition. Both ranges are empty if its leader has never answered.
@@ -59,8 +61,24 @@ impl Coverage {
         }
     }
 
+    /// A sentence for each reason why the query may not mean what the user wants.
+    pub fn doubts(&self) -> impl Iterator<Item = String> {
+        let misfits = self.misfits().map(|values| {
+            format!(
+                "Could not compare {values}. Values of another type or format count as neither equal, less nor greater."
+            )
+        });
+        self.unseen().into_iter().chain(misfits)
+    }
+
+    /// The values that the search could not compare, as a part of a sentence.
+    pub fn misfits(&self) -> Option<String> {
+        let labels = Vec::from_iter(self.incomparable.iter().map(String::as_str));
+        (!labels.is_empty()).then(|| format!("some values of {}", labels.join(", nor of ")))
+    }
+
     /// A sentence about the fields of the query that may be misspelt.
-    pub fn doubt(&self) -> Option<String> {
+    fn unseen(&self) -> Option<String> {
         let names = self.unseen_fields.as_ref().filter(|names| !names.is_empty())?;
         let which = if self.undecoded > 0 { "decodable" } else { "searched" };
         Some(format!("No {which} record has a value in the field {}.", names.join(", nor in ")))
@@ -147,7 +165,7 @@ impl fmt::Display for Coverage {
         if !self.throttled.is_zero() {
             write!(f, " Waited about {} for a quota.", rough_duration(self.throttled.max(Duration::from_secs(1))))?;
         }
-        gaps.into_iter().chain(self.doubt()).try_for_each(|gap| write!(f, " {gap}"))
+        gaps.into_iter().chain(self.doubts()).try_for_each(|gap| write!(f, " {gap}"))
     }
 }
 

@@ -276,6 +276,7 @@ impl Search {
                         of_earlier_release.extend(answer.partitions);
                     }
                     self.totals.note_unseen(answer.unseen_fields);
+                    self.totals.incomparable.extend(answer.incomparable);
                 }
                 Err(Unanswered::Closed) if is_first && has_query => return Err(SearchError::NoQueries(leader)),
                 Err(Unanswered::Closed) if !self.is_supported => return Err(SearchError::Unsupported),

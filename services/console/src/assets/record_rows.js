@@ -127,7 +127,7 @@ function offer(name) {
   const link = (/** @type {string} */ label, /** @type {string} */ parameter, /** @type {(old: string) => string} */ change) => {
     const address = new URL(table ? location.href : `..${location.search}`, location.href);
     address.pathname = address.pathname.replace(/\/$/, "");
-    for (const stale of ["position", "found", "searched", "skipped", "undecoded", "judged", "unseen", "go"]) address.searchParams.delete(stale);
+    for (const stale of ["position", "found", "searched", "skipped", "undecoded", "judged", "unseen", "incomparable", "go"]) address.searchParams.delete(stale);
     address.searchParams.set(parameter, change(address.searchParams.get(parameter) ?? ""));
     return Object.assign(element("a", "", label), { href: address.href });
   };

@@ -46,6 +46,8 @@ pub(super) enum Comparison {
         prefix_bits: u32,
     },
     AnythingBut(Vec<Comparison>),
+    /// A value other than null that none of these accepts. Only queries have it.
+    Incomparable(Vec<Comparison>),
     Exists(bool),
 }
 
@@ -79,7 +81,10 @@ impl Comparison {
                 wanted == word || is_same_number(wanted, word)
             }
             (Self::Equals(wanted), Some(scalar)) => wanted == scalar,
-            (Self::AnythingBut(refused), Some(_)) => !refused.iter().any(|it| it.accepts(scalar)),
+            (Self::Incomparable(_), Some(Scalar::Word(word))) if word == "null" => false,
+            (Self::AnythingBut(refused) | Self::Incomparable(refused), Some(_)) => {
+                !refused.iter().any(|it| it.accepts(scalar))
+            }
             (Self::Like { pieces, ignores_case: false }, Some(Scalar::Text(text))) => is_like(pieces, text),
             (Self::Like { pieces, ignores_case: true }, Some(Scalar::Text(text))) => {
                 is_like(pieces, &text.to_lowercase())

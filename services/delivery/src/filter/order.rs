@@ -49,9 +49,9 @@ impl Bound {
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Self::Number { .. } => "a number",
-            Self::Time { .. } => "a time in a known format",
+            Self::Time { .. } => "a time",
             Self::TimeOfDay(_) => "a time of day",
-            Self::Duration(_) => "a duration with a unit",
+            Self::Duration(_) => "a duration",
             Self::Text(_) => "a text",
         }
     }

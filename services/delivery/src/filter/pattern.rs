@@ -110,6 +110,12 @@ impl Rule {
                 let mut members = json.into_iter().flat_map(Json::members);
                 depth < MAX_DEPTH && members.any(|(_, value)| self.matches(Some(value), depth + 1))
             }
+            Self::OneOf(all)
+                if matches!(all[..], [Comparison::Incomparable(_)])
+                    && json.is_some_and(|it| it.kind() == Kind::Object) =>
+            {
+                true
+            }
             Self::OneOf(_) => self.accepts(json.and_then(Scalar::of).as_ref()),
             Self::Item(index, rule) => rule.matches_field(json, &index.to_string(), depth),
             Self::Present => json.is_some_and(|json| !matches!(json.kind(), Kind::Null | Kind::Array)),

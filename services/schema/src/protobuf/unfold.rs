@@ -20,6 +20,13 @@ pub(crate) struct Step {
     pub(super) members: Vec<Member>,
 }
 
+impl Step {
+    /// The name of its default, if it is an enum.
+    pub(crate) fn default_symbol(&self) -> Option<String> {
+        Some(self.kind.as_enum()?.default_value().name().to_owned())
+    }
+}
+
 pub(super) struct Member {
     pub(super) number: u32,
     pub(super) shape: usize,

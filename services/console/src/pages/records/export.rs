@@ -138,15 +138,23 @@ impl Export {
         Ok(heading)
     }
 
-    /// The last line, if the filter has met `undecoded` records. It is valid in the file's format.
-    fn warning(&self, undecoded: u64) -> Bytes {
+    /// The last line, if the filter has met `undecoded` records or `misfits`. It is valid in the file's format.
+    fn warning(&self, undecoded: u64, misfits: Option<String>) -> Option<Bytes> {
         let records = figures::counted(undecoded, "record");
-        let text = format!("\"THE EXPORT MAY LACK MATCHES: the filter could not decode {records}\"");
-        if self.format == Format::Csv {
-            format!("{text}{}\r\n", ",".repeat(csv::HEADING.matches(',').count() + self.columns.len())).into()
+        let text = match (undecoded, misfits) {
+            (0, None) => return None,
+            (_, None) => format!("THE EXPORT MAY LACK MATCHES: the filter could not decode {records}"),
+            (0, Some(values)) => format!("THE EXPORT MAY BE WRONG: the filter could not compare {values}"),
+            (_, Some(values)) => {
+                format!("THE EXPORT MAY BE WRONG: the filter could not decode {records}, nor compare {values}")
+            }
+        };
+        Some(if self.format == Format::Csv {
+            let commas = ",".repeat(csv::HEADING.matches(',').count() + self.columns.len());
+            format!("\"{}\"{commas}\r\n", text.replace('"', "\"\"")).into()
         } else {
-            format!("{}{text}}}\n", line::WARNING).into()
-        }
+            format!("{}{}}}\n", line::WARNING, serde_json::Value::String(text)).into()
+        })
     }
 
     /// The next chunk, which may be empty; `None` after the last.
@@ -165,7 +173,7 @@ impl Export {
                     return Err(Problem::coded(None, coverage));
                 }
                 self.is_ended = true;
-                return Ok((coverage.undecoded > 0).then(|| (self.warning(coverage.undecoded), self)));
+                return Ok(self.warning(coverage.undecoded, coverage.misfits()).map(|warning| (warning, self)));
             }
             self.waiting = search.next(STEP_RECORDS).await?.into();
             let decoded = self.waiting.iter().filter(|_| self.format != Format::Lines).map(|it| &it.record).collect();

@@ -143,7 +143,7 @@ fn doubts(visit: &Visit, order: Order, until: Option<Bound>, outline: &Outline, 
     // A live view that advances only waits for the next commit.
     let is_held_up = progress.hidden > 0 && (order != Order::Live || progress.step.searched() == 0);
     html! {
-        @if let Some(doubt) = progress.step.doubt() { (parts::notice(Tone::Warning, &doubt, "")) }
+        @for doubt in progress.step.doubts() { (parts::notice(Tone::Warning, &doubt, "")) }
         @if let Some(doubt) = outline.doubt { (parts::notice(Tone::Warning, doubt, "")) }
         @if is_held_up { (parts::notice(Tone::Warning, &hidden, remedy)) }
         @if let Some(hint) = mistaken_end { (parts::notice(Tone::Warning, &hint, "")) }
@@ -183,6 +183,8 @@ fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Markup {
         parts::empty("Nothing from this offset on", &format!("For a time in milliseconds, write @{offset}."), "")
     } else if progress.has_gaps() && (is_all || !query.filter.is_empty()) {
         parts::empty("Nothing found", "Some records were skipped or not decoded, and one of those may match.", "")
+    } else if !progress.step.incomparable.is_empty() {
+        parts::empty("Nothing found", "Some values could not be compared. Use contains, like or SQL for those.", "")
     } else if outline.is_text {
         let rules =
             r#"The input has no operator, so it was taken for one text. A condition looks like status = "PAID"."#;

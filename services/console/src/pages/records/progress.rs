@@ -10,7 +10,7 @@ use crate::ui::{Tone, parts};
 use crate::visit::Visit;
 
 pub(super) struct Progress {
-    /// The account of the last step alone, with the unseen fields of all steps.
+    /// The account of the last step alone, with the unseen and incomparable fields of all steps.
     pub(super) step: Coverage,
     pub(super) found: u64,
     searched: u64,
@@ -27,6 +27,7 @@ impl Progress {
         if visit.field("judged").is_some() {
             step.note_unseen(Some(visit.values("unseen").map(str::to_owned).collect()));
         }
+        step.incomparable.extend(visit.values("incomparable").map(str::to_owned));
         let sum =
             |name, more: u64| visit.parsed(name, str::parse).map(|before| more.saturating_add(before.unwrap_or(0)));
         Ok(Self {
@@ -46,6 +47,7 @@ impl Progress {
             Some(names) => names.iter().fold(link.with("judged", 1), |link, name| link.and("unseen", name)),
             None => link,
         };
+        let link = self.step.incomparable.iter().fold(link, |link, label| link.and("incomparable", label));
         sums.into_iter().filter(|(_, sum)| *sum > 0).fold(link, |link, (name, sum)| link.with(name, sum))
     }
 

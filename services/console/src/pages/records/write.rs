@@ -162,11 +162,13 @@ impl Editor {
         // `--tombstone` searches for the key, but `--records` does not.
         let is_command_partial =
             targets.len() > 1 && (original.is_some() || editor.options(produce(topic, None)).is_none());
+        let spells_null = record.value.is_some() && editor.value.text().trim().eq_ignore_ascii_case("null");
         let preview = html! {
             p.muted {
                 @if original.is_some() { "Unedited: the same bytes and headers, with the present time." }
                 @else { "Key and value take " (size) "." }
                 @if let Some(reason) = &reason { " " (text::sentence(reason)) }
+                @if spells_null { " The value “null” is no tombstone. To delete the key, empty the value and choose “Null (tombstone)”." }
                 @if is_command_partial { " The command writes only one tombstone: run it with --partition for each partition." }
             }
         };

@@ -9,6 +9,7 @@ use weir_admin::records::payload::Part;
 use weir_json::{Json, Kind};
 use weir_private::search::Filter;
 
+use super::misfit::{ALL_SIDES, Misfit, name_end};
 use super::path::{self, MAX_NAMES};
 use super::text::Text;
 use crate::filter::comparison::{Comparison, Scalar};
@@ -69,10 +70,10 @@ impl Condition {
 #[derive(Clone)]
 pub(super) struct Demand {
     pub(super) rule: Rule,
-    /// The demand for any value that `rule` can compare.
-    pub(super) presence: Rule,
-    /// The kind of such a value, unless all count.
-    pub(super) kind: Option<&'static str>,
+    /// `None` if `rule` can compare every value.
+    pub(super) misfit: Option<Misfit>,
+    /// The demand for any value that `rule` can order. An equality has none: it can compare all bytes of a key or a header.
+    pub(super) orderable: Option<Box<Demand>>,
     /// Binary data that meet it, because their hex is written in it.
     pub(super) bytes: Vec<Vec<u8>>,
     /// A text that all JSON which meets it contains, unless that has escapes.
@@ -91,6 +92,9 @@ pub(super) struct Field {
     /// The demand, and that for any value, as rules for the whole document.
     pub(super) rule: Rule,
     pub(super) presence: Rule,
+    /// The same for a value that the demand cannot compare, until the search has met one.
+    pub(super) misfit: Option<Rule>,
+    pub(super) name_end: Option<Finder<'static>>,
     /// The name under which the user is told if no record has it.
     pub(super) label: Option<String>,
 }
@@ -99,8 +103,8 @@ impl Demand {
     pub(super) fn of(rule: Rule) -> Self {
         Self {
             rule,
-            presence: Rule::Present,
-            kind: None,
+            misfit: None,
+            orderable: None,
             bytes: Vec::new(),
             trace: None,
             reads_json: true,
@@ -110,18 +114,8 @@ impl Demand {
 
     /// A place on one of the `sides` of `bound`.
     pub(super) fn ordered(sides: &'static [Ordering], bound: &Bound) -> Self {
-        Self::of(Rule::OneOf(vec![Comparison::Ordered(sides, bound.clone())])).of_kind(bound)
-    }
-
-    /// Counts only values of the kind of `bound` as present, so that the user is told if a field has none.
-    fn of_kind(self, bound: &Bound) -> Self {
-        let mut comparable =
-            vec![Comparison::Ordered(&[Ordering::Less, Ordering::Equal, Ordering::Greater], bound.clone())];
-        // A probe tries the rule only on a value that is present.
-        if let Rule::OneOf(comparisons) = &self.rule {
-            comparable.extend_from_slice(comparisons);
-        }
-        Self { presence: Rule::OneOf(comparable), kind: Some(bound.kind()), ..self }
+        let on = |sides| Self::of(Rule::OneOf(vec![Comparison::Ordered(sides, bound.clone())]));
+        Self { misfit: Some(Misfit::of([bound.clone()])), orderable: Some(Box::new(on(ALL_SIDES))), ..on(sides) }
     }
 
     /// Equality with one of `texts`, each as a string and as the number, boolean or time that it spells.
@@ -138,14 +132,8 @@ impl Demand {
             }
         }
         let bytes = texts.iter().filter_map(|text| hex::literal(text)).collect();
-        let demand = Self { bytes, trace, ..Self::of(Rule::OneOf(comparisons)) };
-        let mut bounds = texts.iter().map(|text| Bound::of(text));
-        if let Some(first @ (Bound::Number { .. } | Bound::Time { .. })) = bounds.next()
-            && bounds.all(|it| it.kind() == first.kind())
-        {
-            return demand.of_kind(&first);
-        }
-        demand
+        let misfit = Some(Misfit::of(texts.iter().map(|text| Bound::of(text))));
+        Self { misfit, bytes, trace, ..Self::of(Rule::OneOf(comparisons)) }
     }
 
     /// The value of `--field`: `42` is the number and the string, and `"42"` only the string.
@@ -154,6 +142,7 @@ impl Demand {
         let content = unquoted.unwrap_or(text);
         let comparisons = [Comparison::Equals(Scalar::Text(content.to_owned().into()))].into_iter().chain(word(text));
         Self {
+            misfit: (text != "null" && unquoted.is_none()).then(|| Misfit::of([Bound::of(text)])),
             bytes: hex::literal(text).into_iter().collect(),
             trace: Some(trace_of(content)),
             reads_json: false,
@@ -201,9 +190,10 @@ pub(super) fn on_field(
     label: Option<&str>,
 ) -> Condition {
     let rule = demand.rule.at(&names);
-    let presence = demand.presence.at(&names);
-    let label = label.map(|name| demand.kind.map_or_else(|| name.to_owned(), |kind| format!("{name} that is {kind}")));
-    fields.push(Field { part, names, demand, rule, presence, label });
+    let presence = Rule::Present.at(&names);
+    let misfit = demand.misfit.as_ref().map(|it| it.rule.at(&names));
+    let name_end = name_end(&names);
+    fields.push(Field { part, names, demand, rule, presence, misfit, name_end, label: label.map(str::to_owned) });
     Condition::Field(fields.len() - 1)
 }
 

@@ -2,6 +2,8 @@
 //!
 //! Most batches lack a wanted text. One pass over a batch tells that for all its records that need no decoding.
 
+use std::collections::BTreeSet;
+
 use memchr::memchr;
 use weir_admin::records::decoder::{self, Decoder};
 use weir_admin::records::hex;
@@ -43,6 +45,7 @@ struct Reader {
     parts: [PartReader; 2],
     source: Box<dyn SchemaSource>,
     scratch: Vec<u8>,
+    incomparable: BTreeSet<String>,
 }
 
 impl Matcher {
@@ -66,7 +69,7 @@ impl Matcher {
         };
         let parts = [reader(Part::Key)?, reader(Part::Value)?];
         let unseen = (0..fields.len()).filter(|index| fields[*index].label.is_some()).collect();
-        let reader = Reader { fields, parts, source, scratch: Vec::new() };
+        let reader = Reader { fields, parts, source, scratch: Vec::new(), incomparable: BTreeSet::new() };
         Ok(Self { condition, reader, unseen, unseen_headers, has_judged: false, may_match_plainly: true })
     }
 
@@ -93,9 +96,7 @@ impl Matcher {
         let is_match = self.reader.meets(&self.condition, record, timestamp_ms, false);
         let has_failed = self.reader.parts.iter().any(|part| part.has_failed(record));
         while let Some(seen) = self.unseen.iter().copied().find(|index| self.reader.has_value(*index, record)) {
-            let fields = &mut self.reader.fields;
-            // This saves a probe a second comparison of each further record.
-            fields[seen].demand.presence = Rule::Present;
+            let fields = &self.reader.fields;
             self.unseen.retain(|index| fields[*index].label != fields[seen].label);
         }
         if is_match {
@@ -115,6 +116,11 @@ impl Matcher {
         labels.dedup();
         self.has_judged.then_some(labels)
     }
+
+    /// The comparisons that have met a value of another kind, each like `price with a number`.
+    pub fn incomparable(&self) -> Vec<String> {
+        self.reader.incomparable.iter().cloned().collect()
+    }
 }
 
 impl Reader {
@@ -130,14 +136,72 @@ impl Reader {
             Condition::Header(name, demand) => {
                 let mut values = record.headers().filter(|it| it.0 == name.as_bytes()).map(|(_, value)| value);
                 values.any(|value| {
-                    demand.as_ref().is_none_or(|it| value.is_some_and(|value| meets_plainly(it, value, Decoder::Auto)))
+                    demand.as_ref().is_none_or(|it| value.is_some_and(|value| self.meets_header(name, it, value)))
                 })
             }
             Condition::Time(rule) => timestamp_ms >= 0 && meets_as_time(rule, timestamp_ms),
             Condition::Field(index) => {
-                self.meets_field(*index, record) || if_unknown && self.is_unreadable(*index, record)
+                if self.meets_field(*index, record) {
+                    return true;
+                }
+                if self.has_misfit(*index, record) {
+                    self.note_misfit(*index);
+                }
+                if_unknown && self.is_unreadable(*index, record)
             }
         }
+    }
+
+    fn meets_header(&mut self, name: &str, demand: &Demand, value: &[u8]) -> bool {
+        let is_met = meets_plainly(demand, value, Decoder::Auto);
+        if !is_met && demand.orderable.as_deref().is_some_and(|it| !meets_plainly(it, value, Decoder::Auto)) {
+            self.incomparable.extend(demand.misfit.as_ref().map(|it| it.label(&format!("header.{name}"))));
+        }
+        is_met
+    }
+
+    /// Whether a field has the first value that its demand cannot compare.
+    fn has_misfit(&mut self, index: usize, record: &RecordView<'_>) -> bool {
+        let Self { fields, parts, source, .. } = self;
+        let field = &fields[index];
+        let part = &mut parts[field.part as usize];
+        let (Some(misfit), Some(rule), Some(stored)) = (&field.demand.misfit, &field.misfit, part.stored(record))
+        else {
+            return false;
+        };
+        if field.names.is_empty() {
+            return field.demand.orderable.is_some()
+                && !part.has_failed(record)
+                && !self.can_order_whole(index, record);
+        }
+        if let Some(hits) = part.hits(record, fields, &mut **source)
+            && (hits.unsure & !hits.misfit) & (1 << index) == 0
+        {
+            return hits.misfit & (1 << index) != 0;
+        }
+        let document = part.json(record, &mut **source).unwrap_or(stored);
+        if field.name_end.as_ref().is_some_and(|name_end| !misfit.may_be_in(document, name_end)) {
+            return false;
+        }
+        if let Some(typed) = part.typed(record, fields, &mut **source) {
+            return typed.meets(&field.names, &misfit.rule);
+        }
+        Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(rule) == Some(true)
+    }
+
+    /// Whether all of a key or a value is of its bound's kind, or has a field called `value` that is compared instead.
+    fn can_order_whole(&mut self, index: usize, record: &RecordView<'_>) -> bool {
+        let part = self.fields[index].part;
+        let inner = self.fields.iter().position(|it| it.part == part && is_whole(it) && !it.names.is_empty());
+        self.meets_whole(index, record, |demand| demand.orderable.as_deref().unwrap_or(demand))
+            || inner.is_some_and(|inner| self.has_value(inner, record))
+    }
+
+    fn note_misfit(&mut self, index: usize) {
+        let Field { part, names, demand, misfit, label, .. } = &mut self.fields[index];
+        let path = if names.is_empty() { part.to_string() } else { names.join(".") };
+        self.incomparable.extend(demand.misfit.take().map(|it| it.label(label.as_deref().unwrap_or(&path))));
+        *misfit = None;
     }
 
     /// Whether a field that was just compared lies in a key or a value that is neither decoded nor JSON.
@@ -159,6 +223,11 @@ impl Reader {
             let is_shown_as_stored = json.is_none() || matches!(decoder, Decoder::Text | Decoder::Hex);
             if json.is_some_and(|json| text.is_in(json, scratch))
                 || is_shown_as_stored && (text.is_in(stored, scratch) || text.is_in_digits_of(stored, decoder))
+            {
+                return true;
+            }
+            if json.is_some()
+                && part.has_default(record, fields, &mut **source, &mut |symbol| text.is_in(symbol.as_bytes(), scratch))
             {
                 return true;
             }
@@ -186,7 +255,7 @@ impl Reader {
         }
         let Demand { rule, trace, needs_whole_json, .. } = &field.demand;
         if field.names.is_empty() {
-            return self.meets_whole(index, record);
+            return self.meets_whole(index, record, |demand| demand);
         }
         let document = part.json(record, &mut **source).unwrap_or(stored);
         // Most records lack the wanted value altogether, and need no parser.
@@ -208,10 +277,11 @@ impl Reader {
         is_met
     }
 
-    /// Judges all of a key or a value, as it is shown.
-    fn meets_whole(&mut self, index: usize, record: &RecordView<'_>) -> bool {
+    /// Judges all of a key or a value, as it is shown, by the demand that `choose` derives from the field's.
+    fn meets_whole(&mut self, index: usize, record: &RecordView<'_>, choose: fn(&Demand) -> &Demand) -> bool {
         let Self { fields, parts, source, .. } = self;
         let Field { part, demand, .. } = &fields[index];
+        let demand = choose(demand);
         let part = &mut parts[*part as usize];
         let Some(stored) = part.stored(record) else { return false };
         // The search for the partitions of a key spells its bytes, whatever schema they name.
@@ -240,7 +310,7 @@ impl Reader {
             return hits.present & (1 << index) != 0;
         }
         if let Some(typed) = part.typed(record, fields, &mut **source) {
-            return typed.meets(&field.names, &field.demand.presence);
+            return typed.meets(&field.names, &Rule::Present);
         }
         Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(&field.presence) == Some(true)
     }

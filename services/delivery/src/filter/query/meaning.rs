@@ -55,6 +55,7 @@ impl Meaning {
     pub(super) fn meets(&self, comparison: &Comparison, stored: Option<&Scalar<'_>>) -> bool {
         let is_as_stored = || comparison.accepts(stored);
         match (self, comparison) {
+            (_, Comparison::Incomparable(kinds)) => !kinds.iter().any(|it| self.meets(it, stored)),
             // Base64 may look like another number.
             (Self::Decimal(_), Comparison::Equals(Scalar::Text(text))) => {
                 is_as_stored() && text.parse::<f64>().is_err()

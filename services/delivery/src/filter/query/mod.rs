@@ -6,6 +6,7 @@
 //! | `path` | the name of a field |
 //! | `typed`, `meaning` | the values of a field in a document; the dates, times and decimals that a schema makes of them |
 //! | `condition` | the tree of conditions, from a query and from the options `--key`, `--field` and the like |
+//! | `misfit` | the values that a condition cannot compare |
 //! | `text` | the look-up of a text, in any spelling |
 //! | `probe` | judges fields of Avro and Protobuf without making JSON of the whole record |
 //! | `parts` | the key and the value of the current record, decoded only as far as a condition needs |
@@ -18,6 +19,7 @@ mod condition;
 mod defaults;
 mod matcher;
 mod meaning;
+mod misfit;
 mod parse;
 mod parts;
 mod path;

@@ -108,7 +108,10 @@ impl PartReader {
         source: &mut dyn SchemaSource,
     ) -> Option<Hits> {
         if self.hits.is_none() {
-            self.hits = Some(self.probe(record, fields, source));
+            let part = self.part;
+            self.hits = Some(self.probe(record, source, |probes, schema, message, payload| {
+                probes.judge(fields, part, schema, message, payload)
+            }));
         }
         self.hits.flatten()
     }
@@ -141,12 +144,37 @@ impl PartReader {
         matches!(self.decoder, Decoder::Auto | Decoder::Text | Decoder::Hex)
     }
 
-    fn probe(&mut self, record: &RecordView<'_>, fields: &[Field], source: &mut dyn SchemaSource) -> Option<Hits> {
+    /// Whether it is Protobuf with an enum at a default that `is_wanted`. A column shows that, but its JSON does not.
+    pub(super) fn has_default(
+        &mut self,
+        record: &RecordView<'_>,
+        fields: &[Field],
+        source: &mut dyn SchemaSource,
+        is_wanted: &mut dyn FnMut(&str) -> bool,
+    ) -> bool {
+        let part = self.part;
+        let found = self.probe(record, source, |probes, schema, message, payload| {
+            if schema.format() != Format::Protobuf {
+                return Some(false);
+            }
+            probes.judge(fields, part, schema, message, payload)?;
+            Some(probes.has_default(payload, &mut *is_wanted))
+        });
+        found == Some(true)
+    }
+
+    /// Calls `read` with each schema, message and payload that it may have, until one fits.
+    fn probe<T>(
+        &mut self,
+        record: &RecordView<'_>,
+        source: &mut dyn SchemaSource,
+        mut read: impl FnMut(&mut Probes, &Arc<Schema>, &[u32], &[u8]) -> Option<T>,
+    ) -> Option<T> {
         let data = self.stored(record).filter(|_| self.uses_schemas())?;
         if let Some(versions) = self.versions(record, source) {
             // An older version comes before an id, as in `decode`.
             for (version, message) in versions.all() {
-                let hits = self.probes.judge(fields, self.part, &version.schema, message, data);
+                let hits = read(&mut self.probes, &version.schema, message, data);
                 if hits.is_some() || version.schema.validate(message, data).is_ok() {
                     return hits;
                 }
@@ -154,7 +182,7 @@ impl PartReader {
         }
         let frame = self.frame(record, data)?;
         let schema = source.schema(self.part, frame)?;
-        let mut judge = |it: Content<'_>| self.probes.judge(fields, self.part, schema, &it.message, &it.payload);
+        let mut judge = |it: Content<'_>| read(&mut self.probes, schema, &it.message, &it.payload);
         let hits = frame.content(schema).ok().and_then(&mut judge);
         hits.or_else(|| frame.without_path().filter(|_| schema.format() == Format::Protobuf).and_then(judge))
     }

@@ -30,6 +30,8 @@ pub(super) struct Hits {
     pub(super) met: u64,
     /// The payload has a value there.
     pub(super) present: u64,
+    /// The payload has a value there that its demand cannot compare.
+    pub(super) misfit: u64,
     /// Its path may lead into an `Any`, whose fields the walk knows only by their declared names.
     pub(super) unsure: u64,
 }
@@ -38,15 +40,17 @@ impl Hits {
     fn add(&mut self, other: Self) {
         self.met |= other.met;
         self.present |= other.present;
+        self.misfit |= other.misfit;
         self.unsure |= other.unsure;
     }
 
     /// Adds the verdict on the field with this `index`, which is at `names` in `value`. Returns whether it is present.
     fn judge(&mut self, index: usize, demand: &Demand, value: Typed<'_>, names: &[String]) -> bool {
-        let is_present = value.meets(names, &demand.presence);
+        let is_present = value.meets(names, &Rule::Present);
         if is_present {
             self.present |= 1 << index;
             self.met |= u64::from(value.meets(names, &demand.rule)) << index;
+            self.misfit |= u64::from(demand.misfit.as_ref().is_some_and(|it| value.meets(names, &it.rule))) << index;
         }
         is_present
     }
@@ -70,6 +74,7 @@ struct Prepared {
     reading: usize,
     /// `None` if the schema has too many shapes.
     probe: Option<(Walker, Vec<Stop>)>,
+    default_symbols: Vec<String>,
 }
 
 impl Probes {
@@ -95,7 +100,14 @@ impl Probes {
                 let stops = stops(&walker, fields, part);
                 (walker, stops)
             });
-            self.prepared.push(Prepared { schema: schema.clone(), message: message.to_vec(), reading, probe });
+            let default_symbols = probe.as_ref().map(|(walker, _)| walker.default_symbols()).unwrap_or_default();
+            self.prepared.push(Prepared {
+                schema: schema.clone(),
+                message: message.to_vec(),
+                reading,
+                probe,
+                default_symbols,
+            });
             self.prepared.len() - 1
         });
         let (walker, stops) = self.prepared[self.latest].probe.as_mut()?;
@@ -107,6 +119,18 @@ impl Probes {
         let outcome = walker.walk(payload, &mut probe);
         probe.settle(ROOT);
         outcome.ok().map(|()| probe.hits)
+    }
+
+    /// Whether `payload`, which was judged last, has an enum at a default that `is_wanted`.
+    pub(super) fn has_default(&self, payload: &[u8], is_wanted: &mut dyn FnMut(&str) -> bool) -> bool {
+        let Some(Prepared { schema, message, default_symbols, .. }) = self.prepared.get(self.latest) else {
+            return false;
+        };
+        let mut wanted = default_symbols.iter().filter(|it| is_wanted(it.as_str())).peekable();
+        let mut json = Vec::new();
+        wanted.peek().is_some()
+            && schema.decode_fields(message, payload, &mut json).is_ok()
+            && wanted.any(|symbol| memmem::find(&json, format!(":\"{symbol}\"").as_bytes()).is_some())
     }
 
     /// The latest payload that was judged, with its type. `json` is its JSON.
@@ -238,7 +262,8 @@ impl Probe<'_> {
         for Test { field, .. } in self.stops[shape].tests.iter().filter(|test| test.rest.is_empty()) {
             let demand = &self.fields[*field].demand;
             hits.met |= u64::from(meets(&demand.rule)) << field;
-            hits.present |= u64::from(meets(&demand.presence)) << field;
+            hits.present |= 1 << field;
+            hits.misfit |= u64::from(demand.misfit.as_ref().is_some_and(|it| meets(&it.rule))) << field;
         }
         Some(hits)
     }
