@@ -21,8 +21,9 @@ def test_the_default_skips_internal_topics_and_yields_to_a_choice(region, topic)
     topic.producer({"transactional.id": unique("transaction")}).init_transactions(PATIENCE_S)
     register(region, unique("subject"), '"string"')
     names = [region.topic(), region.topic(settings={"replication.path": "direct"}), "__transaction_state", "_schemas"]
-    paths = [region.administer("describe_configs", ConfigResource("topic", name))["replication.path"].value for name in names]
-    assert paths == ["bucket", "direct", "direct", "direct"]
+    paths = [region.administer("describe_configs", ConfigResource("topic", name)).get("replication.path") for name in names]
+    # Weir's own keys are described only where they are set.
+    assert [path and path.value for path in paths] == ["bucket", "direct", None, None]
 
 
 def test_the_client_learns_of_a_partitions_limit(region, topic):

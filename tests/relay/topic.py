@@ -101,6 +101,7 @@ class Topic:
         with self.consumer(node, settings) as consumer:
             while len(ended) < len(values):
                 message = consumer.poll(PATIENCE_S)
+                assert message is not None, f"node {node} serves nothing"
                 if message.error():
                     assert message.error().code() == KafkaError._PARTITION_EOF
                     ended.add(message.partition())
