@@ -143,6 +143,7 @@ pub struct Partition {
     /// Set once the replica is no longer here: code that still holds this partition must not create a log for it.
     gone: AtomicBool,
     refusals: Refusals,
+    forwarding_grace: relayed::Grace,
     unconfirmed: Unconfirmed,
     traffic: Traffic,
     rates: PartitionRates,
@@ -175,6 +176,7 @@ impl Partition {
             files: Mutex::new(Files { deleted: false, before }),
             gone: AtomicBool::new(false),
             refusals: Refusals::default(),
+            forwarding_grace: relayed::Grace::default(),
             unconfirmed: Unconfirmed::default(),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),

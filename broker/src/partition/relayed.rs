@@ -1,5 +1,7 @@
 //! The few things that a partition does differently with `replication.path=bucket`.
 
+use std::sync::atomic::{AtomicI64, Ordering};
+
 use tokio::time::Instant;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
@@ -8,10 +10,33 @@ use weir_protocol::records::batch::BatchHeader;
 use super::read::header_at;
 use super::{Partition, PartitionError};
 
+/// Time for which a stand-in goes on forwarding after the key was switched off. It is twice the default interval at which
+/// clients refresh their metadata, so they move to the leader without a rejected batch.
+const GRACE_MS: i64 = 600_000;
+
+/// The end of that time, or 0 if the key was never switched.
+#[derive(Debug, Default)]
+pub(super) struct Grace(AtomicI64);
+
 impl Partition {
     /// Whether its records travel between zones through the bucket.
     pub(crate) fn is_relayed(&self) -> bool {
         self.topic.config.load().is_relayed
+    }
+
+    /// Whether a stand-in forwards its batches.
+    pub(crate) fn is_forwarded(&self) -> bool {
+        if self.is_relayed() {
+            return true;
+        }
+        let until_ms = self.forwarding_grace.0.load(Ordering::Relaxed);
+        until_ms != 0 && self.local().now_ms() < until_ms
+    }
+
+    /// Precedes a change of `replication.path`.
+    pub(super) fn on_path_switched(&self) {
+        self.forwarding_grace.0.store(self.local().now_ms() + GRACE_MS, Ordering::Relaxed);
+        self.on_rerouted();
     }
 
     /// Follows [`Self::on_follower_fetch`] for a fetch in the relay's lane.
@@ -30,7 +55,7 @@ impl Partition {
 
     /// Notes that producers may change between a stand-in and the leader now, so that a batch may overtake another. That
     /// has the same remedy as a rejected batch: see `refusals`.
-    pub(super) fn on_rerouted(&self) {
+    pub(crate) fn on_rerouted(&self) {
         self.refuse(ErrorCode::NotLeaderOrFollower.into());
     }
 

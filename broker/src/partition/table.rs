@@ -226,7 +226,7 @@ impl PartitionTable {
         let Some(entry) = entry else { return Vec::new() };
         let log_config = Arc::new(config.log.clone());
         if entry.state.config.load().is_relayed != config.is_relayed {
-            entry.partitions.iter().flatten().for_each(|partition| partition.on_rerouted());
+            entry.partitions.iter().flatten().for_each(|partition| partition.on_path_switched());
         }
         entry.state.config.store(Arc::new(config));
         for partition in entry.partitions.iter().flatten().filter(|partition| partition.opened_log().is_some()) {

@@ -117,9 +117,8 @@ async fn run(relay: &Relay, leader: BrokerId, user: User, mut queue: mpsc::Unbou
     let client = InProcessClient::User(user);
     let mut unsent: Option<Described> = None;
     loop {
-        let Socket { reader, mut writer, usable_until } = dial(relay, leader, &client)
-            .await
-            .inspect_err(|error| tracing::warn!(%leader, %error, "cannot forward a client's requests to the leader"))?;
+        let Socket { reader, mut writer, usable_until } =
+            dial(relay, leader, &client).await.inspect_err(|error| relay.note_unreachable(leader, error))?;
         let (sent, awaited) = mpsc::unbounded_channel();
         let send_all = async {
             if let Some(first) = unsent.take() {

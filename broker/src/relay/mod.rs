@@ -39,6 +39,7 @@ mod upkeep;
 mod uploads;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -80,6 +81,8 @@ pub(crate) struct Relay {
     timeout: Duration,
     breaker: Mutex<Breaker>,
     tripped: Notify,
+    /// Whether an upload has begun since the last turn of the sweep.
+    has_uploaded: AtomicBool,
     uploads: uploads::Uploads,
     cache: Mutex<downloads::Cache>,
     leaderships: leading::Leaderships,
@@ -101,6 +104,7 @@ impl Relay {
             timeout: Duration::from_millis(timeout_ms as u64),
             breaker: Mutex::default(),
             tripped: Notify::new(),
+            has_uploaded: AtomicBool::new(false),
             uploads: uploads::Uploads::new(Rounds::new(interval_ms, settings.get(key!("bucket.relay.min.bytes")))),
             cache: Mutex::default(),
             leaderships: Default::default(),

@@ -1,10 +1,12 @@
 //! The relay's counters, and its findings for `weir health`. A fallback loses nothing but money, so it is a note.
 
+use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use weir_controller::image::{MetadataImage, RELAY_VERSION_FEATURE};
 use weir_private::troubles::{Facts, Severity, Trouble};
+use weir_protocol::ids::BrokerId;
 
 use super::Relay;
 use super::decide::Direct;
@@ -47,6 +49,8 @@ pub(crate) struct Report {
     periods: Mutex<[(i64, Sent); 2]>,
     /// The last finding about a client, with its time.
     client_fault: Mutex<Option<(Trouble, i64)>>,
+    /// The last channel that could not be opened: its leader, the cause and the time.
+    channel_failure: Mutex<Option<(BrokerId, String, i64)>>,
 }
 
 /// A mistake in the settings of a relayed topic's client.
@@ -111,6 +115,11 @@ impl Relay {
         *self.report.client_fault.lock() = Some((trouble, self.now_ms()));
     }
 
+    pub(super) fn note_unreachable(&self, leader: BrokerId, error: &io::Error) {
+        tracing::warn!(%leader, %error, "cannot forward a client's requests to the leader");
+        *self.report.channel_failure.lock() = Some((leader, error.to_string(), self.now_ms()));
+    }
+
     pub(super) fn troubles(&self) -> Vec<Trouble> {
         /// Twice the interval at which clients refresh their metadata by default.
         const CLIENT_SHOWN_MS: i64 = 600_000;
@@ -128,6 +137,16 @@ impl Relay {
         let client_fault = self.report.client_fault.lock().clone();
         troubles.extend(client_fault.filter(|(_, at_ms)| self.now_ms() - at_ms < CLIENT_SHOWN_MS).map(|(it, _)| it));
         let image = self.parts.node.image();
+        if let Some((leader, cause, at_ms)) = &*self.report.channel_failure.lock()
+            && self.now_ms() - *at_ms < PERIOD_MS
+            && image.broker(*leader).is_some_and(|it| it.is_active())
+        {
+            troubles.push(note(
+                format!("Requests for relayed topics cannot be forwarded to broker {leader}: {cause}"),
+                "Clients that name this broker's zone keep retrying, and writes with acks=0 are lost.",
+                "check the network between the brokers, and that broker's max.connections.per.ip",
+            ));
+        }
         if image.broker(self.parts.local.id()).is_some_and(|it| it.rack.is_none()) && image.has_relayed_topic() {
             let what = "replication.path=bucket has no effect on a broker without a zone".to_owned();
             troubles.push(note(what, "Its replicas are copied directly.", "set broker.rack on every broker"));

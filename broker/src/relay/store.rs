@@ -2,6 +2,8 @@
 //!
 //! An object is `CLUSTER/relay/ID`. It holds bare batches, in the bucket's versioned blocks and under its cipher.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 use weir_bucket::BucketError;
 
@@ -20,6 +22,7 @@ impl Relay {
 
     /// Stores a new object, and returns its id.
     pub(super) async fn put(&self, content: Vec<Bytes>) -> Option<u128> {
+        self.has_uploaded.store(true, Ordering::Relaxed);
         let object = uuid::Uuid::new_v4().as_u128();
         let bytes = content.iter().map(|section| section.len() as u64).sum();
         let stored = self.in_time(self.parts.bucket.put(&self.name(object), content)).await;

@@ -1,6 +1,7 @@
 //! The relay's periodic work: probes of a failed store, the deletion of objects, and the release of memory.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +18,8 @@ const PROBE: &[u8] = b"probe";
 const MAX_SWEEP_INTERVAL_MS: i64 = 60_000;
 /// Objects in one deletion. A deletion that fails does not stop the next.
 const OBJECTS_PER_DELETION: usize = 500;
+/// Empty listings in a row after which the sweep of an unused relay rests. An upload may end after its timeout.
+const LISTINGS_BEFORE_REST: u32 = 3;
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes and reads an object while the breaker is tripped.
@@ -45,28 +48,36 @@ pub(super) async fn sweep(relay: Arc<Relay>) {
     let interval_ms = relay.parts.node.settings.number(key!("bucket.sweep.interval.ms")).min(MAX_SWEEP_INTERVAL_MS);
     let interval = Duration::from_millis(interval_ms.max(4 * relay.patience_ms()) as u64);
     let mut sweep = Sweep::default();
+    let mut empty_listings = 0;
     loop {
         sleep(interval).await;
-        if relay.parts.tiering.store.is_own() {
+        if relay.has_uploaded.swap(false, Ordering::Relaxed) || relay.parts.node.image().has_relayed_topic() {
+            empty_listings = 0;
+        }
+        if empty_listings < LISTINGS_BEFORE_REST && relay.parts.tiering.store.is_own() {
             let outcome = delete_old(&relay, &mut sweep).await;
+            empty_listings = if matches!(outcome, Ok(0)) { empty_listings + 1 } else { 0 };
             *relay.report.sweep_failure.lock() = outcome.err().map(|error| error.to_string());
         }
     }
 }
 
-async fn delete_old(relay: &Relay, sweep: &mut Sweep) -> Result<(), BucketError> {
+/// Returns the number of listed objects.
+async fn delete_old(relay: &Relay, sweep: &mut Sweep) -> Result<usize, BucketError> {
     let figures = &relay.parts.tiering.figures;
     let id_of = |object: Listed| u128::from_str_radix(object.name.rsplit('/').next()?, 16).ok();
     let listed = relay.parts.bucket.list_as(&relay.folder(), id_of).await;
     figures.lists.count(listed.is_ok().then_some(0));
+    let listed = listed?;
+    let count = listed.len();
     let mut outcome = Ok(());
-    for objects in sweep.on_listing(listed?).chunks(OBJECTS_PER_DELETION) {
+    for objects in sweep.on_listing(listed).chunks(OBJECTS_PER_DELETION) {
         let names: Vec<_> = objects.iter().map(|object| relay.name(*object)).collect();
         let deleted = relay.parts.bucket.delete(&names).await;
         figures.deletes.count(deleted.is_ok().then_some(0));
         outcome = outcome.and(deleted);
     }
-    outcome
+    outcome.map(|()| count)
 }
 
 /// Drops sections and ledgers that no replica in sync can still need.

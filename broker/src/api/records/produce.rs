@@ -66,8 +66,8 @@ pub(super) struct Topic {
 }
 
 impl Topic {
-    fn is_relayed(&self) -> bool {
-        self.parts.iter().find_map(|part| part.partition.as_ref().ok()).is_some_and(|it| it.is_relayed())
+    fn is_forwarded(&self) -> bool {
+        self.parts.iter().find_map(|part| part.partition.as_ref().ok()).is_some_and(|it| it.is_forwarded())
     }
 }
 
@@ -86,7 +86,7 @@ pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, mut frame:
     if let Some(refusal) = refusal {
         topics.iter_mut().flat_map(|topic| &mut topic.parts).for_each(|part| part.partition = Err(refusal.clone()));
     }
-    let forwarded = match call.node.relay.get().filter(|_| topics.iter().any(Topic::is_relayed)) {
+    let forwarded = match call.node.relay.get().filter(|_| topics.iter().any(Topic::is_forwarded)) {
         Some(relay) => {
             let id = transactional_id.clone().map(TransactionalId);
             let terms = ProduceRequest::default().with_transactional_id(id).with_acks(acks).with_timeout_ms(timeout_ms);

@@ -6,9 +6,11 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use weir_client::host::CONSOLE_CLIENT_ID;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::{Encodable, Request, RequestHeader};
 
+use super::range::Inquiry;
 use crate::api::call::Call;
 use crate::net::User;
 use crate::partition::PartitionKey;
@@ -20,6 +22,7 @@ use crate::relay::{Channel, Relay};
 pub(in crate::api) struct Forwarding {
     channels: RefCell<BTreeMap<BrokerId, Rc<Channel>>>,
     orders: RefCell<BTreeMap<PartitionKey, Order>>,
+    inquiries: RefCell<BTreeMap<PartitionKey, Inquiry>>,
 }
 
 impl Call {
@@ -39,13 +42,19 @@ impl Call {
         self.forwarding().orders.borrow_mut()
     }
 
+    pub(super) fn inquiries(&self) -> RefMut<'_, BTreeMap<PartitionKey, Inquiry>> {
+        self.forwarding().inquiries.borrow_mut()
+    }
+
     /// Encodes a part of this call's request, with its version and client id: both can change the leader's answer.
     pub(in crate::api) fn frame_of<R: Request>(&self, request: &R) -> Option<Bytes> {
         let version = self.version();
+        // The leader would audit a request without an id, or with the console's, as an action in the console.
+        let client_id = self.header.client_id.clone().filter(|id| id.as_str() != CONSOLE_CLIENT_ID);
         let header = RequestHeader::default()
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
-            .with_client_id(self.header.client_id.clone());
+            .with_client_id(Some(client_id.unwrap_or_default()));
         let mut frame = BytesMut::new();
         header.encode(&mut frame, R::header_version(version)).ok()?;
         frame.reserve(request.compute_size(version).ok()?);

@@ -8,7 +8,6 @@ use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId};
 
 use crate::api::call::Call;
 use crate::api::limiting::is_client_id_of_broker;
-use crate::api::zones::zones;
 use crate::metering::zones::ClientZone;
 use crate::partition::Partition;
 use crate::relay::ClientFault;
@@ -25,7 +24,11 @@ pub(in crate::api) struct Routes<'a> {
 impl Call {
     /// `None` if the client gets the true leaders of `topic`.
     pub(in crate::api) fn routes<'a>(&'a self, image: &'a MetadataImage, topic: &str) -> Option<Routes<'a>> {
-        let relay = self.node.relay.get().filter(|_| image.is_relayed(topic))?;
+        self.node.relay.get().filter(|_| image.is_relayed(topic)).and_then(|_| self.routes_if_relayed(image))
+    }
+
+    fn routes_if_relayed<'a>(&'a self, image: &'a MetadataImage) -> Option<Routes<'a>> {
+        let relay = self.node.relay.get()?;
         match self.zone_for_routes(image) {
             // A broker without the bucket has no relay, and would forward nothing.
             ClientZone::Known(zone) => common_bucket(image).is_ok().then_some(Routes { call: self, image, zone }),
@@ -60,6 +63,13 @@ impl Call {
         (routes.stand_in(registration)? == self.node.id()).then_some(registration.leader)
     }
 
+    /// The true leader, if this broker forwards the client's batches. It goes on after the key was switched off.
+    pub(in crate::api) fn forwards_to(&self, image: &MetadataImage, partition: &Partition) -> Option<BrokerId> {
+        let registration =
+            image.partition(partition.topic().id, partition.index()).filter(|_| partition.is_forwarded())?;
+        (self.routes_if_relayed(image)?.stand_in(registration)? == self.node.id()).then_some(registration.leader)
+    }
+
     /// Whether a consumer may take this follower for the leader, although it stands in no longer. The consumer would lag
     /// with the follower, and reset its position after OFFSET_OUT_OF_RANGE.
     pub(in crate::api) fn has_stale_route(
@@ -81,15 +91,14 @@ impl Call {
             && self.stands_in_for(image, &partition.topic().name, partition.index()).is_none()
     }
 
-    /// Nodes and their services need the true leaders, so no request is forwarded twice. Weir's commands need them too,
-    /// whichever listener they use.
+    /// Nodes and their services need the true leaders, so no request is forwarded twice. Weir's client needs them too:
+    /// a stand-in forwards neither conditional appends, seals nor Weir's own APIs.
     fn zone_for_routes(&self, image: &MetadataImage) -> ClientZone {
         let state = &self.connection.state;
         let client_id = self.header.client_id.as_deref().unwrap_or_default();
-        if state.session.is_node() || state.session.acts_for_user() || is_client_id_of_broker(client_id) {
+        let is_weir = state.client_software.get().is_some_and(|software| software.name == "weir");
+        if is_weir || state.session.is_node() || state.session.acts_for_user() || is_client_id_of_broker(client_id) {
             ClientZone::Unnamed
-        } else if state.client_software.get().is_some_and(|software| software.name == "weir") {
-            ClientZone::in_client_id(client_id, zones(image))
         } else {
             self.client_zone(image)
         }

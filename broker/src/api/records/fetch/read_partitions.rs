@@ -363,7 +363,41 @@ fn read_partition(
         let read = |request| read_log(call, partition.clone(), wanted, params, request);
         return relayed::read(relay, &partition, image, (*broker, can_download), request, read);
     }
+    if !params.is_follower()
+        && let Some(leader) = call.stands_in_for(image, &partition.topic().name, partition.index())
+    {
+        return match read_log(call, partition.clone(), wanted, params, request) {
+            Err(failure) if failure.error.code == ErrorCode::OffsetOutOfRange => {
+                as_leader_says(call, leader, &partition, wanted.fetch_offset)
+            }
+            outcome => outcome,
+        };
+    }
     read_log(call, partition, wanted, params, request)
+}
+
+/// A stand-in's answer for an offset that it lacks. If the leader has the offset, the consumer is sent there (KIP-392).
+#[cold]
+fn as_leader_says(
+    call: &Call,
+    leader: BrokerId,
+    partition: &Partition,
+    offset: Offset,
+) -> Result<PartitionResult, ReadFailure> {
+    match call.ask_leader(leader, partition, offset) {
+        Some(answer) if answer.error_code == ErrorCode::OffsetOutOfRange.code() => {
+            Err(failed(ErrorCode::OffsetOutOfRange))
+        }
+        Some(answer) if answer.error_code == 0 && call.version() >= super::FIRST_VERSION_WITH_RACK => {
+            Ok(PartitionResult::Elsewhere {
+                replica: leader,
+                high_watermark: Offset(answer.high_watermark),
+                last_stable_offset: Offset(answer.last_stable_offset),
+                log_start_offset: Offset(answer.log_start_offset),
+            })
+        }
+        _ => Err(failed(ErrorCode::NotLeaderOrFollower)),
+    }
 }
 
 #[inline]

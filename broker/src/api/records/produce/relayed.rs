@@ -64,7 +64,7 @@ pub(super) fn forward(
             let (Ok(partition), Some(range), None) = (&part.partition, &part.records, &part.admission) else {
                 return true;
             };
-            let Some(leader) = call.stands_in_for(&image, &partition.topic().name, partition.index()) else {
+            let Some(leader) = call.forwards_to(&image, partition) else {
                 return true;
             };
             let draft = drafts.entry(leader).or_insert_with(|| Draft {
@@ -105,7 +105,7 @@ pub(super) fn forward(
     drafts.into_values().filter(|draft| !draft.batches.is_empty()).map(send).collect()
 }
 
-/// Encodes a request, and deposits its batches.
+/// Encodes a request, and deposits the batches of topics that are still relayed.
 fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batches: &[Batch]) -> Option<Outgoing> {
     // A channel needs an answer to each request.
     let outlives_client = request.acks == 0;
@@ -121,7 +121,7 @@ fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batche
     let image = call.image();
     let encoded = encoded.topic_data.into_iter().flat_map(|topic| topic.partition_data);
     let deposits = encoded.zip(batches).filter_map(|(data, batch)| {
-        let records = data.records.filter(|records| !records.is_empty())?;
+        let records = data.records.filter(|records| !records.is_empty() && batch.partition.is_relayed())?;
         let start = records.as_ptr().addr().checked_sub(frame.as_ptr().addr())?;
         let readers = relay.readers(&image, image.partition(batch.partition.topic().id, batch.partition.index())?);
         Some((start..start + records.len(), relay.deposit(Hop::Producer, readers, records)))
@@ -214,7 +214,10 @@ pub(super) fn append(
 ) -> Result<Appended, PartitionError> {
     match call.node.relay.get().filter(|_| partition.is_relayed()) {
         Some(relay) => relay.append_forwarded(partition, origin(call, part), batch, append),
-        // The stand-in has other metadata, and may have rejected an earlier batch before it got them.
-        None => Err(partition.refuse(ErrorCode::NotLeaderOrFollower.into())),
+        // The key is being switched, so the producer is about to change its route, or has just done so.
+        None => {
+            partition.on_rerouted();
+            append(batch)
+        }
     }
 }
