@@ -144,11 +144,11 @@ class Google(Store):
 
     def running(self):
         flags = f"-scheme http -host 127.0.0.1 -port {self.port} -public-host 127.0.0.1 -backend memory"
-        with self.process([CACHE / "fake-gcs-server/fake-gcs-server", *flags.split()], {}), StandIn(self._front) as front:
+        with self.process([CACHE / "fake-gcs-server/fake-gcs-server", *flags.split()], {}), StandIn(self.front) as front:
             self.endpoint = front.url
             yield self
 
-    def _front(self, request):
+    def front(self, request):
         if not self._accepts(request.headers.get("Authorization", "").removeprefix("Bearer ")):
             return error(401, "AuthenticationRequired")
         if request.path.split("/")[1] not in BUCKETS:
