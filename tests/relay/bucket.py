@@ -14,9 +14,12 @@ class Bucket(Store):
     def __init__(self):
         self.fault = None
         self.upload_sizes = []
+        self.listings = 0
         super().__init__(self._rule)
 
     def _rule(self, request):
+        if "list-type" in request.path and "relay" in request.path:
+            self.listings += 1
         if "/relay/" not in request.key:
             return None
         fault = self.fault

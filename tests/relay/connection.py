@@ -77,13 +77,22 @@ class Identity:
         return struct.pack(">qiibI", 0, 9 + len(body), -1, 2, crc32c(body)) + body
 
 
+class Anonymous(Identity):
+    """A producer without idempotence."""
+
+    def __init__(self):
+        self.transactional_id = None
+        self.fields = struct.pack(">qh", -1, -1)
+
+
 class Connection:
     """Connects a client in the zone of node 2 to a node, for partition 0 of a topic."""
 
-    def __init__(self, topic, node=2):
-        host, port = topic.region.nodes[node].address.split(":")
+    def __init__(self, topic, node=2, client_id=IN_ZONE[2], address=None):
+        host, port = (address or topic.region.nodes[node].address).split(":")
         self.socket = socket.create_connection((host, int(port)), PATIENCE_S)
         self.answers = self.socket.makefile("rb")
+        self.client_id = client_id
         self.partition = first_partition(topic)
 
     def __enter__(self):
@@ -94,15 +103,15 @@ class Connection:
         self.socket.close()
 
     def _send(self, api, head, fields):
-        request = struct.pack(">hhi", *api, 1) + string(IN_ZONE[2]) + head + self.partition + fields
+        request = struct.pack(">hhi", *api, 1) + string(self.client_id) + head + self.partition + fields
         self.socket.sendall(struct.pack(">i", len(request)) + request)
 
     def _receive(self):
         return self.answers.read(int.from_bytes(self.answers.read(4), "big"))
 
-    def produce(self, identity, *sequences):
+    def produce(self, identity, *sequences, acks=-1):
         for batch in map(identity.batch, sequences):
-            self._send(PRODUCE, string(identity.transactional_id) + struct.pack(">hi", -1, 60_000), struct.pack(">i", len(batch)) + batch)
+            self._send(PRODUCE, string(identity.transactional_id) + struct.pack(">hi", acks, 60_000), struct.pack(">i", len(batch)) + batch)
 
     def produced(self):
         return Produced(*struct.unpack(">hqqqi", self._receive().partition(self.partition)[2]))

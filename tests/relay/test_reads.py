@@ -80,7 +80,8 @@ def test_deleted_records_are_not_served(region, topic):
     assert deleted.result(PATIENCE_S).low_watermark == 10
     with Connection(topic) as stand_in:
         stand_in.fetch(0)
-        assert stand_in.fetched() == (KafkaError.OFFSET_OUT_OF_RANGE, [])
+        assert stand_in.fetched() == (KafkaError.NOT_LEADER_FOR_PARTITION, [])
+        eventually(lambda: stand_in.fetch(0) or stand_in.fetched() == (KafkaError.OFFSET_OUT_OF_RANGE, []))
     del topic.expected[0][:10]
     topic.verify()
 

@@ -1,12 +1,12 @@
 """Clients that nothing else protects: producers without idempotence, and consumers that take a stand-in for the leader."""
 
-import struct
 import time
 
 import pytest
 from bucket import Bucket
-from connection import PRODUCE, Connection, Identity, string
-from harness import eventually
+from confluent_kafka import TopicPartition
+from connection import Anonymous, Connection, Identity
+from harness import PATIENCE_S, eventually
 from region import Region
 
 OFFSET_OUT_OF_RANGE = 1
@@ -43,13 +43,31 @@ def test_acks_0_loses_nothing_when_the_client_closes_behind_a_full_pipeline(regi
 
     def write_and_close():
         with Connection(topic) as connection:
-            for batch in map(identity.batch, range(300)):
-                connection._send(PRODUCE, string(None) + struct.pack(">hi", 0, 60_000), struct.pack(">i", len(batch)) + batch)
+            connection.produce(identity, *range(300), acks=0)
 
     with region.bucket.holding_upload(write_and_close):
         # The broker looks for a closed connection once a second.
         time.sleep(1.5)
     topic.verify()
+
+
+@pytest.mark.parametrize("acks", [0, 1, -1])
+def test_a_switch_rejects_nothing_on_the_old_route(region, topic, acks):
+    identity = Anonymous()
+    topic.expected = [list(map(identity.value, range(16)))]
+    with Connection(topic) as stand_in, Connection(topic, 1) as leader:
+        with region.bucket.holding_upload(lambda: stand_in.produce(identity, *range(5), acks=acks)):
+            topic.switch("direct")
+            topic.until_leaders([1])
+            stand_in.produce(identity, *range(5, 10), acks=acks)
+        assert acks == 0 or stand_in.offsets(10) == list(range(10))
+        stand_in.produce(identity, 10)
+        assert stand_in.offsets(1) == [10]
+        assert not any(identity.value(10) in content for content in region.bucket.relayed().values())
+        topic.switch("bucket")
+        topic.until_leaders([2])
+        leader.produce(identity, *range(11, 16), acks=acks)
+        topic.verify()
 
 
 def test_a_former_stand_in_does_not_judge_a_consumers_offset(topic):
@@ -81,3 +99,21 @@ def test_a_consumer_starts_where_retention_has_left_its_stand_in(uneven):
     topic.write(topic.producer())
     eventually(lambda: topic.read(2) == topic.expected)
     assert topic.read(1)[0][0] == b"expired"
+
+
+def test_a_consumer_keeps_an_offset_that_only_the_leader_has(uneven):
+    topic = uneven.relayed()
+    topic.until_leaders([2])
+    uneven.produce(topic.name, [{"value": b"expired", "timestamp": 1}])
+    with Connection(topic) as stand_in:
+        eventually(lambda: stand_in.fetch(0) or stand_in.fetched()[0] != 0)
+    with topic.consumer(2, {"auto.offset.reset": "error"}) as consumer:
+        consumer.assign([TopicPartition(topic.name, 0, 0)])
+        assert consumer.poll(PATIENCE_S).value() == b"expired"
+
+
+def test_a_consumer_resets_an_offset_that_the_leader_lacks_too(topic):
+    topic.write(topic.producer())
+    with topic.consumer(2) as consumer:
+        consumer.assign([TopicPartition(topic.name, 0, 1_000)])
+        assert consumer.poll(PATIENCE_S).value() == topic.expected[0][0]

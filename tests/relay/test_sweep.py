@@ -1,5 +1,7 @@
 """The deletion of objects."""
 
+import time
+
 from harness import eventually
 from region import running
 
@@ -18,3 +20,20 @@ def test_objects_go_despite_a_dead_writer_a_deleted_topic_and_a_throttled_key():
         region.until_health("The relay's objects cannot be deleted")
         bucket.undeletable = set()
         eventually(lambda: not bucket.relayed())
+
+
+def test_the_sweep_rests_while_no_topic_is_relayed():
+    def rests():
+        before = region.bucket.listings
+        # Three intervals of the sweep.
+        time.sleep(3)
+        return region.bucket.listings == before
+
+    with running({"bucket.relay.timeout.ms": 200, "bucket.sweep.interval.ms": 1_000}) as region:
+        topic = region.relayed()
+        topic.write(topic.producer())
+        topic.switch("direct")
+        eventually(lambda: not region.bucket.relayed() and rests())
+        before = region.bucket.listings
+        topic.switch("bucket")
+        eventually(lambda: region.bucket.listings > before)
