@@ -34,7 +34,7 @@ def test_a_direct_batch_does_not_overtake_five_in_flight(region, topic):
             topic.until_leaders([1])
             leader.produce(identity, 5)
             assert leader.produced().offset == -1
-        assert [stand_in.produced()[:2] for _ in range(5)] == [(KafkaError.NOT_LEADER_FOR_PARTITION, -1)] * 5
+        assert stand_in.offsets(5) == list(range(5))
         leader.produce(identity, *range(6))
         assert leader.offsets(6) == list(range(6))
     verify(topic, identity, 6)
