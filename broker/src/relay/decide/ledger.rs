@@ -71,7 +71,8 @@ struct Run<P> {
 }
 
 impl<P> Ledger<P> {
-    /// A follower waits at most `patience_ms` for the upload of a run.
+    /// A follower waits at most `patience_ms` for the upload of a run. If it lags by half as much again, it catches up
+    /// directly.
     pub fn new(patience_ms: i64) -> Self {
         Self { patience_ms, runs: BTreeMap::new(), searched_to: Offset(0) }
     }
@@ -116,6 +117,10 @@ impl<P> Ledger<P> {
             let until = end.or_else(|| self.next_start(wanted.from)).unwrap_or(self.searched_to);
             return Plan::Direct { until: Some(until), reason: Direct::Behind };
         };
+        // A slow store can keep a follower falling behind although no request times out.
+        if now_ms >= first.noted_ms + self.patience_ms * 3 / 2 {
+            return Plan::Direct { until: None, reason: Direct::Late };
+        }
         let location = |run: &Run<P>| match locate(&run.place) {
             Location::Uploading if now_ms >= run.noted_ms + self.patience_ms => Location::Direct(Direct::Late),
             location => location,

@@ -53,6 +53,12 @@ fn pieces_end_at_a_gap_at_an_upload_and_at_the_size_limit() {
 }
 
 #[test]
+fn a_follower_that_falls_behind_catches_up_directly() {
+    assert_eq!(plan(&ledger(), 1_499, 30, 99), Plan::Pieces(vec![piece("cc")]));
+    assert_eq!(plan(&ledger(), 1_500, 30, 99), Plan::Direct { until: None, reason: Direct::Late });
+}
+
+#[test]
 fn the_log_serves_late_partial_and_forgotten_runs_and_no_more() {
     let direct = |until, reason| Plan::Direct { until: Some(Offset(until)), reason };
     let mut ledger = ledger();
