@@ -215,7 +215,7 @@ impl Reader {
     }
 
     fn has_text(&mut self, text: &Text, record: &RecordView<'_>) -> bool {
-        let Self { fields, parts, source, scratch } = self;
+        let Self { fields, parts, source, scratch, .. } = self;
         for part in parts.iter_mut().rev() {
             let Some(stored) = part.stored(record) else { continue };
             let decoder = part.decoder;
