@@ -48,6 +48,14 @@ impl Order {
         true
     }
 
+    /// Precedes [`Self::admit`]. If `batch` continues the local log, the failed batches before it have reached the leader
+    /// by another route. `last_stored` gives the last sequence of its producer there, and is called only after a failure.
+    pub fn forget_stored(&mut self, batch: Sequence, last_stored: impl FnOnce() -> Option<i32>) {
+        if self.is_early(batch) && last_stored().is_some_and(|last| (last.wrapping_add(1) & i32::MAX) == batch.first) {
+            self.awaited.retain(|(awaited, _)| awaited.producer != batch.producer);
+        }
+    }
+
     /// Notes the answer to an admitted batch, and whether it makes the client send the batch again.
     pub fn on_answer(&mut self, now_ms: i64, batch: Option<Sequence>, is_retried: bool) {
         self.in_flight -= 1;

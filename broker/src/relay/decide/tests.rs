@@ -126,6 +126,18 @@ fn no_batch_overtakes_one_that_is_in_flight_or_has_failed() {
 }
 
 #[test]
+fn a_failed_batch_is_not_awaited_once_it_has_taken_another_route() {
+    let is_admitted = |last_stored: Option<i32>| {
+        let mut order = Order::default();
+        assert!(order.admit(0, 1, batch(0)));
+        order.on_answer(0, batch(0), true);
+        order.forget_stored(Sequence { producer: (7, 0), first: 20 }, || last_stored);
+        order.admit(1, 1, batch(20))
+    };
+    assert_eq!([None, Some(9), Some(19)].map(is_admitted), [false, false, true]);
+}
+
+#[test]
 fn a_failed_batch_delays_only_its_producer_and_not_for_ever() {
     let mut order = Order::default();
     assert!(order.admit(0, 1, batch(0)));

@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::BrokerId;
+use weir_protocol::ids::{BrokerId, ProducerEpoch, ProducerId};
 use weir_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use weir_protocol::messages::produce_response::PartitionProduceResponse;
 use weir_protocol::messages::{ProduceRequest, ProduceResponse, RequestKind};
@@ -76,11 +76,7 @@ pub(super) fn forward(
             let header = BatchHeader::parse(&records).ok().filter(BatchHeader::has_producer_id);
             let sequence =
                 header.map(|it| Sequence { producer: (it.producer_id, it.producer_epoch), first: it.base_sequence });
-            if !call.orders().entry(partition.key()).or_default().admit(
-                partition.local().now_ms(),
-                draft.channel.id,
-                sequence,
-            ) {
+            if !admit(call, partition, draft.channel.id, sequence) {
                 part.partition = Err(ErrorCode::NotLeaderOrFollower.into());
                 return true;
             }
@@ -103,6 +99,20 @@ pub(super) fn forward(
         Forwarded { answered: request.map(|request| channel.send(relay, request)), batches }
     };
     drafts.into_values().filter(|draft| !draft.batches.is_empty()).map(send).collect()
+}
+
+/// Whether a batch may be sent over `channel` without overtaking an earlier one.
+fn admit(call: &Call, partition: &Partition, channel: u64, sequence: Option<Sequence>) -> bool {
+    let mut orders = call.orders();
+    let order = orders.entry(partition.key()).or_default();
+    if let Some(sequence) = sequence {
+        order.forget_stored(sequence, || {
+            let (id, epoch) = sequence.producer;
+            let stored = partition.opened_log()?.producer(ProducerId(id)).ok()??;
+            (stored.producer_epoch == ProducerEpoch(epoch)).then_some(stored.last_sequence)
+        });
+    }
+    order.admit(partition.local().now_ms(), channel, sequence)
 }
 
 /// Encodes a request, and deposits the batches of topics that are still relayed.
