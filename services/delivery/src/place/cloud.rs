@@ -49,14 +49,14 @@ fn own_store<'a>(node: &'a Node, bucket: &CloudBucket, aws: &Aws) -> Option<&'a 
 }
 
 /// A user supplies only keys: any other source would read the node's files or use its identity. The id must be the
-/// account's, so that a catalog cannot lead a SAS to another account.
+/// account's, so that a catalog cannot lead a SAS to another account or cloud.
 fn source(bucket: &CloudBucket, keys: &AwsKeys) -> Result<CloudSource, Halt> {
     let unusable =
         |cause: String| Halt::wait(format!("the key cannot be used, as {cause}"), "correct --secret-key-file");
     let secret = keys.secret_key.expose();
-    let (account, source) = if let Some(account) = bucket.account() {
+    let (account, source) = if let Some(account) = bucket.account_id() {
         let key = AzureKey::parse(secret).map_err(unusable)?;
-        (account.to_owned(), CloudSource::Azure(AzureSource::Key(KeyLookup::fixed(key))))
+        (account, CloudSource::Azure(AzureSource::Key(KeyLookup::fixed(key))))
     } else {
         let key = GoogleKey::parse(secret).map_err(unusable)?;
         (key.email.clone(), CloudSource::Google(GoogleSource::Key(KeyLookup::fixed(key))))

@@ -5,7 +5,8 @@ use std::fmt;
 use weir_client::http::{Url, http_url};
 
 /// The domains of Azure's clouds. A URL cannot name another host, so it cannot lead credentials there.
-const AZURE_DOMAINS: [&str; 3] = ["core.windows.net", "core.usgovcloudapi.net", "core.chinacloudapi.cn"];
+const AZURE_DOMAINS: [&str; 3] = [GLOBAL_DOMAIN, "core.usgovcloudapi.net", "core.chinacloudapi.cn"];
+const GLOBAL_DOMAIN: &str = "core.windows.net";
 const AZURE_FORM: &str = "abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PATH";
 const GOOGLE_FORM: &str = "gs://BUCKET/PATH";
 
@@ -87,6 +88,13 @@ impl CloudBucket {
         self.account.as_ref().map(|account| account.name.as_str())
     }
 
+    /// Names its storage account among those of all Azure's clouds, where the same name can have different owners: the bare
+    /// name in the global cloud, and the host in any other. `None` at Google.
+    pub fn account_id(&self) -> Option<String> {
+        let Account { name, domain } = self.account.as_ref()?;
+        Some(if *domain == GLOBAL_DOMAIN { name.clone() } else { format!("{name}.blob.{domain}") })
+    }
+
     /// Whether both are at Google, or in one storage account of Azure.
     pub fn shares_store_with(&self, other: &Self) -> bool {
         self.account == other.account
@@ -137,6 +145,13 @@ mod tests {
             assert_eq!((bucket.to_string().as_str(), bucket.usual_endpoint().as_str(), path), (url, endpoint, "x/y"));
         }
         assert_eq!(CloudBucket::split("s3://lake/x"), Ok(None));
+    }
+
+    #[test]
+    fn accounts_of_one_name_in_two_clouds_have_different_ids() {
+        let id = |url: &str| CloudBucket::split(url).unwrap().unwrap().0.account_id().unwrap();
+        assert_eq!(id("abfss://lake@firm.dfs.core.windows.net"), "firm");
+        assert_eq!(id("abfss://lake@firm.dfs.core.chinacloudapi.cn"), "firm.blob.core.chinacloudapi.cn");
     }
 
     #[test]
