@@ -3,9 +3,11 @@
 import signal
 
 import pytest
-from connection import Connection
-from harness import eventually
+from confluent_kafka import ElectionType, KafkaError, TopicPartition
+from connection import Anonymous, Connection
+from harness import PATIENCE_S, eventually
 from region import running
+from topic import IN_ZONE
 
 
 @pytest.fixture(scope="module")
@@ -54,6 +56,22 @@ def test_the_leader_changes_during_an_upload(region):
     region.heal()
     topic.until_leaders([1], "zone=zone-a")
     topic.verify()
+
+
+def test_after_a_switch_a_former_stand_in_forwards_and_a_former_leader_rejects(region):
+    topic = region.relayed(replicas=[(1, 3, 2)])
+    region.nodes[1].stop()
+    topic.until_leaders([3], "no-zone")
+    region.heal()
+    topic.until_leaders([1], IN_ZONE[1])
+    topic.switch("direct")
+    topic.until_leaders([3])
+    region.client.elect_leaders(ElectionType.PREFERRED, [TopicPartition(topic.name, 0)]).result(PATIENCE_S)
+    topic.until_leaders([1])
+    for node, error in [(2, 0), (3, KafkaError.NOT_LEADER_FOR_PARTITION)]:
+        with Connection(topic, node, IN_ZONE[node]) as connection:
+            connection.produce(Anonymous(), 0)
+            assert connection.produced().error == error
 
 
 @pytest.mark.parametrize("paused", [2, 1], ids=["stand_in", "leader"])

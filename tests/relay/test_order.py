@@ -1,5 +1,7 @@
 """Sequences, switches and transactions, with requests that are held on their way."""
 
+import itertools
+
 import pytest
 from bucket import DENIED
 from confluent_kafka import KafkaError
@@ -38,6 +40,27 @@ def test_a_direct_batch_does_not_overtake_five_in_flight(region, topic):
         leader.produce(identity, *range(6))
         assert leader.offsets(6) == list(range(6))
     verify(topic, identity, 6)
+
+
+def test_forwarding_after_a_switch_hides_no_gap_of_another_producer(topic):
+    forwarded = Identity(topic)
+    direct = Identity(topic)
+    sequences = itertools.count()
+
+    def error(connection, identity, sequence):
+        connection.produce(identity, sequence)
+        return connection.produced().error
+
+    def is_gap_reported():
+        errors = error(stand_in, forwarded, next(sequences)), error(leader, direct, 2)
+        return errors == (0, KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER)
+
+    topic.switch("direct")
+    topic.until_leaders([1])
+    with Connection(topic) as stand_in, Connection(topic, 1) as leader:
+        assert error(leader, direct, 0) == 0
+        eventually(is_gap_reported)
+        assert error(leader, forwarded, next(sequences) + 1) == KafkaError.NOT_LEADER_FOR_PARTITION
 
 
 def test_retries_get_their_first_offsets_after_each_switch(region, topic):

@@ -143,7 +143,9 @@ pub struct Partition {
     /// Set once the replica is no longer here: code that still holds this partition must not create a log for it.
     gone: AtomicBool,
     refusals: Refusals,
-    forwarding_grace: relayed::Grace,
+    /// Set if `replication.path` has changed since this broker last led the partition.
+    may_have_stood_in: AtomicBool,
+    forwarded_producers: refusals::ForwardedProducers,
     unconfirmed: Unconfirmed,
     traffic: Traffic,
     rates: PartitionRates,
@@ -176,7 +178,8 @@ impl Partition {
             files: Mutex::new(Files { deleted: false, before }),
             gone: AtomicBool::new(false),
             refusals: Refusals::default(),
-            forwarding_grace: relayed::Grace::default(),
+            may_have_stood_in: AtomicBool::new(false),
+            forwarded_producers: refusals::ForwardedProducers::default(),
             unconfirmed: Unconfirmed::default(),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),

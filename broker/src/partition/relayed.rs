@@ -1,22 +1,15 @@
 //! The few things that a partition does differently with `replication.path=bucket`.
 
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use weir_protocol::records::batch::BatchHeader;
 
+use super::decide::Role;
 use super::read::header_at;
 use super::{Partition, PartitionError};
-
-/// Time for which a stand-in goes on forwarding after the key was switched off. It is twice the default interval at which
-/// clients refresh their metadata, so they move to the leader without a rejected batch.
-const GRACE_MS: i64 = 600_000;
-
-/// The end of that time, or 0 if the key was never switched.
-#[derive(Debug, Default)]
-pub(super) struct Grace(AtomicI64);
 
 impl Partition {
     /// Whether its records travel between zones through the bucket.
@@ -26,17 +19,31 @@ impl Partition {
 
     /// Whether a stand-in forwards its batches.
     pub(crate) fn is_forwarded(&self) -> bool {
-        if self.is_relayed() {
-            return true;
-        }
-        let until_ms = self.forwarding_grace.0.load(Ordering::Relaxed);
-        until_ms != 0 && self.local().now_ms() < until_ms
+        self.is_relayed() || self.may_have_stood_in.load(Ordering::Relaxed)
     }
 
     /// Precedes a change of `replication.path`.
     pub(super) fn on_path_switched(&self) {
-        self.forwarding_grace.0.store(self.local().now_ms() + GRACE_MS, Ordering::Relaxed);
+        self.may_have_stood_in.store(true, Ordering::Relaxed);
         self.on_rerouted();
+    }
+
+    /// Precedes a new registration. A direct topic's former leader must reject batches, so that clients find the new one.
+    pub(super) fn end_forwarding_if_leader(&self, role: Role) {
+        if matches!(role, Role::Leader | Role::Sole) {
+            self.may_have_stood_in.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// Notes that a stand-in has forwarded `batch`, and that it was appended.
+    pub(crate) fn on_forwarded(&self, batch: &BatchHeader) {
+        self.forwarded_producers.note(batch.producer_id, self.local().now_ms());
+    }
+
+    /// Whether earlier batches of the same producer may still be on their way through a stand-in.
+    pub(super) fn may_have_overtaken(&self, batch: &[u8]) -> bool {
+        let now_ms = self.local().now_ms();
+        BatchHeader::parse(batch).is_ok_and(|it| self.forwarded_producers.contains(it.producer_id, now_ms))
     }
 
     /// Follows [`Self::on_follower_fetch`] for a fetch in the relay's lane.
@@ -55,7 +62,7 @@ impl Partition {
 
     /// Notes that producers may change between a stand-in and the leader now, so that a batch may overtake another. That
     /// has the same remedy as a rejected batch: see `refusals`.
-    pub(crate) fn on_rerouted(&self) {
+    pub(super) fn on_rerouted(&self) {
         self.refuse(ErrorCode::NotLeaderOrFollower.into());
     }
 

@@ -26,6 +26,7 @@ impl Partition {
             self.on_rerouted();
         }
         let change = self.replica.change_tenure(patience, |tenure| {
+            self.end_forwarding_if_leader(tenure.role());
             let change = tenure.take(registration, self.local.role_holder(image, self.is_gone()));
             if let Some(log) = self.opened_log().filter(|_| change != RoleChange::None) {
                 self.compare_with_bucket(tenure.role(), &log);

@@ -63,11 +63,13 @@ impl Call {
         (routes.stand_in(registration)? == self.node.id()).then_some(registration.leader)
     }
 
-    /// The true leader, if this broker forwards the client's batches. It goes on after the key was switched off.
+    /// The true leader, if this broker forwards the client's batches. It goes on after the key was switched off, and
+    /// outside the ISR. A rejection would not help: librdkafka can stay at B after it was given the leaders A, B and A in
+    /// quick succession, until it is given another.
     pub(in crate::api) fn forwards_to(&self, image: &MetadataImage, partition: &Partition) -> Option<BrokerId> {
         let registration =
             image.partition(partition.topic().id, partition.index()).filter(|_| partition.is_forwarded())?;
-        (self.routes_if_relayed(image)?.stand_in(registration)? == self.node.id()).then_some(registration.leader)
+        self.routes_if_relayed(image)?.choose(registration.leader, &[self.node.id()]).map(|_| registration.leader)
     }
 
     /// Whether a consumer may take this follower for the leader, although it stands in no longer. The consumer would lag
@@ -108,6 +110,10 @@ impl Call {
 impl Routes<'_> {
     /// The follower that the client is given instead of the leader.
     pub(in crate::api) fn stand_in(&self, registration: &PartitionRegistration) -> Option<BrokerId> {
+        self.choose(registration.leader, &registration.isr)
+    }
+
+    fn choose(&self, leader: BrokerId, candidates: &[BrokerId]) -> Option<BrokerId> {
         let Self { call, image, zone } = self;
         let is_near = |id| {
             image.broker(id).is_some_and(|broker| {
@@ -116,10 +122,10 @@ impl Routes<'_> {
                     && broker.endpoint(&call.connection.listener).is_some()
             })
         };
-        let chosen = stand_in(registration.leader, &registration.isr, is_near)?;
+        let chosen = stand_in(leader, candidates, is_near)?;
         // A broker that is cut off does not learn that it has left the ISR, and would keep its clients for ever. It names
         // no other stand-in either: without a quorum all brokers are cut off, and would send clients to each other.
         let is_cut_off = call.node.partitions.local().unheard_since_ms().is_some();
-        (crosses_zones(image, chosen, registration.leader) && !is_cut_off).then_some(chosen)
+        (crosses_zones(image, chosen, leader) && !is_cut_off).then_some(chosen)
     }
 }

@@ -222,12 +222,13 @@ pub(super) fn append(
     batch: &mut [u8],
     append: impl FnOnce(&mut [u8]) -> Result<Appended, PartitionError>,
 ) -> Result<Appended, PartitionError> {
-    match call.node.relay.get().filter(|_| partition.is_relayed()) {
-        Some(relay) => relay.append_forwarded(partition, origin(call, part), batch, append),
-        // The key is being switched, so the producer is about to change its route, or has just done so.
-        None => {
-            partition.on_rerouted();
-            append(batch)
-        }
+    let header = BatchHeader::parse(batch).ok().filter(BatchHeader::has_producer_id);
+    let appended = match call.node.relay.get().filter(|_| partition.is_relayed()) {
+        Some(relay) => relay.append_forwarded(partition, origin(call, part), batch, append)?,
+        None => append(batch)?,
+    };
+    if let Some(header) = header.filter(|_| !appended.info.duplicate) {
+        partition.on_forwarded(&header);
     }
+    Ok(appended)
 }
