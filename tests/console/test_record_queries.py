@@ -158,6 +158,23 @@ def test_times_and_durations_are_read_as_common_libraries_write_them(laptop):
         assert offsets(visitor.get(f"topics/{topic}/records", where=where, order="oldest")) == found, where
 
 
+def test_durations_and_times_of_day_are_equal_in_any_spelling(laptop):
+    topic, visitor = laptop.topic(), laptop.visitor()
+    laptop.produce(topic, [json.dumps({"d": d, "t": t}) for d, t in [("PT3S", "09:30:00"), ("3000ms", "09:30:01"), ("4s", "9:30")]])
+    for where, found in {"d = 3s": [0, 1], "d != 3s": [2], "d in (1s, PT4S)": [2], "t = 09:30": [0, 2], "d like 3s": []}.items():
+        assert offsets(visitor.get(f"topics/{topic}/records", where=where, order="oldest")) == found, where
+
+
+def test_a_field_of_malformed_json_is_not_called_absent(laptop):
+    topic, visitor = laptop.topic(), laptop.visitor()
+    laptop.produce(topic, ['{"s": "OPEN", "x": NaN}'])
+    for where in ("s = OPEN", "s != OPEN", "not s exists"):
+        page = visitor.get(f"topics/{topic}/records", where=where)
+        assert offsets(page) == [] and "1 record could be searched only as bytes" in page, where
+    pages = [visitor.get(f"topics/{topic}/records", where=where) for where in ("s != PAID", "typo != PAID")]
+    assert [(offsets(page), "No searched record has" in page) for page in pages] == [([0], False), ([0], True)]
+
+
 def test_several_objects_in_a_value_are_counted_as_undecodable(laptop):
     topic = laptop.topic()
     laptop.produce(topic, ['{"n": 1}\r\n{"n": 5}\r\n', '{"list": [\n{},\n{}]}'])

@@ -118,7 +118,7 @@ impl Demand {
         Self { misfit: Some(Misfit::of([bound.clone()])), orderable: Some(Box::new(on(ALL_SIDES))), ..on(sides) }
     }
 
-    /// Equality with one of `texts`, each as a string and as the number, boolean or time that it spells.
+    /// Equality with one of `texts`, each as a string and as the number, boolean, time or duration that it spells.
     pub(super) fn one_of(texts: &[String]) -> Self {
         let mut comparisons = Vec::new();
         let mut trace = None;
@@ -126,7 +126,9 @@ impl Demand {
             comparisons.push(Comparison::Equals(Scalar::Text(text.clone().into())));
             comparisons.extend(word(text).filter(|_| text != "null"));
             match Bound::of(text) {
-                time @ Bound::Time { .. } => comparisons.push(Comparison::Ordered(&[Ordering::Equal], time)),
+                bound @ (Bound::Time { .. } | Bound::TimeOfDay(_) | Bound::Duration(_)) => {
+                    comparisons.push(Comparison::Ordered(&[Ordering::Equal], bound));
+                }
                 _ if texts.len() == 1 => trace = Some(trace_of(text)),
                 _ => {}
             }

@@ -312,7 +312,14 @@ impl Reader {
         if let Some(typed) = part.typed(record, fields, &mut **source) {
             return typed.meets(&field.names, &Rule::Present);
         }
-        Content::of(part.json(record, &mut **source).unwrap_or(stored)).passes(&field.presence) == Some(true)
+        let has_failed = part.has_failed(record);
+        match Content::of(part.json(record, &mut **source).unwrap_or(stored)) {
+            // Malformed JSON may have the field, and the result does not count this record as undecodable.
+            Content::Text(text) if !has_failed && text.trim_start().starts_with('{') => {
+                field.name_end.as_ref().is_none_or(|name_end| name_end.find(text.as_bytes()).is_some())
+            }
+            content => content.passes(&field.presence) == Some(true),
+        }
     }
 }
 
