@@ -557,6 +557,17 @@ def test_the_limits_of_columns_and_levels_get_a_warning(laptop):
         assert rows == [(1,)] and remarks.count("beyond 2000 columns or 20 levels") == warnings
 
 
+def test_a_whole_object_of_a_table_warns_of_fields_that_are_too_deep(laptop):
+    feed = Feed(laptop, partitions=1)
+    feed.write(box={"w": 1, "deep": json.loads('{"a":' * 21 + "1" + "}" * 21)})
+    feed.create()
+    feed.wait()
+    assert sql(laptop, f"select box.w from {feed.name}") == ([(1,)], "")
+    assert "deep" in failure(laptop, f"select box.deep from {feed.name}")
+    rows, remarks = sql(laptop, f"select box from {feed.name}")
+    assert rows == [({"w": 1},)] and "20 levels" in remarks
+
+
 def test_show_tables_says_that_it_omits_topics(laptop):
     assert "topics are not listed" in laptop.weir("sql", "show tables", check=False).stderr
 

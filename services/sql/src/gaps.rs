@@ -50,6 +50,17 @@ impl<'a> Gaps<'a> {
         gaps
     }
 
+    /// Warns if the query takes a whole object of a table, whose schema has no trace of a field that was too deep for any column.
+    pub(crate) fn warn_of_whole_objects(&mut self, columns: &[Field]) {
+        let takes_object = |words: &Words| {
+            let mut of_record = columns.iter().filter(|it| !is_ours(it.source()));
+            !words.names(REST) && of_record.any(|it| takes_struct(words, it, false))
+        };
+        if self.has_rest && self.warnings.is_empty() && self.words.is_some_and(takes_object) {
+            self.warnings.push(format!("{}: any {}", self.view, limits_warning()));
+        }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.found.is_empty()
     }
@@ -235,6 +246,13 @@ fn pointer(path: &[&Field]) -> String {
         }
     }
     one_line_text(&pointer)
+}
+
+/// Whether a query may use all fields of a struct at or inside `field`.
+fn takes_struct(words: &Words, field: &Field, is_parent_taken: bool) -> bool {
+    let is_taken = is_parent_taken || words.takes_whole(&field.name);
+    is_taken && matches!(field.kind, Type::Struct(_))
+        || field.kind.children().iter().any(|it| takes_struct(words, it, is_taken))
 }
 
 /// The number of columns, with the nested ones.

@@ -50,6 +50,7 @@ impl Views {
             };
             let columns = version.as_ref().map_or(&[][..], |version| &version.schema.fields[..]);
             let mut gaps = Gaps::of(name, if scan.is_ok() { columns } else { &[] }, words);
+            gaps.warn_of_whole_objects(columns);
             self.remarks.append(&mut gaps.warnings);
             let latest = format!("{name}{LATEST}");
             let (all, newest) = match scan {
