@@ -15,6 +15,13 @@ def test_headers_that_are_typed_as_an_object_do_not_become_a_name(laptop):
     assert not stored(laptop, topic)
 
 
+def test_a_typing_error_does_not_become_part_of_a_header_name(laptop):
+    topic = laptop.topic()
+    for line, remedy in {"b = c": "without blanks", "a=1\n b": "without blanks", "token: YQ==": "not NAME: VALUE"}.items():
+        assert remedy in laptop.visitor().act(f"topics/{topic}/write", {"value": "v", "headers": line})
+    assert not stored(laptop, topic)
+
+
 def test_reformatted_json_says_so_and_a_key_keeps_its_blanks(laptop):
     record = {"key": '{"id":1}', "value": '{"a":\n\n1}'}
     page = page_of(laptop, record)

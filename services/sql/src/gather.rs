@@ -13,10 +13,10 @@ use weir_protocol::error_code::ErrorCode;
 
 use crate::files::{Files, Reader, is_in_bucket};
 use crate::gaps::Gaps;
-use crate::syntax;
 use crate::topic::{self, Selection};
 use crate::views::Views;
 use crate::words::{LATEST, Words, is_named_in};
+use crate::{hints, syntax};
 
 /// The schema in which every topic has its name.
 pub(crate) const TOPICS: &str = "topics";
@@ -92,6 +92,10 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
     }
     let known_words = wanted.query.map(|_| &words);
     views.add_tables(&tables, known_words, s3_endpoint);
+    for table in &tables {
+        let Ok(version) = &table.version else { continue };
+        views.remarks.extend(hints::remarks(&table.name, &version.schema.fields, &words));
+    }
 
     let needs_content = !words.needs_only_positions();
     let only_names = words.only_names();
@@ -125,6 +129,7 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
                 gaps.warnings.retain(|warning| !view.remarks.iter().any(|it| it.ends_with(warning.as_str())));
                 views.remarks.extend(view.remarks);
                 views.remarks.append(&mut gaps.warnings);
+                views.remarks.extend(hints::remarks(&topic, &view.columns, &words));
                 gaps.guarded(view.query)
             }
             Err(cause) => views.fail(format!("cannot read topic {topic}: {cause}")),

@@ -11,6 +11,7 @@
 //! | `secret` | the user's access to a table's store |
 //! | `key`, `latest` | the form in which keys are compared; the query of the newest row of each key |
 //! | `gaps` | the guards of columns that would give a wrong answer |
+//! | `hints` | the remarks on how to read `_value` and `_headers` |
 //! | `empties` | the `[]` and `{}` from before a field had its column |
 //! | `namesakes` | the columns of a topic's fields with similar names |
 //! | `topic` | the newest records of a topic, within a budget |
@@ -30,6 +31,7 @@ mod empties;
 mod files;
 mod gaps;
 mod gather;
+mod hints;
 mod key;
 mod latest;
 mod namesakes;

@@ -13,10 +13,9 @@ const MAX_HEADERS: usize = 1000;
 pub(super) fn words(headers: &[Header]) -> Option<Vec<String>> {
     let word = |(name, value): &Header| {
         let name =
-            str::from_utf8(name).ok().filter(|name| !name.trim().is_empty() && !name.contains(['=', '[', '{']))?;
+            str::from_utf8(name).ok().filter(|name| check_name(name).is_ok() && !name.contains(['=', '[', '{']))?;
         let word = match value {
             Some(value) => format!("{name}={}", str::from_utf8(value).ok()?),
-            None if name.contains(": ") => return None,
             None => name.to_owned(),
         };
         Some(word).filter(|word| !word.contains(is_hidden))
@@ -30,11 +29,9 @@ pub(super) fn text(headers: &[Header]) -> String {
 
 pub(super) fn parse(text: &str) -> Result<Vec<Header>, String> {
     let own = |text: &str| Bytes::copy_from_slice(text.as_bytes());
-    let header = |line: &str| match line.split_once('=') {
-        Some(("", _)) => Err("one has no name".to_owned()),
-        Some((name, value)) => Ok((own(name), Some(own(value)))),
-        None if line.contains(": ") => Err("write NAME=VALUE, not NAME: VALUE".to_owned()),
-        None => Ok((own(line), None)),
+    let header = |line: &str| {
+        let (name, value) = line.split_once('=').map_or((line, None), |(name, value)| (name, Some(own(value))));
+        check_name(name).map(|()| (own(name), value)).map_err(str::to_owned)
     };
     let headers = if text.trim_start().starts_with('[') {
         import::headers(text)
@@ -44,6 +41,19 @@ pub(super) fn parse(text: &str) -> Result<Vec<Header>, String> {
         text.lines().filter(|line| !line.trim().is_empty()).take(MAX_HEADERS + 1).map(header).collect()
     }?;
     if headers.len() > MAX_HEADERS { Err(format!("there are more than {MAX_HEADERS}")) } else { Ok(headers) }
+}
+
+/// Rejects a name that is probably a typing error in a line. The list of JSON accepts any name.
+fn check_name(name: &str) -> Result<(), &'static str> {
+    if name.is_empty() {
+        Err("one has no name")
+    } else if name.contains(": ") {
+        Err("write NAME=VALUE, not NAME: VALUE")
+    } else if name.trim() != name {
+        Err("write NAME=VALUE without blanks around the name")
+    } else {
+        Ok(())
+    }
 }
 
 /// The same JSON without hidden letters. It must have no other blanks between its tokens than spaces and line feeds.
@@ -70,7 +80,7 @@ mod tests {
 
     #[test]
     fn any_header_comes_back_from_its_field() {
-        for name in ["a", "", " ", "a=b", "a: b", " [", "{", "\u{202e}"] {
+        for name in ["a", "", " ", "a ", " a", "a=b", "a: b", " [", "{", "\u{202e}"] {
             for value in [None, Some(&b""[..]), Some(b" x=y "), Some(b"a\r\n"), Some(b"\xff\0")] {
                 let headers = vec![(Bytes::from(name), value.map(Bytes::from)); 2];
                 assert!(!text(&headers).replace('\n', "").contains(is_hidden));
