@@ -142,6 +142,16 @@ def test_a_query_is_renamed_and_replaces_another_only_after_a_confirmation(clust
     assert admin.get(f"dashboards/{dashboard}").status == 404
 
 
+def test_a_form_names_the_dashboard_that_loses_a_panel(cluster, admin):
+    name, dashboard = unique("query"), unique("board")
+    scenes.saved_query(cluster, name, dashboard=dashboard)
+    warning = f"The dashboard “{dashboard}” loses this panel."
+    for fields in ({"name": name}, {"name": name, "saved": name}):
+        for target, warns in ((dashboard, False), ("other", True), ("", True)):
+            assert (warning in admin.preview("sql/save", q="select 2", dashboard=target, **fields)) == warns
+    assert warning in admin.get("sql/delete", saved=name)
+
+
 def test_the_limits_hold_when_users_save_at_once(cluster, admin):
     dashboard = unique("board")
 

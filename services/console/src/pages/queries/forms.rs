@@ -7,7 +7,7 @@ use super::store::{self, Change, Saved, Store};
 use super::{saved_link, typed_query};
 use crate::problem::Problem;
 use crate::route::QUERIES_TOPIC;
-use crate::ui::{Command, Field, Form, Page, Plan, Reply, parts};
+use crate::ui::{Command, Field, Form, Page, Plan, Reply, parts, text};
 use crate::visit::Visit;
 
 pub(crate) async fn save(visit: &Visit) -> Result<Reply, Problem> {
@@ -61,13 +61,26 @@ fn plan_saving(visit: &Visit, store: &Store) -> Result<Plan<Change>, Problem> {
 
     let command = produce(name).option("value", saved.json());
     let preview = html! {
+        @if let Some(loss) = lost_panel(former.map(|it| it.1), dashboard) { p { (text::sentence(&loss)) } }
         @if !store.exists() { (step("The first query creates the topic that holds them all", &store::creation())) }
         @if let Some(former) = deleted { (step("The former name is deleted", &produce(former).flag("tombstone"))) }
     };
     let change = Change { deleted: deleted.map(str::to_owned), saved: Some((name.to_owned(), saved)) };
     let plan = Plan::new(change, command).preview(preview);
     let replaces_another = store.has(name) && former_name != Some(name);
-    Ok(if replaces_another { plan.destroys(format!("Replace the saved query “{name}”.")) } else { plan })
+    if !replaces_another {
+        return Ok(plan);
+    }
+    Ok(plan.destroys(match lost_panel(store.queries.get(name), dashboard) {
+        Some(loss) => format!("Replace the saved query “{name}”. {loss} To keep it, choose another name."),
+        None => format!("Replace the saved query “{name}”."),
+    }))
+}
+
+/// The warning for a query that leaves its dashboard.
+fn lost_panel(query: Option<&Saved>, next_dashboard: Option<&str>) -> Option<String> {
+    let dashboard = query?.dashboard.as_deref()?;
+    (Some(dashboard) != next_dashboard).then(|| format!("The dashboard “{dashboard}” loses this panel."))
 }
 
 pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
@@ -76,7 +89,10 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
     let saved = store.find(name)?;
     let fields = html! { (Field::hidden(visit, "saved")) (parts::document(saved.sql.as_bytes(), usize::MAX)) };
     let change = Change { deleted: Some(name.to_owned()), saved: None };
-    let plan = Plan::new(change, produce(name).flag("tombstone")).destroys(format!("Delete “{name}” for all users."));
+    let plan = Plan::new(change, produce(name).flag("tombstone")).destroys(match lost_panel(Some(saved), None) {
+        Some(loss) => format!("Delete “{name}” for all users. {loss}"),
+        None => format!("Delete “{name}” for all users."),
+    });
     let action = |change: Change| async move { change.make(visit).await.map(|()| visit.link("dashboards")) };
     let back = saved_link(visit, name);
     Form { page: Page::new("Delete the query").below(name, back.clone()), fields, back }
