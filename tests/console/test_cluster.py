@@ -89,6 +89,14 @@ def test_the_first_steps_work_and_a_history_that_is_off_says_so(new_cluster):
     assert "First steps" not in page and "The history is switched off" in page and page.facts["In"] == "–"
 
 
+def test_the_rankings_deny_no_lag_or_traffic_before_the_first_sample(new_cluster):
+    cluster = new_cluster(settings={"console.history.interval.ms": HOUR_MS})
+    cluster.topic()
+    page = cluster.visitor().get()
+    # Samples follow the clock, so the hour may just have ended.
+    assert page.texts(".empty strong").count("Not measured yet") == (2 if page.facts["In"] == "–" else 0)
+
+
 def test_a_user_with_one_topic_sees_it_alone_and_is_denied_nothing(secured):
     mine, other, group = secured.topic(partitions=3), secured.topic(), unique("group")
     user = secured.user(f"--topic {mine} --operation read")

@@ -53,7 +53,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         } @else {
             (stats(&brokers, &survey.metadata, &past, sees_cluster, groups.is_complete))
             @if past.interval_ms().is_some() {
-                div.columns { (groups.section(visit)) (rankings::topics(visit, &past, &survey.metadata)) }
+                div.columns { (groups.section(visit, &past)) (rankings::topics(visit, &past, &survey.metadata)) }
             }
         }
         (picture.section(&brokers))

@@ -55,13 +55,13 @@ impl RankedGroups {
         Ok(self.rows.iter().filter_map(|row| Reader::new(&row.group, None)).collect())
     }
 
-    pub(super) fn section(&self, visit: &Visit) -> Markup {
+    pub(super) fn section(&self, visit: &Visit, past: &Past) -> Markup {
         let lags = |row: &&GroupRow| row.group.records() > Some(0) || row.level() > Some(Level::Unknown);
         let rows: Vec<&GroupRow> = self.rows.iter().filter(lags).take(ROWS).collect();
-        let none = parts::empty(
-            "No lag to show",
+        let none = no_rows(
+            past,
+            "No lag in the last sample",
             "A group or a queue appears here while its committed offsets are behind in a topic that you may describe.",
-            "",
         );
         let listing = Listing::new(visit, "groups", &rows)
             .column(Column::text("Group", |it: &&GroupRow| cells::name(visit, &it.group)))
@@ -88,10 +88,14 @@ pub(super) fn topics(visit: &Visit, past: &Past, metadata: &Metadata) -> Markup 
         .column(Column::number("Records in", |(_, it): &Row| figures::rough(it.records_in) + "/s").minor())
         .column(Column::number("In", |(_, it): &Row| figures::byte_rate(it.bytes_in)))
         .column(Column::number("Out", |(_, it): &Row| figures::byte_rate(it.bytes_out)))
-        .empty(parts::empty(
-            "No traffic in the last sample",
-            "A topic appears here while clients write or read it.",
-            "",
-        ));
+        .empty(no_rows(past, "No traffic in the last sample", "A topic appears here while clients write or read it."));
     parts::section_with("Busiest topics", html! { a href=(visit.link("topics")) { "All topics" } }, listing)
+}
+
+/// An empty ranking proves nothing without a complete sample.
+fn no_rows(past: &Past, title: &str, explanation: &str) -> Markup {
+    if past.present().is_none() {
+        return parts::empty("Not measured yet", "This list needs a complete sample from the brokers.", "");
+    }
+    parts::empty(title, explanation, "")
 }
