@@ -150,6 +150,21 @@ def test_a_missing_acl_is_counted_and_one_click_leads_to_its_form(secured):
     assert [(row["Cause"], row["Actions"]) for row in admin.get(page.path).rows("refusals")] == [("it is allowed now", "")]
 
 
+def test_the_right_to_describe_promises_no_write(secured):
+    topic, user = secured.topic(), secured.user("--cluster --operation idempotent-write")
+    assert is_refused(secured, user, topic)
+    secured.weir("acl", "allow", user.name, "--operation", "describe", "--topic", topic)
+    secured.settle()
+    rows = secured.visitor().get("clients/refusals", q=f"{user.name} {topic}").rows("refusals")
+    assert {row["Cause"] for row in rows} == {"describe is allowed now, but a read or write may still be denied"}
+
+
+def test_the_acls_of_a_user_are_found_without_its_type(secured):
+    user, admin = secured.user("--cluster --operation idempotent-write"), secured.visitor()
+    for typed in (f"User:{user.name}", f"user:{user.name}", user.name):
+        assert [row["Principal"] for row in admin.get("acls", principal=typed).rows("acls")] == [f"User:{user.name}"]
+
+
 def test_a_denying_acl_is_named_only_to_those_who_may_read_acls(secured):
     topic = secured.topic()
     user = secured.user("--producer --topic *")

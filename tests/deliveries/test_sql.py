@@ -78,6 +78,7 @@ def test_formats_scripts_and_the_exit_status(shell, deliver):
     assert {(name,), (f"{name}_latest",)} <= set(shell.rows("show tables"))
     for failed in (shell.run("from nowhere"), shell.run(input=f"from nowhere;\n{query}\n")):
         assert (failed.returncode, failed.stdout) == (1, "") and "nowhere" in failed.stderr
+    assert "your ACLs" in shell.run("from nowhere").stderr
     assert not list(shell.home.glob("weir-sql-*"))
 
 

@@ -196,6 +196,9 @@ def test_a_user_reads_only_what_the_acls_allow(new_cluster):
     assert eventually(lambda: rows(cluster, f"select word from {own.name}", user)) == [("mine",)]
     assert set(rows(cluster, "show tables", user)) == {(own.name,), (f"{own.name}_latest",), (own.topic,)}
     assert "does not exist" in refusal(cluster, f"from {other.name}", user)
+    for name in (other.name, "missing"):
+        assert "your ACLs" in refusal(cluster, f"from {name}", user)
+    assert "your ACLs" not in refusal(cluster, f"select missing from {own.name}", user)
     assert "needs Read on the topic" in refusal(cluster, f'from "{other.topic}"', user)
     data = next(other.folder().glob("data/*.parquet"))
     assert "disabled by configuration" in refusal(cluster, f"from {own.name}, '{data}'", user)

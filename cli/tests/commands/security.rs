@@ -88,6 +88,7 @@ fn a_login_that_is_missing_or_wrong_is_told_at_once() {
     let secured = Secured::start().with_alice();
     let bare = format!("topic list --bootstrap {} --tls-ca secured/clients/ca.pem", secured.address());
     secured.admin(&bare).failed(1, &["needs a login, with SCRAM-SHA-512", "--user NAME"]);
+    assert!(secured.admin("client refusals -o json").out.contains("the client names no mechanism"));
     secured.admin("topic list --user alice").failed(1, &["no password for alice", "WEIR_PASSWORD"]);
     secured.alice("topic list --mechanism plain").failed(1, &["offers only SCRAM-SHA-512"]);
     secured.alice("topic list --mechanism scram-sha-256 -o json").json();

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use weir_private::clients::{Census, Clients};
 use weir_private::refusals::{CUT_MARK, Cause, Denial, Refusal, Refusals, Standing};
-use weir_protocol::acl::ResourceType;
+use weir_protocol::acl::{Operation, ResourceType};
 
 use crate::text::acl_words::{operation_word, resource_option, sentence};
 
@@ -79,9 +79,18 @@ pub fn reason(cause: &Cause) -> String {
             Some(Standing::Missing) => "no ACL allows it".to_owned(),
             Some(Standing::DeniedBy(acl)) => format!("an ACL denies it: {}", sentence(acl)),
             Some(Standing::Reserved) => "only nodes may do this".to_owned(),
+            Some(Standing::Allowed) if is_first_step(denial) => {
+                "describe is allowed now, but a read or write may still be denied".to_owned()
+            }
             Some(Standing::Allowed) => "it is allowed now".to_owned(),
         },
     }
+}
+
+/// Whether the client may have wanted more: it looks up a topic, group or transactional id before it uses one.
+pub fn is_first_step(denial: &Denial) -> bool {
+    denial.operation == Operation::Describe
+        && matches!(denial.resource_type, ResourceType::Topic | ResourceType::Group | ResourceType::TransactionalId)
 }
 
 /// The denial, if one more ACL would end it, and the broker has kept the whole name that this ACL needs.

@@ -26,6 +26,8 @@ const MAX_TOPICS: usize = 32;
 const SAMPLE_BYTES: u64 = 8 << 20;
 /// The most files that are downloaded at once.
 const MAX_DOWNLOADS: usize = 2;
+/// It is the same for a hidden name and for a missing one, so it reveals neither.
+const UNKNOWN_NAME: &str = "if a topic or table is not found, check its name and your ACLs: they may hide it";
 
 /// The end of a table's view.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -274,7 +276,10 @@ async fn topics_of(
             parts => (parts.join("."), parts.len() > 1),
         };
         let alike: Vec<_> = metadata.topics.keys().filter(|topic| topic.eq_ignore_ascii_case(&name)).collect();
-        let Some(first) = alike.first() else { continue };
+        let Some(first) = alike.first() else {
+            views.failure_hint = Some(UNKNOWN_NAME);
+            continue;
+        };
         // A schema for the first part would be ambiguous with an attached database of that name.
         if lacks_quotes {
             views.remarks.push(format!("topic {first} needs double quotes around its name"));

@@ -180,6 +180,7 @@ impl<H: Gated> Gate<H> {
             (None, "GSSAPI") => {
                 "Kerberos is not supported: the client needs sasl.mechanism set to one of sasl.enabled.mechanisms"
             }
+            (None, "") => "the client names no mechanism, as a `weir` command without a login does",
             (None, _) => "the client's mechanism is not in sasl.enabled.mechanisms",
         };
         let named = Mechanism::from_name(&request.mechanism).map_or("SASL", Mechanism::name);

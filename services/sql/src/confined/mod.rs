@@ -129,12 +129,13 @@ impl Engine {
                     .push("SHOW reads no records, so it may omit columns: DESCRIBE NAME lists them".to_owned());
             }
         }
-        let remarks = std::mem::take(&mut views.remarks);
-        let lacks_records = views.lacks_records;
+        let mut remarks = std::mem::take(&mut views.remarks);
+        let (lacks_records, failure_hint) = (views.lacks_records, views.failure_hint);
         match dialogue::hold(&self.setup, views, query, turn).await {
             Ok(answer) => Ok(Answer { lacks_records, remarks, elapsed: began.elapsed(), ..answer }),
             // A remark often tells why a name or a column is unknown.
             Err(QueryError::Rejected(cause)) => {
+                remarks.extend(failure_hint.filter(|_| cause.contains("does not exist")).map(str::to_owned));
                 let news = remarks.iter().filter(|remark| !cause.contains(remark.as_str()));
                 Err(QueryError::Rejected(news.fold(cause.clone(), |all, remark| format!("{all}\n{remark}"))))
             }

@@ -1,7 +1,7 @@
 //! The list of ACLs: all, those of one principal, or those that apply to a topic.
 
 use maud::{Markup, html};
-use weir_admin::access::acls::{Selection, is_topic_name};
+use weir_admin::access::acls::{Selection, is_topic_name, principal};
 use weir_admin::text::acl_words::{operation_word, resources, sentence};
 use weir_admin::topics::lookup;
 use weir_client::host::Resource;
@@ -19,7 +19,11 @@ const MAX_TOPICS: usize = 4;
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let Some(mut acls) = all(visit).await? else { return Ok(Page::new("ACLs").content(without_authoriser())) };
-    let principal = visit.field("principal");
+    // Other tools can store a principal such as `user:alice`, which only its own spelling finds.
+    let is_stored = |typed: &str| acls.iter().any(|acl| &*acl.principal == typed);
+    let typed = visit.field("principal");
+    let completed = typed.filter(|typed| !is_stored(typed)).and_then(|typed| principal(typed).ok());
+    let principal = completed.as_deref().or(typed);
     let has_common =
         principal != Some(WILDCARD_PRINCIPAL) && acls.iter().any(|acl| &*acl.principal == WILDCARD_PRINCIPAL);
     acls.retain(|acl| principal.is_none_or(|principal| &*acl.principal == principal));

@@ -1,7 +1,7 @@
 //! The last refusals of all brokers, each with its cause and the remedy.
 
 use maud::{Markup, html};
-use weir_admin::clients::{NOT_LISTED, OWN_ONLY, attempt, missing_right, reason, refusals_of_cluster};
+use weir_admin::clients::{NOT_LISTED, OWN_ONLY, attempt, is_first_step, missing_right, reason, refusals_of_cluster};
 use weir_client::host::Resource;
 use weir_private::refusals::{Cause, Denial, ListRefusals, Refusal, Standing};
 use weir_protocol::acl::{Operation, WILDCARD};
@@ -65,7 +65,9 @@ fn client(visit: &Visit, refusal: &Refusal) -> Markup {
 
 fn cause(Refusal { cause, .. }: &Refusal) -> Markup {
     match cause {
-        Cause::Acl(Denial { standing: Some(Standing::Allowed), .. }) => parts::badge(Tone::Good, &reason(cause)),
+        Cause::Acl(denial) if denial.standing == Some(Standing::Allowed) && !is_first_step(denial) => {
+            parts::badge(Tone::Good, &reason(cause))
+        }
         _ => html! { bdi { (text::line(reason(cause).as_bytes(), MAX_CAUSE_BYTES)) } },
     }
 }
