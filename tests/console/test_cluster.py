@@ -53,6 +53,9 @@ def test_traffic_and_lag_are_drawn_over_time_without_another_server(lone):
     eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in offsets")[-1] == "37")
     eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in time")[-1].startswith("2h"))
     eventually(lambda: {row["Group"]: row["Lag"] for row in visitor.get().rows("groups")}[group] == "37")
+    page = visitor.get()
+    assert "offsets of all groups and deliveries" in page
+    assert not (page.select("#health > .notice + .notice") and "is well" in page)
 
     commit(lone, group, topic, [40])
     eventually(lambda: line(visitor.get(f"groups/{group}"), "Lag in offsets")[-1] == "0")

@@ -56,6 +56,15 @@ def test_a_new_allow_names_the_deny_that_outranks_it(secured):
     assert [warning in page for page in pages] == [True, True, False, False]
 
 
+def test_a_removal_names_the_acl_that_still_gives_the_right(secured):
+    name, topic = unique("user"), unique()
+    secured.weir("acl", "allow", name, "--consumer", "--topic", topic, "--topic", "*")
+    secured.settle()
+    fields = {"principal": f"User:{name}", "permission": "allow", "operation": "read", "topic": topic, "host": "*"}
+    page = secured.visitor().get("acls/delete", fields)
+    assert [f"still applies: allow User:{name} read on topic {it}" in page for it in ("*", topic)] == [True, False]
+
+
 def test_a_quota_says_where_it_counts(laptop):
     page = laptop.visitor().preview("new-quota", {"for-client-id": "*"}, quota="producer_byte_rate", value="1MiB")
     assert "unless a more specific quota applies. Bytes written a second, at each broker." in page

@@ -135,6 +135,8 @@ def test_a_record_must_meet_every_condition(laptop, orders):
 @pytest.mark.complaint(1)
 def test_a_search_stops_and_continues_without_a_gap_or_a_repetition(laptop, orders):
     assert_finds(laptop, orders, range(3, 3000, 7), "--field", "customer.tier=3")
+    assert "has a value in the field customer.teir." in Search(laptop, orders, "--field", "customer.teir=3").told
+    assert "has a value in the field header.party." in Search(laptop, orders, "--header", "party=1").told
     assert "left to search" in Search(laptop, orders, BACKWARDS, "--max", 5).told
 
 

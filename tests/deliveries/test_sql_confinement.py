@@ -198,6 +198,8 @@ def test_a_user_reads_only_what_the_acls_allow(new_cluster):
     assert "does not exist" in refusal(cluster, f"from {other.name}", user)
     for name in (other.name, "missing"):
         assert "your ACLs" in refusal(cluster, f"from {name}", user)
+    assert f"did you mean {own.topic}" in refusal(cluster, f'from "{own.topic}x"', user)
+    assert "Did you mean" not in refusal(cluster, "from ordrs", user)
     assert "your ACLs" not in refusal(cluster, f"select missing from {own.name}", user)
     assert "needs Read on the topic" in refusal(cluster, f'from "{other.topic}"', user)
     data = next(other.folder().glob("data/*.parquet"))

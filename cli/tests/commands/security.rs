@@ -157,6 +157,12 @@ fn acls_are_listed_by_what_they_cover_and_deleted_by_what_they_say() {
     secured.admin("acl allow * --consumer --topic * -o json").json();
     let open = secured.admin("security check");
     assert!(open.code == Some(1) && open.out.contains("rights for every client: User:* read on topic *"), "{open:?}");
+
+    secured.admin("acl deny alice --consumer --topic pay --prefix -o json").json();
+    let set = secured.admin("acl allow alice --consumer --topic payments");
+    assert!(set.err.contains("this ACL wins: deny User:alice read on topic pay (prefix)"), "{set:?}");
+    let deleted = secured.admin("acl delete alice --topic payments");
+    assert!(deleted.err.contains("still applies: allow User:* read on topic *"), "{deleted:?}");
 }
 
 #[test]

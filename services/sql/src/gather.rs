@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_client::Client;
 use weir_delivery::api::{self, ApiError, TableListing, TableVersion};
 use weir_delivery::settings::NAMESPACE;
@@ -26,6 +27,8 @@ const MAX_TOPICS: usize = 32;
 const SAMPLE_BYTES: u64 = 8 << 20;
 /// The most files that are downloaded at once.
 const MAX_DOWNLOADS: usize = 2;
+/// A longer name is no mistyped topic, and would be slow to compare.
+const MAX_TOPIC_NAME_BYTES: usize = 249;
 /// It is the same for a hidden name and for a missing one, so it reveals neither.
 const UNKNOWN_NAME: &str = "if a topic or table is not found, check its name and your ACLs: they may hide it";
 
@@ -277,7 +280,10 @@ async fn topics_of(
         };
         let alike: Vec<_> = metadata.topics.keys().filter(|topic| topic.eq_ignore_ascii_case(&name)).collect();
         let Some(first) = alike.first() else {
-            views.failure_hint = Some(UNKNOWN_NAME);
+            let hint = views.failure_hint.get_or_insert_with(|| UNKNOWN_NAME.to_owned());
+            if others.len() <= MAX_TOPICS && name.len() <= MAX_TOPIC_NAME_BYTES {
+                hint.push_str(&did_you_mean(&nearest(&name, metadata.topics.keys().map(|topic| &**topic))));
+            }
             continue;
         };
         // A schema for the first part would be ambiguous with an attached database of that name.

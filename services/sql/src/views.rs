@@ -18,7 +18,7 @@ pub struct Views {
     /// A line for each range of a topic, and for each lack of records or values. It may contain names that producers have chosen.
     pub remarks: Vec<String>,
     /// A line to show only if the query fails, since DuckDB may know a name that the brokers do not.
-    pub failure_hint: Option<&'static str>,
+    pub failure_hint: Option<String>,
     /// Whether any view is a table's.
     pub has_tables: bool,
     /// Whether a limit or a failure has kept records out of a view. A remark tells which.

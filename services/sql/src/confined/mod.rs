@@ -130,18 +130,25 @@ impl Engine {
             }
         }
         let mut remarks = std::mem::take(&mut views.remarks);
-        let (lacks_records, failure_hint) = (views.lacks_records, views.failure_hint);
+        let (lacks_records, failure_hint) = (views.lacks_records, views.failure_hint.take());
         match dialogue::hold(&self.setup, views, query, turn).await {
             Ok(answer) => Ok(Answer { lacks_records, remarks, elapsed: began.elapsed(), ..answer }),
             // A remark often tells why a name or a column is unknown.
             Err(QueryError::Rejected(cause)) => {
-                remarks.extend(failure_hint.filter(|_| cause.contains("does not exist")).map(str::to_owned));
+                remarks.extend(failure_hint.filter(|_| cause.contains("does not exist")));
+                let cause = Vec::from_iter(cause.lines().filter(|line| !suggests_system_table(line))).join("\n");
                 let news = remarks.iter().filter(|remark| !cause.contains(remark.as_str()));
                 Err(QueryError::Rejected(news.fold(cause.clone(), |all, remark| format!("{all}\n{remark}"))))
             }
             Err(error) => Err(error),
         }
     }
+}
+
+/// DuckDB knows only the topics that a query names correctly, so it suggests its own tables for a mistyped one.
+fn suggests_system_table(line: &str) -> bool {
+    let prefixes = ["pg_", "pragma_", "sqlite_", "duckdb_", "information_schema.", "system."];
+    line.strip_prefix("Did you mean \"").is_some_and(|name| prefixes.iter().any(|it| name.starts_with(it)))
 }
 
 /// A view without rows for each name, so that `SHOW TABLES` lists it.

@@ -5,6 +5,7 @@ mod selection;
 use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
 use weir_admin::access::acls::principal;
+use weir_admin::access::overlaps;
 use weir_admin::text::acl_words::{operation_word, resource_option, resources, sentence};
 use weir_client::{Admin, ClientError};
 use weir_protocol::acl::{Acl, AclFilter, PatternType, Permission};
@@ -117,8 +118,10 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
                 if matches!(arguments.action, Action::Allow(_)) { Permission::Allow } else { Permission::Deny };
             let acls = new.options.selection().acls(&new.principals, permission);
             let acls = acls.map_err(|fault| CommandError::Usage(fault.to_string()))?;
-            connect().await?.create_acls(&acls).await.map_err(|error| failed("create the ACLs", error))?;
-            report("set", &acls, format)
+            let admin = connect().await?;
+            admin.create_acls(&acls).await.map_err(|error| failed("create the ACLs", error))?;
+            let warnings = overlaps::of_creation(&acls, &present(&admin).await);
+            report("set", &acls, format).map(|()| warn(&warnings))
         }
         Action::Delete { existing, if_exists, confirmation } => {
             if existing.principals.is_empty() && existing.options.selection().resources.is_empty() {
@@ -133,7 +136,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
                 (false, ..) => confirmation.ask(&question(&acls))?,
             }
             admin.delete_acls(&acls).await.map_err(|error| failed("delete the ACLs", error))?;
-            report("deleted", &acls, format)
+            let warnings = overlaps::of_deletion(&acls, &present(&admin).await);
+            report("deleted", &acls, format).map(|()| warn(&warnings))
         }
     }
 }
@@ -153,6 +157,15 @@ impl Existing {
         acls.sort_by(|one, other| one.principal.cmp(&other.principal));
         Ok(acls)
     }
+}
+
+/// All ACLs, for the warnings. The change is made by now, and may have taken away the right to list them.
+async fn present(admin: &Admin) -> Vec<Acl> {
+    admin.describe_acls(&AclFilter::default()).await.unwrap_or_default()
+}
+
+fn warn(warnings: &[String]) {
+    warnings.iter().for_each(|line| output::remark(&terminal::escaped(line, &[])));
 }
 
 fn failed(doing: &str, error: ClientError) -> CommandError {

@@ -128,7 +128,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         remark("a name with a dash needs double quotes, as in: weir sql 'from \"page-views\"'");
     }
     if let (Some(1), Some(hint)) = (status.code(), views.failure_hint) {
-        remark(hint);
+        remark(&hint);
     }
     // The outcome may end the process by a signal.
     drop(scripts);

@@ -2,11 +2,12 @@
 
 use maud::{Markup, html};
 use weir_admin::access::acls::{Fault, Selection, operation, principal};
+use weir_admin::access::overlaps;
 use weir_admin::text::acl_words::{operation_word, resource_option, sentence};
 use weir_private::refusals::Denial;
 use weir_protocol::acl::{Acl, AclFilter, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 
-use super::acls::{all, covers, outranks};
+use super::acls::{all, covers};
 use super::form;
 use super::known_names::KnownNames;
 use crate::link::Link;
@@ -14,8 +15,6 @@ use crate::problem::Problem;
 use crate::ui::{Command, Field, Plan, Reply, Tone, parts, text};
 use crate::visit::Visit;
 
-/// The most denies that a preview names.
-const MAX_DENIES: usize = 5;
 const PREFIX_LABEL: &str = "The names are prefixes";
 const SHORTCUTS: [(&str, &str); 3] =
     [("producer", "Producer: write"), ("consumer", "Consumer: read"), ("both", "Producer and consumer")];
@@ -97,13 +96,10 @@ fn plan_creation(visit: &Visit, known: &KnownNames, present: &[Acl]) -> Result<P
     };
     let (command, selection) = (Command::new(command).word(&principal), selection(visit)?);
     let acls = selection.acls(&[principal], permission).map_err(problem)?;
-    let denies = present.iter().filter(|deny| acls.iter().any(|allow| outranks(deny, allow)));
     let is_first = |new: &Acl| !present.iter().any(|old| covers(old, new.resource_type, &new.name));
     let preview = html! {
         (preview(&acls))
-        @for deny in denies.take(MAX_DENIES) {
-            (parts::notice(Tone::Warning, &format!("Where both apply, this ACL wins: {}", sentence(deny)), ""))
-        }
+        @for warning in overlaps::of_creation(&acls, present) { (parts::notice(Tone::Warning, &warning, "")) }
         @if acls.iter().any(is_first) {
             p.muted { "If allow.everyone.if.no.acl.found is set, the first ACL on a resource closes it to all users that no ACL allows." }
         }
@@ -181,7 +177,13 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
         }
         Permission::Deny => "Clients get this right at once, if another ACL allows it and no other denies it.",
     };
-    let plan = Plan::new([acl.clone()], command).preview(preview(&[acl])).destroys(loss);
+    let present = visit.optional("ACLs", all(visit).await).flatten().unwrap_or_default();
+    let acls = [acl];
+    let preview = html! {
+        (preview(&acls))
+        @for warning in overlaps::of_deletion(&acls, &present) { (parts::notice(Tone::Warning, &warning, "")) }
+    };
+    let plan = Plan::new(acls, command).preview(preview).destroys(loss);
     let action = |acls: [Acl; 1]| async move {
         visit.admin().delete_acls(&acls).await?;
         Ok(visit.link("acls"))

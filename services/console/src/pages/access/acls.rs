@@ -99,15 +99,6 @@ pub(super) fn covers(acl: &Acl, kind: ResourceType, name: &str) -> bool {
     Selection { resources: vec![(kind, name.to_owned())], ..Selection::default() }.selects(acl, true)
 }
 
-/// Whether `deny` takes away some of the rights that `allow` gives, whatever their hosts are.
-pub(super) fn outranks(deny: &Acl, allow: &Acl) -> bool {
-    let both = [deny, allow];
-    (deny.permission, allow.permission) == (Permission::Deny, Permission::Allow)
-        && (deny.principal == allow.principal || both.iter().any(|it| &*it.principal == WILDCARD_PRINCIPAL))
-        && (deny.operation == allow.operation || both.iter().any(|it| it.operation == Operation::All))
-        && (covers(deny, allow.resource_type, &allow.name) || covers(allow, deny.resource_type, &deny.name))
-}
-
 /// The words of the filter that are names of topics.
 async fn topics_in_filter(visit: &Visit) -> Vec<&str> {
     let is_name = |word: &&str| is_topic_name(word) && visit.caller.may(Operation::Describe, Resource::Topic(word));

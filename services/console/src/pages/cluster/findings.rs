@@ -17,11 +17,10 @@ pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Markup {
     let stuck = survey.stuck_groups();
     let (tone, verdict) = match problems.len() {
         0 if stuck > 0 => (Tone::Warning, figures::counted(stuck, "stuck consumer group")),
+        // A note may tell of a failure that is too recent to count as a problem.
+        0 if !notes.is_empty() => (Tone::Plain, format!("{} to read", figures::counted(notes.len(), "note"))),
         0 if !sees_cluster => (Tone::Good, "No problem was found in your topics".to_owned()),
         0 if unanswered > 0 => (Tone::Plain, "No problem was found".to_owned()),
-        0 if !notes.is_empty() => {
-            (Tone::Good, format!("The cluster is well, with {}", figures::counted(notes.len(), "note")))
-        }
         0 => (Tone::Good, "The cluster is well".to_owned()),
         count => (Tone::Bad, figures::counted(count, "problem")),
     };

@@ -119,7 +119,7 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
             (rate("In", now.map(|it| (it.rates.bytes_in, it.rates.records_in))))
             (rate("Out", now.map(|it| (it.rates.bytes_out, it.rates.records_out))))
             @if sees_cluster {
-                (parts::stat("Lag", or_none(now.filter(|_| knows_groups).map(|it| html! { (bound) (figures::rough(it.lag.records)) })), "offsets after all groups’ commits"))
+                (parts::stat("Lag", or_none(now.filter(|_| knows_groups).map(|it| html! { (bound) (figures::rough(it.lag.records)) })), "offsets of all groups and deliveries"))
                 (parts::stat("On disks", or_none(now.map(|it| html! { (bound) (figures::bytes(it.stored_bytes as u64)) })), "all replicas, without the bucket"))
             }
         }

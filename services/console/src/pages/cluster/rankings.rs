@@ -60,7 +60,7 @@ impl RankedGroups {
         let rows: Vec<&GroupRow> = self.rows.iter().filter(lags).take(ROWS).collect();
         let none = no_rows(
             past,
-            "No lag in the last sample",
+            "No group lags in the last sample",
             "A group or a queue appears here while its committed offsets are behind in a topic that you may describe.",
         );
         let listing = Listing::new(visit, "groups", &rows)
@@ -69,8 +69,11 @@ impl RankedGroups {
             .column(Column::number("Lag", |it: &&GroupRow| cells::lag(&it.group)))
             .column(Column::number("Time lag", |it: &&GroupRow| cells::time_lag(&it.group)).minor())
             .empty(if self.is_complete { none } else { list::unknown_groups() });
+        let has_delivery =
+            past.answers.values().flat_map(|it| &it.groups).any(|(name, _)| name.starts_with(DELIVERY_GROUP_PREFIX));
         let aside = html! {
             @if rows.len() == ROWS { "At most " (ROWS) " are shown. " }
+            @if has_delivery { "Without " a href=(visit.link("deliveries")) { "deliveries" } ". " }
             a href=(visit.link("groups")) { "All groups" }
         };
         parts::section_with("Groups with lag", aside, listing)

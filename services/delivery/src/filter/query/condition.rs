@@ -210,7 +210,7 @@ pub(super) fn of_options(filter: &Filter, fields: &mut Vec<Field>) -> Vec<Condit
         // `$.a` and `a[0]` may be the names of members too.
         let literal: Vec<_> = field.path.splitn(MAX_NAMES, '.').map(str::to_owned).collect();
         let readings = path::names(&field.path).filter(|names| *names != literal).into_iter().chain([literal]);
-        let on = |names| on_field(fields, Part::Value, names, Demand::of_option(&field.value), None);
+        let on = |names| on_field(fields, Part::Value, names, Demand::of_option(&field.value), Some(&*field.path));
         all.push(Condition::joined(readings.map(on).collect(), Condition::Any));
     }
     all.extend(filter.text.as_deref().map(|text| Condition::Text(Text::exact(text).into())));

@@ -53,16 +53,15 @@ impl Matcher {
     pub fn new(filter: &Filter, source: Box<dyn SchemaSource>) -> Result<Self, QueryError> {
         let mut fields = Vec::new();
         let mut all = condition::of_options(filter, &mut fields);
-        let mut unseen_headers = Vec::new();
         if let Some(query) = &filter.query {
             let (condition, _) = parse(query, &mut fields)?;
-            unseen_headers = condition.headers();
             all.push(condition);
         }
         if fields.len() > MAX_FIELDS {
             return Err(QueryError("the search compares too many fields: leave some out".to_owned()));
         }
         let condition = Condition::joined(all, Condition::All);
+        let unseen_headers = condition.headers();
         let reader = |part: Part| {
             let decoder = filter.decoders[part as usize].as_deref().map_or(Ok(Decoder::Auto), str::parse::<Decoder>);
             decoder.map(|decoder| PartReader::new(part, decoder, &fields, condition.has_text())).map_err(QueryError)
