@@ -51,6 +51,7 @@ def test_a_delivery_that_waits_shows_its_cause_and_the_next_step(cluster):
         return [(row["Partition"], row["Lag"]) for row in page.rows("partitions")] == [("0", "0"), ("1 blocked", "1")]
 
     eventually(is_held_up)
+    assert visitor.get(f"deliveries/{topic}").texts(".stats dd.muted")[0].split(",")[0] == "offset"
     visitor.preview(f"deliveries/{topic}/pause").run_command()
     assert {row["Delivery"]: row["State"] for row in visitor.get("deliveries").rows("deliveries")}[topic] == "paused"
 

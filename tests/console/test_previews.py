@@ -4,6 +4,13 @@ from harness import eventually, unique
 from scenes import commit
 
 
+def test_the_preview_of_a_topic_rejects_more_replicas_than_brokers(laptop):
+    topic, visitor = unique(), laptop.visitor()
+    assert "replication factor" in visitor.preview("new-topic", name=topic, replicas=3)
+    assert "weir topic create" in visitor.preview("new-topic", name=topic, replicas=1)
+    assert visitor.get(f"topics/{topic}").status == 404
+
+
 def test_a_reset_counts_only_the_offsets_that_the_log_has(laptop):
     topic, group, visitor = laptop.topic(partitions=3), unique(), laptop.visitor()
     laptop.produce(topic, [{"value": "v", "partition": index % 2} for index in range(10)])

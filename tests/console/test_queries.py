@@ -99,6 +99,15 @@ def test_a_line_is_drawn_for_each_label_and_names_the_rows_that_it_lacks(admin):
     assert "needs a time and a number" in admin.get("sql", q="select 1", chart="line")
 
 
+def test_bars_tell_how_a_number_becomes_a_label(admin):
+    def bars(columns):
+        return admin.get("sql", q=f"select {columns} from (values ('DE', 2020, 5), ('DE', 2021, 7)) t(country, year, n)", chart="bar")
+
+    assert "Cast a number that names a bar to text" in bars("country, year, n")
+    assert "Cast another number to text" in bars("n, year")
+    assert "Cast" not in bars("country, year::text, n")
+
+
 def test_bars_begin_at_zero_and_numbers_admit_further_rows(admin):
     page = admin.get("sql", q="from (values ('up', 30), ('down', -10))", chart="bar")
     assert [(bar["x"], bar["width"]) for bar in page.select(".bars rect")] == [("25.0%", "75.0%"), ("0.0%", "25.0%")]

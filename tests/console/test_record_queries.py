@@ -254,6 +254,12 @@ def test_the_syntax_of_another_language_gets_its_own_hint(laptop):
         assert [hint in page for page in pages] == [True, False], value
 
 
+def test_between_is_rejected_with_its_remedy(laptop):
+    path = f"topics/{laptop.topic()}/records"
+    assert "write a >= 1 and a <= 9" in laptop.visitor().get(path, where="n BETWEEN 1 and 2")
+    assert "write (a < 1 or a > 9)" in laptop.visitor().get(path, where="n not between 1 and 2")
+
+
 def test_a_bound_that_is_compared_as_text_gets_a_warning(laptop):
     topic, told = laptop.topic(), "compared character by character"
     laptop.produce(topic, ['{"a": 2000}'])

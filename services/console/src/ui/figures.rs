@@ -32,6 +32,11 @@ pub(crate) fn counted(integer: impl Display, noun: &str) -> String {
     format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
 }
 
+/// The unit below a count of offsets.
+pub(crate) fn offset_unit(count: Option<u64>) -> &'static str {
+    if count == Some(1) { "offset" } else { "offsets" }
+}
+
 /// `12.3k`, or `<0.1` for a positive number that would round to 0.
 pub(crate) fn rough(number: f64) -> String {
     if number > 0.0 && number < 0.05 {

@@ -70,7 +70,8 @@ fn obstacle(Obstacle { halt, since_ms, .. }: &Obstacle) -> Markup {
 
 fn stats(visit: &Visit, delivery: &Description) -> Markup {
     let Description { counts, dead_letter_topic, .. } = delivery;
-    let advanced = html! { "offsets" @if let Some(ms) = delivery.advanced_ms { ", advanced " (figures::ago(ms)) } };
+    let unit = figures::offset_unit(delivery.lag);
+    let advanced = html! { (unit) @if let Some(ms) = delivery.advanced_ms { ", advanced " (figures::ago(ms)) } };
     let filtered = if delivery.options.has("filter") {
         "by a filter, or as tombstones"
     } else {

@@ -137,9 +137,10 @@ async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64
 
 fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor: &str) -> Markup {
     let last_commit = or_none(timeline.last_commit_ms.map(figures::ago));
+    let offsets = figures::offset_unit(group.records());
     let unit = match omitted::uncommitted(group) {
-        0 => "offsets not committed".to_owned(),
-        count => format!("offsets; omits {} without a commit", figures::counted(count, "partition")),
+        0 => format!("{offsets} not committed"),
+        count => format!("{offsets}; omits {} without a commit", figures::counted(count, "partition")),
     };
     let assignor = html! { @if !assignor.is_empty() { "assignor " (text::name(assignor)) } };
     html! {

@@ -76,7 +76,7 @@ fn open_transactions(visit: &Visit, link: &LinkDescription) -> Markup {
 fn stats(link: &LinkDescription) -> Markup {
     html! {
         dl.stats {
-            (parts::stat("Lag", lag_in(link, &link.topics), "offsets to be copied"))
+            (parts::stat("Lag", lag_in(link, &link.topics), "in offsets to be copied"))
             (parts::stat("Topics", figures::count(link.topics.len()), figures::count(promoted(link)) + " promoted"))
             (parts::stat("Groups", figures::count(link.groups), "with copied offsets"))
             (parts::stat("ACLs", figures::count(link.acls), "copied"))

@@ -164,6 +164,8 @@ fn bars(answer: &Answer) -> Markup {
     }
     let omission = limit(&mut values);
     let rows = &answer.rows[..answer.rows.len().min(MAX_BARS)];
+    let repeats_label = rows.iter().map(|row| label_of(row, &labels)).into_set().len() < rows.len();
+    let numeric_label = Some(&answer.columns[labels[0]]).filter(|it| it.kind() == ColumnKind::Number);
     let all =
         Vec::from_iter(rows.iter().flat_map(|row| values.iter().map(move |column| number(row[*column].as_deref()))));
     let least = all.iter().copied().fold(0.0, f64::min);
@@ -192,6 +194,11 @@ fn bars(answer: &Answer) -> Markup {
             }
         }
         (omission)
+        @if let Some(column) = numeric_label {
+            small { "The labels are " (text::name(&column.name)) ". Cast another number to text to make it the label." }
+        } @else if repeats_label && values.len() > 1 {
+            small { "Some rows have the same label. Cast a number that names a bar to text." }
+        }
         @if rows.len() < answer.rows.len() {
             small.cut { "The chart shows the first " (rows.len()) " of " (figures::counted(answer.rows.len(), "row")) "." }
         }

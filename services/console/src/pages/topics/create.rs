@@ -30,10 +30,10 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     };
     let back = visit.link("topics");
     let form = Form { page: Page::new("Create a topic").below("Topics", back.clone()), fields, back };
-    form.run(visit, plan(visit), |topic| create(visit, topic)).await
+    form.run(visit, plan(visit).await, |topic| create(visit, topic)).await
 }
 
-fn plan(visit: &Visit) -> Result<Plan<NewTopic>, Problem> {
+async fn plan(visit: &Visit) -> Result<Plan<NewTopic>, Problem> {
     let name = visit.field("name").ok_or_else(|| Problem::input("Give the topic a name."))?.trim().to_owned();
     if name.len() > MAX_NAME_BYTES {
         return Err(Problem::input(format_args!("A name has {MAX_NAME_BYTES} characters at most.")));
@@ -49,7 +49,23 @@ fn plan(visit: &Visit) -> Result<Plan<NewTopic>, Problem> {
     let ignored = setting_fields::ignored_limits(policy, |key| settings.contains_key(key));
     let configs = settings.into_iter().collect();
     let topic = NewTopic { name, partitions, replication_factor, configs, assignments: Vec::new() };
+    if !visit.is_action() {
+        validate(visit, &topic).await?;
+    }
     Ok(Plan::new(topic, command).preview(ignored))
+}
+
+/// Has the cluster check a topic without creating it.
+async fn validate(visit: &Visit, topic: &NewTopic) -> Result<(), Problem> {
+    // Otherwise each half-typed name would be recorded as a refusal.
+    let may_create = |resource: Resource<'_>| visit.caller.may(Operation::Create, resource);
+    if may_create(Resource::Cluster) || may_create(Resource::Topic(&topic.name)) {
+        let admin = visit.admin();
+        for (_, outcome) in admin.create_topics(slice::from_ref(topic), true).await? {
+            outcome?;
+        }
+    }
+    Ok(())
 }
 
 async fn create(visit: &Visit, topic: NewTopic) -> Result<Link, Problem> {

@@ -202,6 +202,9 @@ impl Parser<'_> {
             like(Like::parse(&self.value("a pattern")?).ok_or_else(too_long)?)
         } else if self.take("exists") {
             Demand::of(Rule::Present)
+        } else if self.take("between") {
+            let example = if is_negated { "(a < 1 or a > 9)" } else { "a >= 1 and a <= 9" };
+            return Err(QueryError(format!("a query has no “between”: write {example}")));
         } else {
             return self.expected(&format!("{COMPARISON} after “{name:.40}”"));
         };
