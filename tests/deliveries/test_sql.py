@@ -75,7 +75,8 @@ def test_formats_scripts_and_the_exit_status(shell, deliver):
     assert shell.run("-o", "jsonl", input=query).stdout == '{"n":1.5,"s":"a,b"}\n{"n":2.5,"s":null}\n'
     assert "| 1.5 | a,b" in shell.run(query, "-o", "markdown").stdout
     assert " 500 " in shell.run("from range(1000)").stdout
-    assert {(name,), (f"{name}_latest",)} <= set(shell.rows("show tables"))
+    listed = shell.run("show tables", "-o", "csv")
+    assert {name, f"{name}_latest"} <= set(listed.stdout.split()) and "topics are not listed" in listed.stderr
     for failed in (shell.run("from nowhere"), shell.run(input=f"from nowhere;\n{query}\n")):
         assert (failed.returncode, failed.stdout) == (1, "") and "nowhere" in failed.stderr
     assert "your ACLs" in shell.run("from nowhere").stderr
