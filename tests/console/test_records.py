@@ -183,5 +183,24 @@ def test_a_partition_without_a_leader_is_named_and_never_taken_for_empty(new_clu
     page = eventually(lambda: (page := visitor.get("topics/split/records")).rows("records") and page)
     lost = 1 - int(page.rows("records")[0]["Partition"])
     assert f"partition {lost}" in " ".join(page.gaps) and "whole range" not in page
-    assert "An unknown number of offsets is left" in page
+    assert f"An unknown number of offsets is left in partition {lost}." in page
     assert visitor.get("topics/split/export").status == 503
+
+
+def test_a_partition_without_a_leader_leaves_the_other_offsets_of_a_transaction(new_cluster):
+    cluster = new_cluster(nodes=3)
+    cluster.weir("topic", "create", "split", "--partitions", 3, "--replication-factor", 1)
+    cluster.settle()
+    producer = open_transaction(cluster, "open", "split")
+    for index in (1, 2):
+        producer.produce("split", "{}", partition=index)
+    assert producer.flush(PATIENCE_S) == 0
+    cluster.nodes[3].kill()
+    visitor = cluster.visitor()
+
+    def shows_the_others():
+        page = visitor.get("transactions/open")
+        assert sorted(row["Offsets withheld"] for row in page.rows("partitions")) == ["1", "1", "–"]
+        return page
+
+    assert "1 partition without a leader" in " ".join(eventually(shows_the_others).gaps)

@@ -7,11 +7,14 @@ use weir_client::{Client, Isolation};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
-use crate::log_position::{LogPosition, PositionError, resolve};
+use crate::log_position::{LogPosition, PositionError, resolve, take_leaderless};
 
 /// The offsets that open transactions keep from readers, in some partitions.
 #[derive(Debug, Default)]
-pub struct Barriers(BTreeMap<TopicPartition, Range<i64>>);
+pub struct Barriers {
+    withheld: BTreeMap<TopicPartition, Range<i64>>,
+    leaderless: Vec<TopicPartition>,
+}
 
 /// The place of a reader in a partition with an open transaction, from the least affected to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,18 +30,24 @@ pub enum Standing {
 impl Barriers {
     /// Asks the leaders of these partitions.
     pub async fn ask(client: &Client, partitions: BTreeSet<TopicPartition>) -> Result<Self, PositionError> {
-        let partitions = Vec::from_iter(partitions);
+        let mut partitions = Vec::from_iter(partitions);
+        let leaderless = take_leaderless(client, &mut partitions).await;
         let end = |isolation| resolve(client, &partitions, LogPosition::Latest, isolation);
         // In this order, records that arrive in between do not look withheld.
         let (ends, stable) = (end(Isolation::ReadUncommitted).await?, end(Isolation::ReadCommitted).await?);
         let withheld =
             stable.into_iter().zip(ends.into_values()).map(|((it, stable), end)| (it, stable..end.max(stable)));
-        Ok(Self(withheld.into_map()))
+        Ok(Self { withheld: withheld.into_map(), leaderless })
+    }
+
+    /// The partitions whose offsets are unknown because they have no leader.
+    pub fn leaderless(&self) -> &[TopicPartition] {
+        &self.leaderless
     }
 
     /// The offsets from the last stable one to the end.
     pub fn withheld(&self, partition: &TopicPartition) -> Option<&Range<i64>> {
-        self.0.get(partition)
+        self.withheld.get(partition)
     }
 
     /// The place of a reader that has committed `offset`; `None` if the partition withholds nothing.

@@ -15,7 +15,7 @@ use std::ops::AddAssign;
 use std::sync::Arc;
 
 use serde::Serialize;
-use weir_private::cost::{BucketRequests, Cause, Flow, Measurement, Party, Prices};
+use weir_private::cost::{BucketRequests, Cause, Flow, Measurement, Prices};
 use weir_protocol::ids::BrokerId;
 
 use crate::brokers::Answers;
@@ -93,12 +93,15 @@ pub struct TopicCost {
     pub causes: BTreeMap<Cause, Amount>,
 }
 
-/// The traffic of a client.
+/// The traffic of a client, over all kinds of its requests.
 #[derive(Debug, Serialize)]
 pub struct ClientCost {
-    /// The client.
-    #[serde(flatten)]
-    pub client: Arc<Party>,
+    /// The start of its `client.id`.
+    pub client_id: String,
+    /// The name of its user.
+    pub user: String,
+    /// The zone that it names, whether or not a broker is there.
+    pub zone: Option<Arc<str>>,
     /// Its kind.
     pub cause: Cause,
     /// Its traffic.
@@ -193,7 +196,7 @@ impl AddAssign for Amount {
 impl ClientCost {
     /// The client's zone in words.
     pub fn zone(&self) -> String {
-        match &self.client.zone {
+        match &self.zone {
             None => "unknown".to_owned(),
             Some(zone) if self.amount.measured_bytes == 0 => format!("{zone} (no broker)"),
             Some(zone) => zone.to_string(),
@@ -247,8 +250,13 @@ fn topics(flows: &[(&Flow, Amount)]) -> Vec<TopicCost> {
 }
 
 fn clients(flows: &[(&Flow, Amount)]) -> Vec<ClientCost> {
-    let sums = sums_by(flows, |flow| Some((flow.client.clone()?, flow.cause)));
-    sums.into_iter().map(|((client, cause), amount)| ClientCost { client, cause, amount }).collect()
+    let sums = sums_by(flows, |flow| {
+        let client = flow.client.as_ref()?;
+        Some((client.client_id.clone(), client.user.clone(), client.zone.clone(), flow.cause))
+    });
+    sums.into_iter()
+        .map(|((client_id, user, zone, cause), amount)| ClientCost { client_id, user, zone, cause, amount })
+        .collect()
 }
 
 fn advice(flows: &[(&Flow, Amount)], relay_pays: bool) -> Vec<Advice> {

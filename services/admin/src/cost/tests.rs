@@ -1,5 +1,7 @@
 //! Reports from literal answers.
 
+use weir_private::cost::{Party, Via};
+
 use super::*;
 use crate::brokers::Unanswered;
 
@@ -52,4 +54,15 @@ fn the_relay_is_advised_only_if_one_brokers_replication_costs_more_than_its_requ
         let report = report(vec![broker(1, gib, Cause::Replication, true); 3]);
         assert_eq!(report.advice[0].remedy.contains("replication.path=bucket"), is_advised);
     }
+}
+
+#[test]
+fn a_client_has_one_row_for_all_kinds_of_its_requests() {
+    let answers = [Via::Produce, Via::Fetch].map(|via| {
+        let client = Party { client_id: "copy".into(), user: "admin".into(), zone: Some("b".into()), via };
+        let mut answer = broker(1, 1, Cause::Services, true);
+        answer.flows[0].0.client = Some(Arc::new(client));
+        answer
+    });
+    assert_eq!(report(answers.to_vec()).clients[0].amount.money(), "29.20");
 }

@@ -3,7 +3,7 @@
 
 mod last_records;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
 
 use weir_client::{Client, Isolation, OffsetSpec};
@@ -77,6 +77,19 @@ fn parse(text: &str, now_ms: i64) -> Option<LogPosition> {
             Some(LogPosition::At(time_ms.max(0)))
         }),
     }
+}
+
+/// Removes and returns the partitions without a leader, any of which would fail [`resolve`] for all.
+pub async fn take_leaderless(client: &Client, partitions: &mut Vec<TopicPartition>) -> Vec<TopicPartition> {
+    if partitions.is_empty() {
+        return Vec::new();
+    }
+    let topics: BTreeSet<&str> = partitions.iter().map(|it| &*it.topic).collect();
+    let topics = Vec::from_iter(topics);
+    let metadata = client.refresh(Some(topics.as_slice()), false).await.unwrap_or_else(|_| client.metadata());
+    partitions
+        .extract_if(.., |it| metadata.partition(&it.topic, it.partition).is_some_and(|known| known.leader.is_none()))
+        .collect()
 }
 
 /// The offset in each partition that `position` means. A time after the last record means the end.

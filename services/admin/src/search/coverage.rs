@@ -112,7 +112,12 @@ impl Coverage {
 
     /// Whether a continued search would have nothing to do.
     pub fn is_complete(&self) -> bool {
-        self.partitions.iter().all(|it| it.remaining.is_empty() && it.failure.is_none())
+        self.unfinished().next().is_none()
+    }
+
+    /// The partitions in which a continued search has work.
+    pub fn unfinished(&self) -> impl Iterator<Item = &PartitionCoverage> {
+        self.partitions.iter().filter(|it| !it.remaining.is_empty() || it.failure.is_some())
     }
 
     /// A sentence for each reason why a match may be missing.

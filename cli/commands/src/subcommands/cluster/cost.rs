@@ -79,8 +79,8 @@ fn topics(report: &Report) -> String {
 
 fn clients(report: &Report) -> String {
     let rows = report.clients.iter().map(|it| {
-        let id = or_dash(Some(&it.client.client_id).filter(|id| !id.is_empty()));
-        [id, it.client.user.clone(), it.cause.name().to_owned(), it.zone(), rate(&it.amount), it.amount.money()]
+        let id = or_dash(Some(&it.client_id).filter(|id| !id.is_empty()));
+        [id, it.user.clone(), it.cause.name().to_owned(), it.zone(), rate(&it.amount), it.amount.money()]
     });
     let columns =
         [words("CLIENT ID"), words("USER"), words("CAUSE"), words("ZONE"), numbers("RATE"), numbers("A MONTH")];

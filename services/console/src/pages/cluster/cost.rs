@@ -82,10 +82,10 @@ fn topics<'a>(visit: &'a Visit, report: &'a Report) -> Listing<'a, TopicCost> {
 }
 
 fn clients<'a>(visit: &'a Visit, report: &'a Report) -> Listing<'a, ClientCost> {
-    let id = |it: &ClientCost| or_none(Some(it.client.client_id.as_str()).filter(|id| !id.is_empty()).map(text::name));
+    let id = |it: &ClientCost| or_none(Some(it.client_id.as_str()).filter(|id| !id.is_empty()).map(text::name));
     Listing::new(visit, "clients", &report.clients[..])
         .column(Column::text("Client", id))
-        .column(Column::text("User", |it: &ClientCost| text::name(&it.client.user)).minor())
+        .column(Column::text("User", |it: &ClientCost| text::name(&it.user)).minor())
         .column(Column::text("Cause", |it: &ClientCost| title(it.cause)).minor())
         .column(Column::text("Zone", |it: &ClientCost| text::name(&it.zone())).minor())
         .column(Column::number("Between zones", |it: &ClientCost| rate(&it.amount)).minor())

@@ -7,7 +7,7 @@ use maud::{Markup, Render, html};
 use tokio::time::timeout;
 use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
-use weir_admin::log_position::{LogPosition, resolve};
+use weir_admin::log_position::{LogPosition, resolve, take_leaderless};
 use weir_admin::transactions::{Barriers, Standing};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{GroupMember, Isolation, TransactionDescription};
@@ -130,7 +130,8 @@ async fn holder(visit: &Visit, rows: &[Row<'_>]) -> Option<TransactionDescriptio
 /// The log start offsets of the partitions with lag.
 async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64> {
     let behind = rows.iter().filter(|row| row.records() > Some(0));
-    let partitions: Vec<_> = behind.map(|row| TopicPartition::new(row.topic, row.partition)).collect();
+    let mut partitions: Vec<_> = behind.map(|row| TopicPartition::new(row.topic, row.partition)).collect();
+    take_leaderless(visit.client(), &mut partitions).await;
     let starts = resolve(visit.client(), &partitions, LogPosition::Earliest, Isolation::ReadUncommitted);
     timeout(STARTS_PATIENCE, starts).await.ok().and_then(Result::ok).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! The account of a search over all its steps. The address of the next step carries the sums.
 
 use maud::{Markup, html};
-use weir_admin::search::{Coverage, Query};
+use weir_admin::search::{Coverage, PartitionCoverage, Query};
 
 use crate::link::Link;
 use crate::problem::Problem;
@@ -66,10 +66,7 @@ impl Progress {
     pub(super) fn render(&self, query: &Query) -> Markup {
         let Self { step, found, searched, skipped, undecoded, hidden } = self;
         let all = searched.saturating_add(step.remaining());
-        let place = match &step.partitions[..] {
-            [only] => format!("partition {}", only.partition),
-            many => counted(many.len(), "partition"),
-        };
+        let place = named(step.partitions.iter());
         html! {
             @if query.until.is_some() && *searched < all {
                 (parts::meter(Tone::Plain, *searched as f64 / all as f64)) " "
@@ -82,9 +79,9 @@ impl Progress {
                 " in " (counted(searched, "offset")) " of " (place)
                 @if *hidden > 0 || *skipped > 0 { "." } @else { ": the whole range." }
             } @else if step.has_unknown_rest() {
-                " so far. An unknown number of offsets is left in " (place) "."
+                " so far. An unknown number of offsets is left in " (named(step.unfinished())) "."
             } @else {
-                " so far. " (counted(step.remaining(), "offset")) " left in " (place) "."
+                " so far. " (counted(step.remaining(), "offset")) " left in " (named(step.unfinished())) "."
             }
             @if has_failure(step) { " " (parts::badge(Tone::Warning, "not all partitions answer")) }
             @if *skipped > 0 { " " (parts::badge(Tone::Warning, &format!("{} skipped", counted(skipped, "offset")))) }
@@ -92,6 +89,14 @@ impl Progress {
             @if *undecoded > 0 { " " (counted(undecoded, "record")) " could be searched only as bytes, without a match. Exports leave out such records too." }
             @if !step.throttled.is_zero() { " A quota slows the search down." }
         }
+    }
+}
+
+/// `partition 2`, or `3 partitions`.
+fn named<'a>(partitions: impl Iterator<Item = &'a PartitionCoverage>) -> String {
+    match Vec::from_iter(partitions).as_slice() {
+        [only] => format!("partition {}", only.partition),
+        many => counted(many.len(), "partition"),
     }
 }
 

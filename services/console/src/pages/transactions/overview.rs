@@ -35,6 +35,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         (&transaction.id, topics_of(&transaction), transaction.partitions.iter().cloned().into_set());
     let (barriers, groups) = tokio::join!(Barriers::ask(visit.client(), asked), readers(visit, &topics));
     let barriers = visit.optional("last stable offsets", barriers).unwrap_or_default();
+    if !barriers.leaderless().is_empty() {
+        let partitions = figures::counted(barriers.leaderless().len(), "partition");
+        visit.note_gap(format!("This page lacks the last stable offsets of {partitions} without a leader."));
+    }
     let readers = placed(visit, groups, &barriers).await;
     let content = html! {
         dl.facts {
@@ -64,7 +68,9 @@ async fn placed(visit: &Visit, mut groups: Vec<Group>, barriers: &Barriers) -> V
     let reader = |group: Group| {
         let offsets = positions.remove(&group.name).and_then(Result::ok).unwrap_or_default().offsets;
         let standing = offsets.iter().filter_map(|(partition, offset)| barriers.standing(partition, *offset)).max();
-        Reader { group, standing }
+        // The group may be blocked in a partition without a leader.
+        let is_known = !barriers.leaderless().iter().any(|partition| offsets.contains_key(partition));
+        Reader { group, standing: standing.filter(|it| is_known || *it == Standing::Waiting) }
     };
     let mut readers: Vec<_> = groups.into_iter().map(reader).collect();
     readers.sort_by_key(|reader| Reverse(reader.standing));
