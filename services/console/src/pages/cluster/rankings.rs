@@ -73,7 +73,7 @@ impl RankedGroups {
             past.answers.values().flat_map(|it| &it.groups).any(|(name, _)| name.starts_with(DELIVERY_GROUP_PREFIX));
         let aside = html! {
             @if rows.len() == ROWS { "At most " (ROWS) " are shown. " }
-            @if has_delivery { "Without " a href=(visit.link("deliveries")) { "deliveries" } ". " }
+            @if has_delivery { span { "Without " a href=(visit.link("deliveries")) { "deliveries" } ". " } }
             a href=(visit.link("groups")) { "All groups" }
         };
         parts::section_with("Groups with lag", aside, listing)
