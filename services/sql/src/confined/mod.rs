@@ -68,7 +68,7 @@ pub enum QueryError {
     #[error("{0}")]
     Rejected(String),
     /// It was stopped after this time.
-    #[error("The query was stopped after {0:?}: narrow it, raise console.sql.timeout.ms, or use `weir sql`.")]
+    #[error("The query was stopped after {0:?}: narrow it, raise console.sql.timeout.ms, or use “weir sql”.")]
     TimedOut(Duration),
     /// DuckDB or a broker cannot be used.
     #[error("{0}")]

@@ -7,7 +7,7 @@ use maud::{Markup, Render, html};
 use tokio::time::timeout;
 use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
-use weir_admin::log_position::{LogPosition, resolve, take_leaderless};
+use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{GroupMember, Isolation, TransactionDescription};
@@ -39,11 +39,12 @@ pub(super) struct Row<'a> {
     pub(super) lag: Option<PartitionLag>,
     progress: Option<PartitionProgress>,
     pub(super) reader: Option<&'a GroupMember>,
+    is_offline: bool,
 }
 
 impl<'a> Row<'a> {
     fn new((topic, partition): (&'a str, i32)) -> Self {
-        Self { topic, partition, lag: None, progress: None, reader: None }
+        Self { topic, partition, lag: None, progress: None, reader: None, is_offline: false }
     }
 
     fn records(&self) -> Option<u64> {
@@ -73,7 +74,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     let (description, timeline, charts) =
         tokio::join!(found.description(visit), found.timeline(visit), history::group_charts(visit, &group.name));
     let timeline = visit.optional("rebalances", timeline).unwrap_or_default();
-    let rows = rows(group, description.as_ref().map_or(&[], |it| &it.members));
+    let mut rows = rows(group, description.as_ref().map_or(&[], |it| &it.members));
+    mark_offline(visit, &mut rows).await;
     let (holder, starts) = tokio::join!(holder(visit, &rows), starts(visit, &rows));
     let details =
         Details { group, rows: &rows, timeline: &timeline, holder: holder.as_ref(), starts, now_ms: clock::now_ms() };
@@ -113,6 +115,21 @@ fn rows<'a>(group: &'a Group, members: &'a [GroupMember]) -> Vec<Row<'a>> {
     rows.into_values().collect()
 }
 
+/// Marks the partitions without a leader. The metadata still name a stopped leader if no other replica can lead.
+async fn mark_offline(visit: &Visit, rows: &mut [Row<'_>]) {
+    if rows.is_empty() {
+        return;
+    }
+    let client = visit.client();
+    let topics = Vec::from_iter(rows.iter().map(|row| row.topic).into_set());
+    let metadata = client.refresh(Some(topics.as_slice()), false).await.unwrap_or_else(|_| client.metadata());
+    for row in rows {
+        let place = TopicPartition::new(row.topic, row.partition);
+        let known = metadata.partition(&place.topic, place.partition);
+        row.is_offline = known.is_some_and(|it| it.leader.is_none_or(|id| it.offline_replicas.contains(&id)));
+    }
+}
+
 /// The oldest open transaction in a partition where the group waits at the last stable offset.
 async fn holder(visit: &Visit, rows: &[Row<'_>]) -> Option<TransactionDescription> {
     let place = |row: &Row<'_>| Some((TopicPartition::new(row.topic, row.partition), row.lag?.offset));
@@ -129,9 +146,8 @@ async fn holder(visit: &Visit, rows: &[Row<'_>]) -> Option<TransactionDescriptio
 
 /// The log start offsets of the partitions with lag.
 async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64> {
-    let behind = rows.iter().filter(|row| row.records() > Some(0));
-    let mut partitions: Vec<_> = behind.map(|row| TopicPartition::new(row.topic, row.partition)).collect();
-    take_leaderless(visit.client(), &mut partitions).await;
+    let behind = rows.iter().filter(|row| row.records() > Some(0) && !row.is_offline);
+    let partitions: Vec<_> = behind.map(|row| TopicPartition::new(row.topic, row.partition)).collect();
     let starts = resolve(visit.client(), &partitions, LogPosition::Earliest, Isolation::ReadUncommitted);
     timeout(STARTS_PATIENCE, starts).await.ok().and_then(Result::ok).unwrap_or_default()
 }
@@ -161,6 +177,9 @@ fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&Verdict>) -> Mar
     let topic = |row: &Row<'_>| {
         html! {
             (parts::named(visit.link("topics"), row.topic))
+            @if row.is_offline {
+                " " span title="No leader: the end and the lag are the last known." { (parts::badge(Tone::Bad, "offline")) }
+            }
             @if let Some(verdict) = verdict_on(row).filter(|it| it.level >= Level::Slow) { " " (cells::verdict(verdict)) }
         }
     };

@@ -1,6 +1,7 @@
 //! A search reads each record by its writer's schema. A consumer with a later schema sees defaults that a search does not.
 
 use serde_json::Value;
+use weir_json::tree::Tree;
 use weir_schema::{Format, Schema};
 
 use super::path::FieldPath;
@@ -23,7 +24,7 @@ pub fn default_remark(compared: &[String], schema: &Schema) -> Option<String> {
 /// The names of the fields, at any depth, that have a default other than null.
 fn fields_with_defaults(schema: &Schema) -> Vec<String> {
     let mut names = Vec::new();
-    let mut unvisited = Vec::from_iter(serde_json::from_str::<Value>(&schema.text()).ok());
+    let mut unvisited = Vec::from_iter(serde_json::from_str::<Tree>(&schema.text()).ok().map(|tree| tree.0));
     while let Some(json) = unvisited.pop() {
         names.extend(json["name"].as_str().filter(|_| !json["default"].is_null()).map(str::to_owned));
         match json {
