@@ -102,7 +102,7 @@ def test_a_group_that_has_left_a_topic_is_told_how_to_lose_its_lag(laptop):
     for topic in (old, new):
         laptop.produce(topic, ["v"])
     commit(laptop, group, old, [0])
-    eventually(lambda: f"weir group delete-offsets {group} --topic TOPIC" in laptop.visitor().get(f"groups/{group}/delete"))
+    eventually(lambda: "weir group delete-offsets GROUP --topic TOPIC" in laptop.visitor().get(f"groups/{group}/delete"))
     with closing(laptop.consumer(group)) as consumer:
         consumer.subscribe([new])
         consumer.commit(consumer.poll(PATIENCE_S), asynchronous=False)

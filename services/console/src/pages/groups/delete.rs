@@ -24,10 +24,9 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     let plan = lookup::check_changeable(visit, group, "delete")
         .await
         .map(|()| Plan::new((), Command::new("group delete").word(&group.name)).destroys(loss));
-    let one_topic = Command::new("group delete-offsets").word(&group.name).option("topic", "TOPIC").to_string();
     let fields = html! {
         p { "The topics keep their records. A consumer that uses this group id again starts a new group." }
-        p { "To delete only its offsets in one topic, run " code { (one_topic) } "." }
+        p { "To delete only its offsets in one topic, run " code { "weir group delete-offsets GROUP --topic TOPIC" } "." }
         @if !group.is_queue() { p.muted { (lookup::NON_MEMBERS) } }
     };
     let form = Form { page: action_page(visit, group, "Delete group"), fields, back: home(visit, group) };
