@@ -70,6 +70,7 @@ The coordinator of a group reports its lag, so each group comes from one broker 
 
 - `weir_group_lag_records` is the end offset of each partition minus the group's committed offset, summed over the topic. A partition does not
   count if the group has committed no offset in it, or if only transaction markers are left.
+  With an offset beyond the end, a lag of 0 is omitted.
 - `weir_group_lag_seconds` is the age of the oldest unread record, by its timestamp. A producer that sends old timestamps, such as a mirror,
   raises this value. A batch's first record counts instead if the batch exceeds 16 MiB, or exceeds 64 KiB and has no record that is a second newer.
   A deleted record can count for another minute. An emptied partition has no age.
