@@ -156,7 +156,7 @@ pub static UNLISTED_TOPIC_KEYS: &[TopicKey] = &[
     key("remote.log.msk.disable.policy", OneOfAnyCase(&["None", "Delete"]), "None", &[],
         "Amazon MSK's key: Delete means the same as remote.log.delete.on.disable=true."),
     key("replication.path", OneOf(&["direct", "bucket"]), "direct", &[],
-        "Path of records between zones. bucket avoids the charge for traffic between zones, and adds about 300 ms to each write."),
+        "Path of records between zones. bucket avoids the charge for traffic between zones, and makes writes wait for the store."),
     key("schema.key.subject", Kind::String, "", &[],
         "Like schema.value.subject, for keys."),
     key(REGISTRY_FORMAT_KEY, Int(0, MAX_INT), "0", &[],
