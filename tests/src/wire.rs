@@ -79,7 +79,7 @@ impl Wire {
     }
 
     /// Gives its requests another `client.id` than the usual one.
-    pub(crate) fn with_client_id(self, client_id: Option<&'static str>) -> Wire {
+    pub fn with_client_id(self, client_id: Option<&'static str>) -> Wire {
         Wire { client_id, ..self }
     }
 

@@ -225,8 +225,18 @@ pub(crate) enum Scenario {
     ManyParts,
     /// Stored bytes for each live one, and the GETs of a replay of slow partitions.
     BucketSpace,
-    /// Three zones, with `replication.path=bucket` and without: bytes between them, latency, throughput, PUTs, an outage.
+    /// The next five together: three zones, with `replication.path=bucket` and without.
     Zones,
+    /// A steady load in three zones: bytes between them, latency, PUTs.
+    ZonesSteady,
+    /// An ordinary topic beside that load.
+    ZonesBeside,
+    /// That load on 300 partitions: PUTs.
+    ZonesMany,
+    /// That load while the store falls silent.
+    ZonesOutage,
+    /// One partition in three zones: throughput and CPU.
+    ZonesThroughput,
     /// Produce and consume with encryption at rest.
     Encryption,
     /// Serverless mode: the load grows eightfold in one step.
@@ -248,6 +258,7 @@ impl Options {
         let family = match scenario {
             S::TableDelay | S::TableCpu | S::TableDay | S::Mirror | S::Sql | S::BesideTable | S::Calls => S::Deliveries,
             S::GrowthPartitions | S::GrowthReplicas | S::GrowthConnections | S::GrowthReaders => S::Growth,
+            S::ZonesSteady | S::ZonesBeside | S::ZonesMany | S::ZonesOutage | S::ZonesThroughput => S::Zones,
             _ => scenario,
         };
         let is_named = self.scenarios.iter().any(|it| [scenario, family, S::All].contains(it));

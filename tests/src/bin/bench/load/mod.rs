@@ -9,6 +9,7 @@ mod copy;
 mod encrypted;
 mod first_records;
 mod paced;
+mod pipelined;
 mod produce;
 pub(crate) mod queue;
 pub(crate) mod shapes;
@@ -31,6 +32,7 @@ use values::Values;
 use weir_tests::usage::{self, CpuWatch};
 
 pub(crate) use consume::QUEUE_BACKOFF;
+pub(crate) use pipelined::IDEMPOTENT_IN_FLIGHT;
 
 /// The child's role that makes load.
 pub(crate) const ROLE: &str = "load";
@@ -72,6 +74,8 @@ impl Load {
 pub(crate) enum Work {
     /// Produce as fast as possible, acks=all, batches of about this size.
     Produce { topic: String, partitions: u32, batch_bytes: u32, bytes: u64 },
+    /// Produce batches of 1 MB to one partition over a bare connection, with idempotence if `in_flight` allows it.
+    Pipelined { topic: String, in_flight: u64, bytes: u64 },
     /// Produce, and read along if the traffic has readers.
     Traffic { topic: String, traffic: Traffic },
     /// Consume as fast as possible, from the beginning.
@@ -167,6 +171,7 @@ pub(crate) fn work(task: &str) -> Result<(), Box<dyn Error>> {
         Work::Produce { topic, partitions, batch_bytes, bytes } => {
             produce::run(&load, topic, *partitions, *batch_bytes, *bytes)?
         }
+        Work::Pipelined { topic, in_flight, bytes } => pipelined::run(&load, topic, *in_flight, *bytes)?,
         Work::Traffic { topic, traffic } => traffic::run(&load, topic, traffic)?,
         Work::Consume { topic, partitions, bytes, passes } => {
             consume::run(&load, topic, (*partitions, *passes), *bytes)?

@@ -50,7 +50,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 70] = [
+const SCENARIOS: [(Scenario, &str, Measure, bool); 74] = [
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     // These three measure both brokers in turns.
     (Scenario::Loads, "loads", loads::plain, false),
@@ -125,7 +125,11 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 70] = [
     (Scenario::SlowPartitions, "uploads of many slow partitions", bucket::slow_partitions::measure, false),
     (Scenario::ManyParts, "a million uploaded parts", bucket::many_parts::measure, false),
     (Scenario::BucketSpace, "the size of the bucket", bucket::space::measure, false),
-    (Scenario::Zones, "three zones, directly and through the bucket", bucket::zones::measure, false),
+    (Scenario::ZonesSteady, "three zones, a steady load", bucket::zones::steady, false),
+    (Scenario::ZonesBeside, "three zones, an ordinary topic beside the relay", bucket::zones::beside, false),
+    (Scenario::ZonesMany, "three zones, 300 relayed partitions", bucket::zones::many, false),
+    (Scenario::ZonesOutage, "three zones, a silent store", bucket::zones::outage, false),
+    (Scenario::ZonesThroughput, "three zones, one partition", bucket::zones::throughput, false),
     (Scenario::Encryption, "encryption at rest", encryption::measure, false),
     (Scenario::Step, "serverless, eight times the load", serverless::step::measure, false),
     (Scenario::TieredStep, "serverless, eight times the load with a bucket", serverless::step::measure_tiered, false),

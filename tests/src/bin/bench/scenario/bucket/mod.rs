@@ -1,6 +1,8 @@
 //! Scenarios with a bucket. Those that measure requests use SeaweedFS behind the tests' proxy, the others a directory.
+//! `zones` has a store in memory.
 
 pub(super) mod many_parts;
+mod memory_store;
 pub(super) mod new_replica;
 pub(super) mod old_records;
 pub(super) mod produce;
