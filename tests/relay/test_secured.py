@@ -4,7 +4,8 @@ import base64
 import os
 
 import pytest
-from harness import PATIENCE_S, eventually, unique
+from bucket import slow
+from harness import PATIENCE_S, eventually, metric, unique
 from region import running
 from topic import IN_ZONE
 
@@ -50,3 +51,19 @@ def test_objects_are_encrypted(region, topic):
     stored = b"".join(region.bucket.relayed().values())
     assert stored and not any(value[:32] in stored for value in topic.expected[0])
     topic.verify()
+
+
+def test_ring_keys_that_together_outlast_the_timeout_do_not_stop_the_relay(region, topic, monkeypatch):
+    bucket = region.bucket
+    topic.write_through_bucket(topic.producer())
+    name = next(key for key in bucket.objects.copy() if key.startswith("keys/"))
+    others = [f"keys/{number:016x}-{name.partition('-')[2]}" for number in range(1, 21)]
+    for other in others:
+        monkeypatch.setitem(bucket.objects, other, bucket.objects[name])
+    usual = bucket.rule
+    monkeypatch.setattr(bucket, "rule", lambda request: slow(request) if request.key in others else usual(request))
+    region.nodes[2].stop()
+    region.heal()
+    topic.until_leaders([2])
+    producer = topic.producer()
+    eventually(lambda: topic.write(producer) or metric(region.nodes[2], "relay_bytes_total", "producer"))

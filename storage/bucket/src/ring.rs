@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
+use futures_util::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use uuid::Uuid;
 use weir_protocol::ordered::Ordered;
@@ -37,6 +38,9 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(600);
 const FIRST_GENERATION: u32 = 1;
 /// A copy is far smaller.
 const MAX_COPY_BYTES: u64 = 64 * 1024;
+/// Keys that are read at once. Each node may have made one for each master key, and a caller with a short timeout would
+/// never get through them one by one.
+const MAX_CONCURRENT_READS: usize = 32;
 
 /// The master keys of a node, as far as objects need them.
 pub trait KeyWrap: Debug + Send + Sync {
@@ -232,16 +236,18 @@ impl Ring {
     }
 
     async fn load_once(&self, store: &Store) -> Result<BTreeMap<KeyId, Stored>, BucketError> {
-        let mut stored = BTreeMap::new();
-        for (id, mut copies) in list(store).await? {
-            copies.sort_by_key(|copy| Reverse(copy.generation));
-            let opened = match self.open_latest(store, id, &copies).await {
-                Err(error @ (BucketError::Store { .. } | BucketError::Newer { .. })) => return Err(error),
-                opened => opened,
-            };
-            stored.insert(id, Stored { copies, opened });
+        let listed = list(store).await?;
+        let reads: Vec<_> = listed.into_iter().map(|(id, copies)| self.open(store, id, copies)).collect();
+        stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS).try_collect().await
+    }
+
+    async fn open(&self, store: &Store, id: KeyId, mut copies: Vec<Wrapped>) -> Result<(KeyId, Stored), BucketError> {
+        copies.sort_by_key(|copy| Reverse(copy.generation));
+        let opened = self.open_latest(store, id, &copies).await;
+        match opened {
+            Err(error @ (BucketError::Store { .. } | BucketError::Newer { .. })) => Err(error),
+            opened => Ok((id, Stored { copies, opened })),
         }
-        Ok(stored)
     }
 
     async fn open_latest(&self, store: &Store, id: KeyId, copies: &[Wrapped]) -> Result<usize, BucketError> {
