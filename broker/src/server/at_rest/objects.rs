@@ -14,7 +14,7 @@ use weir_client::one_thread_runtime;
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The folders of a cluster that hold records or metadata.
-const FOLDERS: [&str; 3] = ["data", "manifests", "backups"];
+const FOLDERS: [&str; 4] = ["data", "manifests", "backups", "relay"];
 
 /// The number of objects, or the reason why it is unknown.
 type Count = Result<usize, String>;
@@ -91,6 +91,8 @@ mod tests {
         assert_eq!(objects.count(), Ok(2));
         plain.delete(&["c/data/1".to_owned()]).await.unwrap();
         assert_eq!(objects.count(), Ok(1));
+        plain.put("c/relay/5", vec!["text".into()]).await.unwrap();
+        assert_eq!(objects.count(), Ok(2));
         let changed = Bucket::open(&config, keys(2, &[[1; 32]])).unwrap();
         assert_eq!(changed.get("c/data/4").await.unwrap(), "text", "a former master key opens it");
         assert!(Bucket::open(&config, keys(2, &[])).unwrap().get("c/data/4").await.is_err());
