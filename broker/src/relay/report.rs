@@ -57,7 +57,7 @@ pub(crate) struct Report {
 pub(crate) enum ClientFault<'a> {
     /// It names a zone that no broker has.
     UnknownZone(&'a str),
-    /// It is a share consumer of this topic, and has been sent to a stand-in.
+    /// It is a share consumer of this topic, and would be sent to stand-ins.
     SharesWithZone(&'a str),
 }
 
@@ -108,7 +108,7 @@ impl Relay {
             ),
             ClientFault::SharesWithZone(topic) => note(
                 format!("A share consumer of the relayed topic {topic} names a zone"),
-                "It gets no records from leaders in other zones.",
+                "Its subscription is rejected.",
                 "give it a client.id and a listener without a zone",
             ),
         };

@@ -16,7 +16,6 @@ use crate::config::group_settings::{GroupSettings, of_group};
 use crate::config::key;
 use crate::partition::{Partition, PartitionKey, Placement};
 use crate::queues::{Holder, Queue, SessionId};
-use crate::relay::ClientFault;
 use crate::security::{Operation, Resource};
 
 /// The longest member id, as in Kafka, and the longest group id that a record can hold.
@@ -58,15 +57,7 @@ pub(super) fn led_partition(call: &Call, (topic, index): PartitionKey) -> Result
     call.authorise(Operation::Read, Resource::Topic(&image.topic(topic).ok_or(ErrorCode::UnknownTopicId)?.name))?;
     match call.node.partitions.find_by_id(&image, topic, index) {
         Placement::Local(partition) if partition.check_leadership(LeaderEpoch::NONE).is_ok() => Ok(partition),
-        Placement::Local(partition) => {
-            // The member has joined before the topic was relayed.
-            let name = &*partition.topic().name;
-            if let Some(relay) = call.node.relay.get().filter(|_| call.stands_in_for(&image, name, index).is_some()) {
-                relay.note_client(ClientFault::SharesWithZone(name));
-            }
-            Err(ErrorCode::NotLeaderOrFollower)
-        }
-        Placement::Elsewhere(_) => Err(ErrorCode::NotLeaderOrFollower),
+        Placement::Local(_) | Placement::Elsewhere(_) => Err(ErrorCode::NotLeaderOrFollower),
         Placement::Unknown => Err(ErrorCode::UnknownTopicOrPartition),
     }
 }

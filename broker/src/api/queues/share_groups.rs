@@ -17,14 +17,15 @@ use crate::api::consumers::groups::{
     add_rebalance_cause, admit_member, may_describe_all, send, unsupported, with_context,
 };
 use crate::net::Dispatch;
+use crate::relay::ClientFault;
 use crate::security::{Operation, Resource};
 
 pub(in crate::api) fn heartbeat(call: Call, request: ShareGroupHeartbeatRequest) -> Dispatch {
     let topics = request.subscribed_topic_names.iter().flatten().map(|name| name.as_str());
     let admitted = check_enabled(&call)
         .map_err(unsupported)
-        .and_then(|()| admit_member(&call, &request.group_id, request.member_epoch == 0, topics.clone()))
-        .and_then(|()| check_zone(&call, topics));
+        .and_then(|()| admit_member(&call, &request.group_id, request.member_epoch == 0, topics))
+        .and_then(|()| check_zone(&call, &request));
     if let Err(error) = admitted {
         return call.ready(&refused(error));
     }
@@ -32,10 +33,15 @@ pub(in crate::api) fn heartbeat(call: Call, request: ShareGroupHeartbeatRequest)
     send(call, reply.map(|outcome| outcome.unwrap_or_else(refused)))
 }
 
-/// Rejects a member that Metadata would send to stand-ins. Only a leader has a partition's queue.
-fn check_zone<'t>(call: &Call, mut topics: impl Iterator<Item = &'t str>) -> Result<(), GroupError> {
+/// Rejects a member that Metadata would send to stand-ins, also if it has joined before the topic was relayed. Only a
+/// leader has a partition's queue.
+fn check_zone(call: &Call, request: &ShareGroupHeartbeatRequest) -> Result<(), GroupError> {
+    let Some(relay) = call.node.relay.get() else { return Ok(()) };
+    let subscription = call.node.groups.share_subscription(request);
+    let mut topics = subscription.iter().map(|name| name.as_str());
     let image = call.image();
     let Some(topic) = topics.find(|topic| call.routes(&image, topic).is_some()) else { return Ok(()) };
+    relay.note_client(ClientFault::SharesWithZone(topic));
     let message = format!(
         "{topic} has replication.path=bucket, and a share consumer needs its true leaders. Use a client.id and a \
          listener without a zone."

@@ -6,7 +6,7 @@ use weir_protocol::messages::delete_share_group_offsets_response::DeleteShareGro
 use weir_protocol::messages::share_group_describe_response::DescribedGroup;
 use weir_protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, ShareGroupHeartbeatRequest,
-    ShareGroupHeartbeatResponse,
+    ShareGroupHeartbeatResponse, TopicName,
 };
 
 use super::identity::Identity;
@@ -27,6 +27,19 @@ impl GroupCoordinator {
         }
         let join = context.joining(Uuid::nil());
         self.change(&request.group_id, |shard, now, effects| shard.share_heartbeat(now, &join, request, effects))
+    }
+
+    /// The topics to which the sender subscribes after this heartbeat, which names them only if they change. None if it
+    /// leaves, or is unknown here.
+    pub fn share_subscription(&self, request: &ShareGroupHeartbeatRequest) -> Vec<TopicName> {
+        if request.member_epoch == LEAVE_EPOCH {
+            return Vec::new();
+        }
+        if let Some(topics) = &request.subscribed_topic_names {
+            return topics.clone();
+        }
+        self.inspect(&request.group_id, |shard| shard.share_subscription(&request.group_id, &request.member_id))
+            .unwrap_or_default()
     }
 
     /// One group of a ShareGroupDescribe v1. The caller adds the authorized operations.

@@ -23,6 +23,13 @@ impl GroupCoordinatorShard {
             .with_assignor_name(StrBytes::from_static_str(assignor::NAME))
             .with_members(group.members().map(|(id, member)| describe_member(id, member, &image)).collect()))
     }
+
+    /// The topics to which a member subscribes; none if the group lacks that member.
+    pub(crate) fn share_subscription(&self, group_id: &str, member_id: &str) -> Result<Vec<TopicName>, GroupError> {
+        let (_, group) = self.existing::<Share>(group_id)?;
+        let Some((_, member)) = group.member(member_id) else { return Ok(Vec::new()) };
+        Ok(member.subscription.topics.iter().cloned().map(TopicName).collect())
+    }
 }
 
 fn describe_member(id: &MemberId, member: &EpochMember<Share>, image: &MetadataImage) -> Member {
