@@ -11,15 +11,17 @@ DENIED = (403, "AccessDenied")
 
 
 class Bucket(Store):
+    request_queue_size = 128
+
     def __init__(self):
         self.fault = None
         self.upload_sizes = []
-        self.listings = 0
+        self.listed_at = 0
         super().__init__(self._rule)
 
     def _rule(self, request):
         if "list-type" in request.path and "relay" in request.path:
-            self.listings += 1
+            self.listed_at = time.monotonic()
         if "/relay/" not in request.key:
             return None
         fault = self.fault

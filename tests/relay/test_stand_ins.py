@@ -1,16 +1,21 @@
 """Clients that nothing else protects: producers without idempotence, and consumers that take a stand-in for the leader."""
 
-import time
+import socket
+import struct
+from contextlib import suppress
 
 import pytest
 from bucket import Bucket
 from confluent_kafka import TopicPartition
-from connection import Anonymous, Connection, Identity
+from connection import Anonymous, Connection, Identity, string
 from harness import PATIENCE_S, eventually
 from region import Region
 
 OFFSET_OUT_OF_RANGE = 1
 NOT_LEADER_OR_FOLLOWER = 6
+METADATA = (3, 1)
+SASL_HANDSHAKE = (17, 1)
+SASL_AUTHENTICATE = (36, 1)
 SESSION_S = 3
 BROKER_LOGINS = {
     "inter.broker.listener.name": "BROKERS",
@@ -45,9 +50,13 @@ def test_acks_0_loses_nothing_when_the_client_closes_behind_a_full_pipeline(regi
         with Connection(topic) as connection:
             connection.produce(identity, *range(300), acks=0)
 
-    with region.bucket.holding_upload(write_and_close):
-        # The broker looks for a closed connection once a second.
-        time.sleep(1.5)
+    with region.bucket.holding_upload(write_and_close), Connection(topic) as later:
+        # Once the broker has dropped a later connection with a full pipeline, it has looked at the first one too.
+        for _ in range(300):
+            later.fetch(0, wait_ms=60_000)
+        later.socket.shutdown(socket.SHUT_WR)
+        with suppress(ConnectionResetError):
+            later.answers.read()
     topic.verify()
 
 
@@ -81,12 +90,27 @@ def test_a_former_stand_in_does_not_judge_a_consumers_offset(topic):
         eventually(lambda: error() == NOT_LEADER_OR_FOLLOWER)
 
 
+def outlast_a_session(topic):
+    """Logs in to node 1 as the brokers do, and waits until it ends that session."""
+
+    def ask(api, body):
+        request = struct.pack(">hhih", *api, 1, -1) + body
+        connection.socket.sendall(struct.pack(">i", len(request)) + request)
+        return connection.answers.read(int.from_bytes(connection.answers.read(4), "big"))
+
+    login = b"\0node\0secret"
+    with Connection(topic, address=topic.region.nodes[1].settings["listeners"].partition("BROKERS://")[2]) as connection:
+        ask(SASL_HANDSHAKE, string("PLAIN"))
+        assert ask(SASL_AUTHENTICATE, struct.pack(">i", len(login)) + login)[4:6] == b"\0\0"
+        eventually(lambda: not ask(METADATA, struct.pack(">i", 0)))
+
+
 def test_the_end_of_a_brokers_session_fails_no_write(uneven):
     topic = uneven.relayed()
     identity = Identity(topic)
     with Connection(topic) as connection:
         with uneven.bucket.holding_upload(lambda: connection.produce(identity, 0)):
-            time.sleep(SESSION_S + 0.3)
+            outlast_a_session(topic)
             connection.produce(identity, 1)
         assert connection.offsets(2) == [0, 1]
 

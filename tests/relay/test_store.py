@@ -28,6 +28,8 @@ def test_records_fall_back_and_return(region, fault):
 
     region.bucket.fault = None
     region.until_relaying()
+    # A fetch that has been waiting since the fallback still asks for its records directly.
+    topic.write(producer)
     topic.write_through_bucket(producer, ["follower"])
     topic.verify()
     assert region.total("isr_shrinks_total") == shrinks

@@ -24,16 +24,15 @@ def test_objects_go_despite_a_dead_writer_a_deleted_topic_and_a_throttled_key():
 
 def test_the_sweep_rests_while_no_topic_is_relayed():
     def rests():
-        before = region.bucket.listings
         # Three intervals of the sweep.
-        time.sleep(3)
-        return region.bucket.listings == before
+        return time.monotonic() - region.bucket.listed_at > 3
 
     with running({"bucket.relay.timeout.ms": 200, "bucket.sweep.interval.ms": 1_000}) as region:
         topic = region.relayed()
         topic.write(topic.producer())
+        eventually(lambda: region.bucket.listed_at)
         topic.switch("direct")
         eventually(lambda: not region.bucket.relayed() and rests())
-        before = region.bucket.listings
+        before = region.bucket.listed_at
         topic.switch("bucket")
-        eventually(lambda: region.bucket.listings > before)
+        eventually(lambda: region.bucket.listed_at > before)
