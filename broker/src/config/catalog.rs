@@ -106,7 +106,7 @@ impl ConfigCatalog for Catalog {
         let now = layers(BrokerId::NONE, &self.settings, image);
         match resource.resource_type {
             ConfigResourceType::Topic => rules::check_topic(image, now, &resource.name, configs)
-                .and_then(|()| super::relay::check_topic(image, &self.settings, &resource.name, configs))
+                .and_then(|()| super::relay::check_topic(image, now, &resource.name, configs))
                 .map_err(invalid),
             ConfigResourceType::Broker => {
                 let (before, after) = match resource.name.parse() {

@@ -27,7 +27,7 @@ pub(super) fn check_default(image: &MetadataImage, before: Layers<'_>, after: La
 /// Checks the keys that the topic `name` would have after a change. A topic that has the key can always be changed.
 pub(super) fn check_topic(
     image: &MetadataImage,
-    settings: &Settings,
+    layers: Layers<'_>,
     name: &str,
     configs: &ResourceConfigs,
 ) -> Result<(), String> {
@@ -37,7 +37,15 @@ pub(super) fn check_topic(
     if is_internal(name) || name == SCHEMAS_TOPIC {
         return Err(format!("The internal topic {name} cannot have replication.path=bucket."));
     }
-    check_cluster(image, settings)
+    if !is_default(layers) {
+        return check_cluster(image, layers.settings);
+    }
+    // One broker with a wrong bucket must not stop the creation of all topics. Their records travel directly meanwhile.
+    if image.feature_level(RELAY_VERSION_FEATURE) >= 1 {
+        return Ok(());
+    }
+    check_cluster(image, layers.settings)
+        .map_err(|reason| format!("The brokers have default.replication.path=bucket, and {reason}"))
 }
 
 fn check_cluster(image: &MetadataImage, settings: &Settings) -> Result<(), String> {
@@ -65,7 +73,8 @@ mod tests {
     fn the_bucket_path_is_rejected_for_internal_topics_and_without_a_bucket() {
         let check = |name, path: &str| {
             let configs = [("replication.path".into(), path.into())].into_iter().collect();
-            check_topic(&MetadataImage::default(), &Settings::default(), name, &configs)
+            let settings = Settings::default();
+            check_topic(&MetadataImage::default(), Layers::of_settings(&settings), name, &configs)
         };
         assert_eq!(check("orders", "direct"), Ok(()));
         assert!(check("orders", "bucket").unwrap_err().contains("Set bucket.url on every broker"));
@@ -82,5 +91,8 @@ mod tests {
         assert_eq!(initial_path(after, "orders"), Some(("replication.path".into(), "bucket".into())));
         assert_eq!(initial_path(after, SCHEMAS_TOPIC), None);
         assert!(check_default(&MetadataImage::default(), before, after).unwrap_err().contains("needs a bucket"));
+        let configs: ResourceConfigs = initial_path(after, "orders").into_iter().collect();
+        let rejection = check_topic(&MetadataImage::default(), after, "orders", &configs).unwrap_err();
+        assert!(rejection.contains("default.replication.path"));
     }
 }
