@@ -115,7 +115,9 @@ def test_a_key_of_google_is_read_as_users_store_it(google, tmp_path):
         assert_works("keys", google.place(), named)
     for content in (text, text.replace("\\n", "\n")):
         assert_works("keys", google.place(), {"WEIR_BUCKET_GOOGLE_KEY": content})
-    assert "MII" not in assert_fails("cannot be read", google.place(), {"GOOGLE_APPLICATION_CREDENTIALS": text})
+    assert "MII" not in assert_fails("content in bucket.google.key", google.place(), {"GOOGLE_APPLICATION_CREDENTIALS": text})
+    assert_fails("path in bucket.google.key.file", google.place(), {"WEIR_BUCKET_GOOGLE_KEY": str(file)})
+    assert_fails("cannot be read", google.place(), {"GOOGLE_APPLICATION_CREDENTIALS": str(tmp_path / "none")})
     for content, words in [(text[:500], "not JSON"), (text.replace("MII", ""), "no RSA key"), ('{"type": "hunter2"}', "its type")]:
         file.write_text(content)
         assert_fails(words, google.place(), named)

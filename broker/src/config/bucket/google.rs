@@ -33,6 +33,9 @@ pub(super) fn choose(sources: Sources<'_>) -> Result<GoogleSource, ConfigError> 
 /// The source in Google's credential file, which a setting holds or names.
 fn supplied(sources: Sources<'_>) -> Result<Option<GoogleSource>, ConfigError> {
     if let Some(content) = sources.get(key!("bucket.google.key"), &[]) {
+        if content.value.starts_with('/') || content.value.ends_with(".json") {
+            return Err(content.unusable("it is a path instead of JSON: give the path in bucket.google.key.file"));
+        }
         return Ok(Some(match GoogleFile::parse(&content.value).map_err(|cause| content.unusable(&cause))? {
             GoogleFile::Key(_) => GoogleSource::Key(secret_lookup(sources, &content, GoogleKey::parse)?),
             GoogleFile::Federation(federation) => federated(&content, federation)?,
@@ -41,6 +44,9 @@ fn supplied(sources: Sources<'_>) -> Result<Option<GoogleSource>, ConfigError> {
     let Some(path) = sources.get(key!("bucket.google.key.file"), &["GOOGLE_APPLICATION_CREDENTIALS"]) else {
         return Ok(None);
     };
+    if path.value.starts_with('{') {
+        return Err(path.unusable("it is JSON instead of a path: give the file's content in bucket.google.key"));
+    }
     let file = read(&path.value).and_then(|text| GoogleFile::parse(&text)).map_err(|cause| path.unusable(&cause))?;
     Ok(Some(match file {
         GoogleFile::Key(_) => GoogleSource::Key(KeyLookup(Arc::new(move || GoogleKey::parse(&read(&path.value)?)))),
