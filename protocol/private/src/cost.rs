@@ -1,5 +1,6 @@
 //! The bytes that one broker has exchanged with other zones, its requests to the bucket, and the prices of both.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,9 @@ pub struct Measurement {
     pub window_ms: u64,
     /// The bytes of each flow.
     pub flows: Vec<(Flow, u64)>,
+    /// The topics of the flows that have `replication.path=bucket` now.
+    #[serde(default)]
+    pub relayed_topics: BTreeSet<Arc<str>>,
     /// `None` without a bucket, and for one that is a directory.
     pub requests: Option<BucketRequests>,
     /// The broker's settings `cost.*`.

@@ -30,12 +30,15 @@ fn measurement(call: &PrivateCall) -> Measurement {
         flow.topic = flow.topic.filter(|topic| call.allows(Operation::Describe, Resource::Topic(topic)));
         *flows.entry(flow).or_default() += bytes;
     }
+    let topics = flows.keys().filter_map(|flow| flow.topic.clone());
+    let relayed_topics = topics.filter(|topic| image.is_relayed(topic)).collect();
     let scheme = broker.settings().text(key!("bucket.url")).split_once("://");
     Measurement {
         zone: broker.zones.own.clone(),
         zones: BTreeSet::from_iter(zones(&image).cloned()).into_iter().collect(),
         window_ms: window.length.as_millis() as u64,
         flows: flows.into_iter().collect(),
+        relayed_topics,
         requests: scheme.is_some_and(|(scheme, _)| scheme != "file").then_some(window.requests),
         prices: prices(&layers(broker.id(), broker.settings(), &image)),
     }

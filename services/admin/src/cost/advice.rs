@@ -23,6 +23,7 @@ pub struct Advice {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Remedy {
     Relay,
+    CheckRelay,
     ShrinkReplication,
     ShrinkWrites,
     NameZone,
@@ -32,7 +33,10 @@ pub(super) enum Remedy {
 }
 
 impl Remedy {
-    pub(super) fn of(flow: &Flow, relay_pays: bool) -> Option<Self> {
+    pub(super) fn of(flow: &Flow, is_relayed: bool, relay_pays: bool) -> Option<Self> {
+        if is_relayed && (flow.cause == Cause::Replication || (flow.cause == Cause::Producers && flow.is_certain)) {
+            return Some(Self::CheckRelay);
+        }
         if flow.cause == Cause::Replication {
             return Some(if relay_pays { Self::Relay } else { Self::ShrinkReplication });
         }
@@ -55,6 +59,11 @@ impl Remedy {
             Self::Relay => (
                 "Followers copy batches from leaders in other zones",
                 "Compress in the producers. If their writes may be slower, give busy topics replication.path=bucket.",
+            ),
+            Self::CheckRelay => (
+                "Some traffic of relayed topics has crossed zones directly",
+                "A little always does, and the window may begin before their switch. Otherwise run weir health, and \
+                 keep a replica in each producer's zone.",
             ),
             Self::ShrinkWrites => (
                 "Producers write to leaders in other zones",

@@ -137,7 +137,7 @@ impl Report {
             bucket,
             topics: dearest(topics(&flows), top, |it| it.amount),
             clients: dearest(clients(&flows), top, |it| it.amount),
-            advice: dearest(advice(&flows, relay_pays), usize::MAX, |it| it.amount),
+            advice: dearest(advice(&flows, answers, relay_pays), usize::MAX, |it| it.amount),
             warnings: notes::warnings(answers, &zones, &prices),
             prices,
             zones,
@@ -259,8 +259,10 @@ fn clients(flows: &[(&Flow, Amount)]) -> Vec<ClientCost> {
         .collect()
 }
 
-fn advice(flows: &[(&Flow, Amount)], relay_pays: bool) -> Vec<Advice> {
-    let sums = sums_by(flows, |flow| Remedy::of(flow, relay_pays)).into_iter();
+fn advice(flows: &[(&Flow, Amount)], answers: &BTreeMap<BrokerId, Measurement>, relay_pays: bool) -> Vec<Advice> {
+    let relayed = BTreeSet::from_iter(answers.values().flat_map(|it| &it.relayed_topics).cloned());
+    let is_relayed = |flow: &Flow| flow.topic.as_ref().is_some_and(|topic| relayed.contains(topic));
+    let sums = sums_by(flows, |flow| Remedy::of(flow, is_relayed(flow), relay_pays)).into_iter();
     sums.filter(|(_, amount)| amount.per_month >= 0.01).map(|(remedy, amount)| remedy.advice(amount)).collect()
 }
 

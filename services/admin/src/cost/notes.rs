@@ -61,7 +61,9 @@ pub(super) fn warnings(
         warnings.push(format!("The window is short, because {named} started recently. A month may differ widely."));
     }
     if let Some(named) = brokers(answers, |it| it.prices != *prices) {
-        warnings.push(format!("The other prices of {named} are not used: set cost.* for the whole cluster."));
+        warnings.push(format!(
+            "The other prices of {named} are not used: set cost.* for the whole cluster, and unset them for single brokers."
+        ));
     }
     if flows().any(|flow| flow.topic.is_none()) {
         warnings.push("Some topics are only in the sums: you may not describe them, or there are too many.".to_owned());

@@ -12,6 +12,7 @@ fn broker(hours: u64, gib: u64, cause: Cause, is_certain: bool) -> Measurement {
         zones: vec!["a".into(), "b".into(), "c".into()],
         window_ms: hours * 3_600_000,
         flows: vec![(Flow { cause, is_certain, topic: Some(cause.name().into()), client: None }, gib << 30)],
+        relayed_topics: BTreeSet::new(),
         requests: Some(BucketRequests { writes: 1000 * hours, reads: 10_000 * hours }),
         prices: Prices {
             currency: "USD".into(),
@@ -45,6 +46,7 @@ fn a_broker_without_a_zone_or_with_other_prices_is_named() {
     second.prices.cross_zone_per_gib = 0.01;
     let warnings = report(vec![first, second]).warnings;
     assert!(warnings[0].contains("not counted on broker 2") && warnings[1].contains("prices of broker 2"));
+    assert!(warnings[1].contains("unset them for single brokers"));
 }
 
 #[test]
@@ -53,6 +55,17 @@ fn the_relay_is_advised_only_if_one_brokers_replication_costs_more_than_its_requ
     for (gib, is_advised) in [(4, false), (5, true)] {
         let report = report(vec![broker(1, gib, Cause::Replication, true); 3]);
         assert_eq!(report.advice[0].remedy.contains("replication.path=bucket"), is_advised);
+    }
+}
+
+#[test]
+fn the_relay_is_not_advised_for_a_topic_that_has_it() {
+    for cause in [Cause::Replication, Cause::Producers] {
+        let mut answer = broker(1, 5, cause, true);
+        answer.relayed_topics.insert(cause.name().into());
+        let advice = report(vec![answer]).advice;
+        assert_eq!(Vec::from_iter(advice.iter().map(|it| it.amount.money())), ["73.00"]);
+        assert!(advice[0].remedy.contains("weir health"));
     }
 }
 
