@@ -362,8 +362,9 @@ groups:
         expr: |
           sum by (job) (rate(weir_relay_direct_bytes_total{reason=~"late|failed"}[10m]))
             > 0.1 * sum by (job) (rate(weir_relay_bytes_total[10m]))
+            or max by (job) (weir_relay_fallback) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "Relayed topics of {{ $labels.job }} fall back to direct replication"
-          description: "The bucket is slow or fails. No record is at risk, but traffic between zones costs more. `weir health` has the cause."
+          description: "The bucket is slow or fails, or a broker lacks a setting. No record is at risk, but traffic between zones costs more. `weir health` has the cause."

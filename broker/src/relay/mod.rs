@@ -59,7 +59,7 @@ use decide::{Breaker, Rounds};
 
 pub(crate) use channel::{Channel, FORWARDED_VERSION, Outgoing};
 pub(crate) use downloads::Load;
-pub(crate) use report::{ClientFault, Hop, Report, without_effect};
+pub(crate) use report::{ClientFault, Hop, Report, lacks_zone, without_effect};
 pub(crate) use uploads::Deposit;
 
 /// The parts that the relay starts from.

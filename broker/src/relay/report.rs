@@ -4,6 +4,7 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use weir_controller::decide::common_bucket;
 use weir_controller::image::{MetadataImage, RELAY_VERSION_FEATURE};
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerId;
@@ -47,8 +48,10 @@ pub(crate) struct Report {
     pub(super) sweep_failure: Mutex<Option<String>>,
     /// The last even and the last odd period, each with its number.
     periods: Mutex<[(i64, Sent); 2]>,
-    /// The last finding about a client, with its time.
-    client_fault: Mutex<Option<(Trouble, i64)>>,
+    /// The zone of the last [`ClientFault::UnknownZone`], with its time.
+    unknown_zone: Mutex<Option<(String, i64)>>,
+    /// The topic of the last [`ClientFault::SharesWithZone`], with its time.
+    shared_topic: Mutex<Option<(String, i64)>>,
     /// The last channel that could not be opened: its leader, the cause and the time.
     channel_failure: Mutex<Option<(BrokerId, String, i64)>>,
 }
@@ -100,19 +103,11 @@ impl Relay {
     }
 
     pub(crate) fn note_client(&self, fault: ClientFault<'_>) {
-        let trouble = match fault {
-            ClientFault::UnknownZone(zone) => note(
-                format!("A client of a relayed topic names the zone {zone:?}, which no broker has"),
-                COSTS_MORE,
-                "spell the client's zone like the broker.rack of the brokers there",
-            ),
-            ClientFault::SharesWithZone(topic) => note(
-                format!("A share consumer of the relayed topic {topic} names a zone"),
-                "Its subscription is rejected.",
-                "give it a client.id and a listener without a zone",
-            ),
+        let (last, name) = match fault {
+            ClientFault::UnknownZone(zone) => (&self.report.unknown_zone, zone),
+            ClientFault::SharesWithZone(topic) => (&self.report.shared_topic, topic),
         };
-        *self.report.client_fault.lock() = Some((trouble, self.now_ms()));
+        *last.lock() = Some((name.to_owned(), self.now_ms()));
     }
 
     pub(super) fn note_unreachable(&self, leader: BrokerId, error: &io::Error) {
@@ -121,9 +116,6 @@ impl Relay {
     }
 
     pub(super) fn troubles(&self) -> Vec<Trouble> {
-        /// Twice the interval at which clients refresh their metadata by default.
-        const CLIENT_SHOWN_MS: i64 = 600_000;
-
         let mut troubles = Vec::new();
         if let Some(cause) = self.fallback() {
             let next = "run `weir bucket check` with each broker's settings; for a slow store, raise \
@@ -134,9 +126,8 @@ impl Relay {
             let next = "run `weir bucket check` with this node's settings";
             troubles.push(note(format!("The relay's objects cannot be deleted: {cause}"), "The bucket grows.", next));
         }
-        let client_fault = self.report.client_fault.lock().clone();
-        troubles.extend(client_fault.filter(|(_, at_ms)| self.now_ms() - at_ms < CLIENT_SHOWN_MS).map(|(it, _)| it));
         let image = self.parts.node.image();
+        troubles.extend(self.client_troubles(&image));
         if let Some((leader, cause, at_ms)) = &*self.report.channel_failure.lock()
             && self.now_ms() - *at_ms < PERIOD_MS
             && image.broker(*leader).is_some_and(|it| it.is_active())
@@ -147,9 +138,43 @@ impl Relay {
                 "check the network between the brokers, and that broker's max.connections.per.ip",
             ));
         }
-        if image.broker(self.parts.local.id()).is_some_and(|it| it.rack.is_none()) && image.has_relayed_topic() {
+        if lacks_zone(&image, self.parts.local.id()) {
             let what = "replication.path=bucket has no effect on a broker without a zone".to_owned();
             troubles.push(note(what, "Its replicas are copied directly.", "set broker.rack on every broker"));
+        }
+        if let Err(difference) = common_bucket(&image)
+            && image.has_relayed_topic()
+        {
+            let what = format!("Relayed topics need one bucket. {difference}");
+            troubles.push(note(what, COSTS_MORE, "correct bucket.url, and restart that broker"));
+        }
+        troubles
+    }
+
+    fn client_troubles(&self, image: &MetadataImage) -> Vec<Trouble> {
+        /// Twice the interval at which clients refresh their metadata by default.
+        const SHOWN_MS: i64 = 600_000;
+
+        let recent = |last: &Mutex<Option<(String, i64)>>| {
+            last.lock().clone().filter(|(_, at_ms)| self.now_ms() - *at_ms < SHOWN_MS).map(|(name, _)| name)
+        };
+        let mut troubles = Vec::new();
+        // The mistake may have been in a broker's zone, and be corrected by now.
+        if let Some(zone) = recent(&self.report.unknown_zone)
+            && image.brokers().all(|broker| broker.rack.as_deref() != Some(zone.as_str()))
+        {
+            troubles.push(note(
+                format!("A client of a relayed topic names the zone {zone:?}, which no broker has"),
+                COSTS_MORE,
+                "spell the client's zone like the broker.rack of the brokers there",
+            ));
+        }
+        if let Some(topic) = recent(&self.report.shared_topic) {
+            troubles.push(note(
+                format!("A share consumer of the relayed topic {topic} names a zone"),
+                "Its subscription is rejected.",
+                "give it a client.id and a listener without a zone",
+            ));
         }
         troubles
     }
@@ -166,6 +191,11 @@ impl Relay {
             "the bucket is not confirmed as this cluster's".to_owned()
         })
     }
+}
+
+/// Whether a topic asks for the relay, and the broker has no zone.
+pub(crate) fn lacks_zone(image: &MetadataImage, broker: BrokerId) -> bool {
+    image.broker(broker).is_some_and(|it| it.rack.is_none()) && image.has_relayed_topic()
 }
 
 /// The finding of a broker whose relay cannot start, although a topic asks for it.

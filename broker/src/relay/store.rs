@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use weir_bucket::BucketError;
+use weir_controller::decide::common_bucket;
 
 use super::Relay;
 use super::pieces::Section;
@@ -44,13 +45,19 @@ impl Relay {
         match tokio::time::timeout(self.timeout, request).await {
             Ok(Ok(answer)) => return Some(answer),
             // Its own message would advise a restore.
-            Ok(Err(error)) if is_lost(&error) => {
-                self.on_failure("the store has lost or corrupted an object".to_owned())
-            }
+            Ok(Err(error)) if is_lost(&error) => self.on_failure(self.cause_of_loss().to_owned()),
             Ok(Err(error)) => self.on_failure(error.to_string()),
             Err(_) => self.on_failure(format!("no answer within {} ms", self.timeout.as_millis())),
         }
         None
+    }
+
+    fn cause_of_loss(&self) -> &'static str {
+        if self.parts.tiering.store.is_own() && common_bucket(&self.parts.node.image()).is_ok() {
+            "the store has lost or corrupted an object"
+        } else {
+            "an object is missing, and this broker may have another bucket than its writer"
+        }
     }
 
     pub(super) fn on_failure(&self, cause: String) {

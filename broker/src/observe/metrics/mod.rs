@@ -137,9 +137,7 @@ impl Collector for Gathered {
             bucket::encode(&mut encoder, tiering, self.detail)?;
             bucket::backups(&mut encoder, self.exposition.broker.administration.newest_backup())?;
         }
-        if let Some(running) = self.exposition.broker.relay.get() {
-            relay::encode(&mut encoder, running)?;
-        }
+        relay::encode(&mut encoder, &self.exposition.broker)?;
         let Broker { partitions, logs, durability, .. } = &*self.exposition.broker;
         scrub::encode(&mut encoder, &durability.scrub_figures, durability.tiering().is_some())?;
         validation::encode(&mut encoder, &self.exposition.broker.validation.figures, self.detail)?;
