@@ -17,6 +17,8 @@ from links.wire import (
 from topic import IN_ZONE
 
 PRODUCE = (0, 7)
+FETCH_WITH_RACK = (1, 11)
+METADATA = (3, 0)
 OFFSET_FOR_LEADER_EPOCH = (23, 2)
 ADD_PARTITIONS_TO_TXN = (24, 0)
 TRANSACTIONAL_BIT = 0x10
@@ -93,6 +95,7 @@ class Connection:
         self.socket = socket.create_connection((host, int(port)), PATIENCE_S)
         self.answers = self.socket.makefile("rb")
         self.client_id = client_id
+        self.topic = string(topic.name)
         self.partition = first_partition(topic)
 
     def __enter__(self):
@@ -103,15 +106,18 @@ class Connection:
         self.socket.close()
 
     def _send(self, api, head, fields):
-        request = struct.pack(">hhi", *api, 1) + string(self.client_id) + head + self.partition + fields
+        self._send_body(api, head + self.partition + fields)
+
+    def _send_body(self, api, body):
+        request = struct.pack(">hhi", *api, 1) + string(self.client_id) + body
         self.socket.sendall(struct.pack(">i", len(request)) + request)
 
     def _receive(self):
         return self.answers.read(int.from_bytes(self.answers.read(4), "big"))
 
-    def produce(self, identity, *sequences, acks=-1):
+    def produce(self, identity, *sequences, acks=-1, timeout_ms=60_000):
         for batch in map(identity.batch, sequences):
-            self._send(PRODUCE, string(identity.transactional_id) + struct.pack(">hi", acks, 60_000), struct.pack(">i", len(batch)) + batch)
+            self._send(PRODUCE, string(identity.transactional_id) + struct.pack(">hi", acks, timeout_ms), struct.pack(">i", len(batch)) + batch)
 
     def produced(self):
         return Produced(*struct.unpack(">hqqqi", self._receive().partition(self.partition)[2]))
@@ -128,6 +134,15 @@ class Connection:
         rest = self._receive().partition(self.partition)[2]
         error, _, _, aborted = struct.unpack_from(">hqqi", rest)
         return error, list(batches_in(rest[26 + 16 * max(aborted, 0) :]))
+
+    def preferred_replica(self):
+        """Returns the broker to which a fetch at the end of an empty log is sent, or -1."""
+        self._send(FETCH_WITH_RACK, struct.pack(">iiiibii", -1, 0, 1, 1, 0, 0, -1), struct.pack(">iqqii", -1, 0, -1, 1, 0) + string(""))
+        return struct.unpack(">i4x", self._receive()[-8:])[0]
+
+    def leader(self):
+        self._send_body(METADATA, struct.pack(">i", 1) + self.topic)
+        return struct.unpack_from(">10xi", self._receive().partition(self.topic)[2])[0]
 
     def end_of_epoch(self, epoch):
         """Returns the error code and the offset."""

@@ -3,11 +3,10 @@
 import signal
 
 import pytest
-from confluent_kafka import ElectionType, KafkaError, TopicPartition
+from confluent_kafka import KafkaError
 from connection import Anonymous, Connection
-from harness import PATIENCE_S, eventually
+from harness import eventually
 from region import running
-from topic import IN_ZONE
 
 
 @pytest.fixture(scope="module")
@@ -58,18 +57,15 @@ def test_the_leader_changes_during_an_upload(region):
     topic.verify()
 
 
-def test_after_a_switch_a_former_stand_in_forwards_and_a_former_leader_rejects(region):
-    topic = region.relayed(replicas=[(1, 3, 2)])
-    region.nodes[1].stop()
-    topic.until_leaders([3], "no-zone")
-    region.heal()
-    topic.until_leaders([1], IN_ZONE[1])
+def test_after_a_switch_a_follower_forwards_for_its_own_zone_even_after_a_restart(region):
+    topic = region.relayed()
+    witness = region.relayed()
     topic.switch("direct")
-    topic.until_leaders([3])
-    region.client.elect_leaders(ElectionType.PREFERRED, [TopicPartition(topic.name, 0)]).result(PATIENCE_S)
-    topic.until_leaders([1])
+    region.nodes[2].stop()
+    region.heal()
+    witness.until_leaders([2])
     for node, error in [(2, 0), (3, KafkaError.NOT_LEADER_FOR_PARTITION)]:
-        with Connection(topic, node, IN_ZONE[node]) as connection:
+        with Connection(topic, node) as connection:
             connection.produce(Anonymous(), 0)
             assert connection.produced().error == error
 

@@ -28,21 +28,7 @@ def test_a_later_upload_does_not_overtake_the_first(region, topic, rejection):
     verify(topic, identity, 2)
 
 
-def test_a_direct_batch_does_not_overtake_five_in_flight(region, topic):
-    identity = Identity(topic)
-    with Connection(topic) as stand_in, Connection(topic, 1) as leader:
-        with region.bucket.holding_upload(lambda: stand_in.produce(identity, *range(5))):
-            topic.switch("direct")
-            topic.until_leaders([1])
-            leader.produce(identity, 5)
-            assert leader.produced().offset == -1
-        assert stand_in.offsets(5) == list(range(5))
-        leader.produce(identity, *range(6))
-        assert leader.offsets(6) == list(range(6))
-    verify(topic, identity, 6)
-
-
-def test_forwarding_after_a_switch_hides_no_gap_of_another_producer(topic):
+def test_forwarding_after_a_switch_hides_no_gap(topic):
     forwarded = Identity(topic)
     direct = Identity(topic)
     sequences = itertools.count()
@@ -60,7 +46,7 @@ def test_forwarding_after_a_switch_hides_no_gap_of_another_producer(topic):
     with Connection(topic) as stand_in, Connection(topic, 1) as leader:
         assert error(leader, direct, 0) == 0
         eventually(is_gap_reported)
-        assert error(leader, forwarded, next(sequences) + 1) == KafkaError.NOT_LEADER_FOR_PARTITION
+        assert error(leader, forwarded, next(sequences) + 1) == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER
 
 
 def test_retries_get_their_first_offsets_after_each_switch(region, topic):

@@ -7,6 +7,7 @@ use weir_protocol::ids::BrokerId;
 
 use super::records::fetch::Watched;
 use super::relay::forwarding::Forwarding;
+use super::relay::inlets::Inlets;
 use super::relay::receiving::Receiving;
 use super::zones::Tallies;
 use crate::metering::clients::Activity;
@@ -35,6 +36,8 @@ pub struct ConnectionState {
     pub(super) passed_on_by: Cell<Option<BrokerId>>,
     /// Set once this broker has stood in for a leader.
     pub(super) forwarding: OnceCell<Box<Forwarding>>,
+    /// Set once a client that names its zone has produced while the relay runs.
+    pub(super) inlets: OnceCell<Box<RefCell<Inlets>>>,
     /// Set if a stand-in forwards the requests.
     pub(super) receiving: OnceCell<Box<Receiving>>,
     /// Set by the ApiVersions handler.
@@ -88,6 +91,7 @@ impl WithSession for ConnectionState {
             tallies: RefCell::new(None),
             passed_on_by: Cell::new(None),
             forwarding: OnceCell::new(),
+            inlets: OnceCell::new(),
             receiving: OnceCell::new(),
             client_software: OnceCell::new(),
             can_use_address_again: OnceCell::new(),

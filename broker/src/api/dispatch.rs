@@ -56,7 +56,8 @@ impl Handler for Apis {
         if framing::is_private(frame.as_slice()) {
             let request = framing::decode(frame.share()).ok();
             // The handler of ShareState meters only senders that are no brokers. Those of the relay disconnect them.
-            let unmetered = [PrivateApi::ShareState, PrivateApi::RelayLoad, PrivateApi::Forwarded];
+            let unmetered =
+                [PrivateApi::ShareState, PrivateApi::RelayLoad, PrivateApi::Forwarded, PrivateApi::HandOver];
             if request.as_ref().is_none_or(|request| !unmetered.contains(&request.api)) {
                 meter_without_call(connection, &administration.quotas, arrived);
             }

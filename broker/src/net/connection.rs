@@ -39,6 +39,8 @@ use super::transport::{Received, Transport};
 
 /// The most dispatched and unanswered requests of one connection.
 pub(super) const MAX_IN_FLIGHT_REQUESTS: usize = 128;
+/// The same while another connection waits for this one's backlog.
+const MAX_URGENT_REQUESTS: usize = 4096;
 /// Response bytes in memory that a peer may leave unread before its next request is received.
 const MAX_UNSENT_RESPONSE_BYTES: usize = 256 * 1024;
 /// Response chunks that a peer may leave unread before its next request is received.
@@ -97,6 +99,8 @@ enum Receiving {
     Bounded,
     /// The connection's turn is over.
     TurnOver,
+    /// The peer has closed a connection that lasts until its requests are done.
+    Ended,
 }
 
 /// A connection's task.
@@ -208,7 +212,8 @@ impl<H: Handler> ConnectionTask<H> {
                     context.waker().wake_by_ref();
                     break;
                 }
-                Receiving::Drained | Receiving::Bounded => break,
+                Receiving::Ended if self.answers.is_empty() => return Poll::Ready(CloseReason::PeerClosed),
+                Receiving::Drained | Receiving::Bounded | Receiving::Ended => break,
             }
         }
         if self.muted_until(now).is_some() && self.reader.set_aside() {
@@ -219,6 +224,7 @@ impl<H: Handler> ConnectionTask<H> {
 
     /// Receives and dispatches until the socket is drained, a bound is reached or the turn is over.
     fn receive(&mut self, context: &mut Context<'_>, now: Instant, turn: &mut Turn) -> Result<Receiving, CloseReason> {
+        self.connection.backlog.is_empty.set(false);
         loop {
             if !self.may_receive(now) || self.should_send_first() {
                 // The connection waits for its answers to be sent, not for memory.
@@ -241,10 +247,12 @@ impl<H: Handler> ConnectionTask<H> {
             match self.transport.poll_receive(context, &mut self.reader) {
                 Poll::Pending => {
                     // Memory is available, and the peer has sent no more.
+                    self.connection.backlog.is_empty.set(!self.reader.is_mid_frame());
                     self.starved_since = None;
                     return Ok(Receiving::Drained);
                 }
                 Poll::Ready(Err(error)) => return Err(error.into()),
+                Poll::Ready(Ok(Received::End)) if self.has_requests_to_read(now) => return Ok(Receiving::Ended),
                 Poll::Ready(Ok(Received::End)) => return Err(CloseReason::PeerClosed),
                 Poll::Ready(Ok(Received::NoMemory)) => {
                     self.starved_since.get_or_insert(now);
@@ -282,7 +290,8 @@ impl<H: Handler> ConnectionTask<H> {
     }
 
     fn is_pipeline_full(&self) -> bool {
-        self.answers.len() >= MAX_IN_FLIGHT_REQUESTS
+        let is_urgent = self.connection.backlog.is_urgent.get();
+        self.answers.len() >= if is_urgent { MAX_URGENT_REQUESTS } else { MAX_IN_FLIGHT_REQUESTS }
     }
 
     /// Whether enough answers have gathered, and the socket is not known to be full.
@@ -398,6 +407,7 @@ impl<H: Handler> ConnectionTask<H> {
 impl<H: Handler> Drop for ConnectionTask<H> {
     fn drop(&mut self) {
         self.count_in_flight(0);
+        self.connection.backlog.is_empty.set(true);
         self.handler.disconnected(&self.connection);
     }
 }

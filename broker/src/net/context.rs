@@ -9,6 +9,8 @@ use std::time::Instant;
 
 use rustls::pki_types::CertificateDer;
 
+use super::backlog::Backlog;
+
 /// Kafka's `SecurityProtocol`, as `listener.security.protocol.map` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SecurityProtocol {
@@ -97,6 +99,8 @@ pub struct ConnectionContext {
     pub(super) muted_until: Cell<Option<Instant>>,
     /// Set by [`ConnectionContext::read_to_end`].
     pub(super) reads_to_end: Cell<bool>,
+    /// The requests that have not finished their ordered stage.
+    pub(crate) backlog: Backlog,
 }
 
 /// Keeps later requests of a connection from their ordered stage until it is dropped.
@@ -163,6 +167,7 @@ impl ConnectionContext {
             is_held: Cell::new(false),
             muted_until: Cell::new(None),
             reads_to_end: Cell::new(false),
+            backlog: Default::default(),
         }
     }
 }

@@ -162,6 +162,7 @@ pub(super) async fn serve<H: Handler>(paired: Paired, thread: Rc<ThreadShared>, 
         is_held: Cell::new(false),
         muted_until: Cell::new(None),
         reads_to_end: Cell::new(false),
+        backlog: Default::default(),
     };
     let connection = Rc::new(Connection { state: handler.connected(&context), context });
     let reader = FrameReader::new(thread.config.socket_request_max_bytes, thread.reservation());

@@ -19,6 +19,7 @@ mod acceptor;
 mod address_rate;
 pub mod alarm;
 mod answers;
+mod backlog;
 mod buffer_pool;
 mod client_certificates;
 mod cold_read;

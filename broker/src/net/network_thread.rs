@@ -248,6 +248,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         is_held: Cell::new(false),
         muted_until: Cell::new(None),
         reads_to_end: Cell::new(false),
+        backlog: Default::default(),
     };
     let connection = Rc::new(Connection { state: handler.connected(&context), context });
     let serving =

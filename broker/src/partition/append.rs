@@ -89,12 +89,7 @@ impl Partition {
         {
             return Err(Refusals::send_again());
         }
-        let Append { records, origin, admission, screen, acks_all, now_ms } = append;
-        let outcome = self.try_append(Append { records: &mut *records, origin, admission, screen, acks_all, now_ms });
-        outcome.map_err(|error| match error.code {
-            ErrorCode::OutOfOrderSequenceNumber if self.may_have_overtaken(records) => Refusals::send_again(),
-            _ => self.refuse(error),
-        })
+        self.try_append(append).map_err(|error| self.refuse(error))
     }
 
     /// See [`Log::admission`].

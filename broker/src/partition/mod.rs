@@ -72,7 +72,7 @@ mod throttles;
 mod tier;
 mod traffic;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
@@ -143,9 +143,8 @@ pub struct Partition {
     /// Set once the replica is no longer here: code that still holds this partition must not create a log for it.
     gone: AtomicBool,
     refusals: Refusals,
-    /// Set if `replication.path` has changed since this broker last led the partition.
-    may_have_stood_in: AtomicBool,
-    forwarded_producers: refusals::ForwardedProducers,
+    /// The number of changes of `replication.path` that this replica has seen.
+    path_switches: AtomicU32,
     unconfirmed: Unconfirmed,
     traffic: Traffic,
     rates: PartitionRates,
@@ -178,8 +177,7 @@ impl Partition {
             files: Mutex::new(Files { deleted: false, before }),
             gone: AtomicBool::new(false),
             refusals: Refusals::default(),
-            may_have_stood_in: AtomicBool::new(false),
-            forwarded_producers: refusals::ForwardedProducers::default(),
+            path_switches: AtomicU32::new(0),
             unconfirmed: Unconfirmed::default(),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),

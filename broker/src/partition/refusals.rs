@@ -23,8 +23,6 @@ use super::PartitionError;
 const GRACE_MS: i64 = 5_000;
 /// Time of the last refusal, if there was none or none lately.
 const NEVER: i64 = i64::MIN;
-/// The most forwarded producers that a partition remembers. The oldest makes room.
-const MAX_FORWARDED_PRODUCERS: usize = 1_024;
 
 /// The last time that a partition asked a producer to try again.
 #[derive(Debug)]
@@ -93,26 +91,6 @@ impl Unconfirmed {
     }
 }
 
-/// The producers that have lately written through a stand-in, each with the time. Such a producer can change to the leader at
-/// any metadata refresh, and overtake its own batches. Only an append renews the time, so a real gap is reported in the end.
-#[derive(Debug, Default)]
-pub(super) struct ForwardedProducers(Mutex<Vec<(i64, i64)>>);
-
-impl ForwardedProducers {
-    pub(super) fn note(&self, producer_id: i64, now_ms: i64) {
-        let mut producers = self.0.lock();
-        producers.retain(|&(id, at_ms)| id != producer_id && now_ms - at_ms < GRACE_MS);
-        if producers.len() == MAX_FORWARDED_PRODUCERS {
-            producers.remove(0);
-        }
-        producers.push((producer_id, now_ms));
-    }
-
-    pub(super) fn contains(&self, producer_id: i64, now_ms: i64) -> bool {
-        self.0.lock().iter().any(|&(id, at_ms)| id == producer_id && now_ms - at_ms < GRACE_MS)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -131,14 +109,6 @@ mod tests {
         assert_eq!(note(&refusals, ErrorCode::NotEnoughReplicas, 13), ErrorCode::NotEnoughReplicas);
         assert_eq!(note(&refusals, missing, 13 + GRACE_MS - 1), ErrorCode::NotLeaderOrFollower);
         assert_eq!(note(&refusals, missing, 13 + GRACE_MS), missing);
-    }
-
-    #[test]
-    fn a_forwarded_batch_excuses_only_its_own_producer_and_only_for_a_while() {
-        let producers = ForwardedProducers::default();
-        producers.note(7, 0);
-        producers.note(8, 1);
-        assert_eq!([7, 8, 9].map(|id| producers.contains(id, GRACE_MS)), [false, true, false]);
     }
 
     #[test]

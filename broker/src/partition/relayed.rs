@@ -7,7 +7,6 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use weir_protocol::records::batch::BatchHeader;
 
-use super::decide::Role;
 use super::read::header_at;
 use super::{Partition, PartitionError};
 
@@ -17,33 +16,15 @@ impl Partition {
         self.topic.config.load().is_relayed
     }
 
-    /// Whether a stand-in forwards its batches.
-    pub(crate) fn is_forwarded(&self) -> bool {
-        self.is_relayed() || self.may_have_stood_in.load(Ordering::Relaxed)
+    /// The number of changes of `replication.path` that this replica has seen.
+    pub(crate) fn path_switches(&self) -> u32 {
+        self.path_switches.load(Ordering::Relaxed)
     }
 
     /// Precedes a change of `replication.path`.
     pub(super) fn on_path_switched(&self) {
-        self.may_have_stood_in.store(true, Ordering::Relaxed);
-        self.on_rerouted();
-    }
-
-    /// Precedes a new registration. A direct topic's former leader must reject batches, so that clients find the new one.
-    pub(super) fn end_forwarding_if_leader(&self, role: Role) {
-        if matches!(role, Role::Leader | Role::Sole) {
-            self.may_have_stood_in.store(false, Ordering::Relaxed);
-        }
-    }
-
-    /// Notes that a stand-in has forwarded `batch`, and that it was appended.
-    pub(crate) fn on_forwarded(&self, batch: &BatchHeader) {
-        self.forwarded_producers.note(batch.producer_id, self.local().now_ms());
-    }
-
-    /// Whether earlier batches of the same producer may still be on their way through a stand-in.
-    pub(super) fn may_have_overtaken(&self, batch: &[u8]) -> bool {
-        let now_ms = self.local().now_ms();
-        BatchHeader::parse(batch).is_ok_and(|it| self.forwarded_producers.contains(it.producer_id, now_ms))
+        self.path_switches.fetch_add(1, Ordering::Relaxed);
+        self.expect_retries();
     }
 
     /// Follows [`Self::on_follower_fetch`] for a fetch in the relay's lane.
@@ -60,9 +41,9 @@ impl Partition {
         header_at(&*self.opened_log()?, offset)
     }
 
-    /// Notes that producers may change between a stand-in and the leader now, so that a batch may overtake another. That
-    /// has the same remedy as a rejected batch: see `refusals`.
-    pub(super) fn on_rerouted(&self) {
+    /// Notes that a stand-in may have failed a batch whose successor takes another route. That has the same remedy as a
+    /// batch that was rejected here: see `refusals`.
+    pub(crate) fn expect_retries(&self) {
         self.refuse(ErrorCode::NotLeaderOrFollower.into());
     }
 

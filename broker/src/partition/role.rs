@@ -23,10 +23,9 @@ impl Partition {
         patience: Duration,
     ) -> Option<RoleChange> {
         if self.is_relayed() {
-            self.on_rerouted();
+            self.expect_retries();
         }
         let change = self.replica.change_tenure(patience, |tenure| {
-            self.end_forwarding_if_leader(tenure.role());
             let change = tenure.take(registration, self.local.role_holder(image, self.is_gone()));
             if let Some(log) = self.opened_log().filter(|_| change != RoleChange::None) {
                 self.compare_with_bucket(tenure.role(), &log);

@@ -18,6 +18,17 @@
 //! 4. The channel sends the request as pieces, or with its bytes if the leader has not got the section.
 //! 5. The leader assembles the request, and handles it as the user's. Followers get the same extent with the final header.
 //!
+//! # From one route to another
+//!
+//! A switch of the key or a change of the ISR moves a client between a stand-in and the leader, with requests in flight.
+//!
+//! 1. Metadata names a route only when all brokers know it (`hand_over`). So no later answer names the old one.
+//! 2. The old route goes on working: the leader appends, and a follower in the client's zone forwards.
+//! 3. The first batch on the new route holds its connection ([`decide::Inlet`]), and has the old route's broker drain.
+//! 4. That broker reads the client's sockets empty, and answers when the leader has answered all those batches.
+//!
+//! Each wait has a limit. Beyond it only sequences keep the order, as after an election (`partition/refusals.rs`).
+//!
 //! [`decide`] has the cores, `store` the requests with their timeout, `upkeep` probes and deletions, and `report` the
 //! counters and the findings for `weir health`.
 //!
@@ -31,6 +42,7 @@
 mod channel;
 pub mod decide;
 mod downloads;
+pub(crate) mod hand_over;
 mod leading;
 pub mod pieces;
 mod report;
@@ -86,6 +98,7 @@ pub(crate) struct Relay {
     uploads: uploads::Uploads,
     cache: Mutex<downloads::Cache>,
     leaderships: leading::Leaderships,
+    agreement: hand_over::Agreement,
     pub(crate) report: Report,
 }
 
@@ -108,6 +121,7 @@ impl Relay {
             uploads: uploads::Uploads::new(Rounds::new(interval_ms, settings.get(key!("bucket.relay.min.bytes")))),
             cache: Mutex::default(),
             leaderships: Default::default(),
+            agreement: Default::default(),
             report: Report::default(),
             parts,
         });

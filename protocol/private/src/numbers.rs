@@ -68,11 +68,13 @@ pub enum PrivateApi {
     RelayLoad = 20_026,
     /// A client's request that a broker in its zone forwards to the leader. The answer is that of the request.
     Forwarded = 20_027,
+    /// A broker waits for another before a client changes between a stand-in and a leader.
+    HandOver = 20_028,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -101,6 +103,7 @@ impl PrivateApi {
         Self::Cost,
         Self::RelayLoad,
         Self::Forwarded,
+        Self::HandOver,
     ];
 
     /// The API with this key.

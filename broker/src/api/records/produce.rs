@@ -31,6 +31,7 @@ use weir_storage::log::Admission;
 
 use super::{produce_in_transaction, produced_batch};
 use crate::api::call::Call;
+use crate::api::relay::inlets::OldRoutes;
 use crate::api::topics::names::is_internal;
 use crate::api::zones::Transfer;
 use crate::coordinators::transactions::Enlistment;
@@ -65,20 +66,13 @@ pub(super) struct Topic {
     pub(super) parts: Vec<Part>,
 }
 
-impl Topic {
-    fn is_forwarded(&self) -> bool {
-        self.parts.iter().find_map(|part| part.partition.as_ref().ok()).is_some_and(|it| it.is_forwarded())
-    }
-}
-
-pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, mut frame: Frame) -> Dispatch {
+pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, frame: Frame) -> Dispatch {
     request.transactional_id.take_if(|id| id.is_empty());
     let condition = condition(&call, &request);
     if condition.is_some() {
         request.acks = ACKS_ALL;
     }
     let (acks, timeout_ms) = (request.acks, request.timeout_ms);
-    call.connection.state.activity.borrow_mut().acks = Some(acks);
     let refusal = refusal(&call, &request);
     // Copied, so that it does not keep the frame alive.
     let transactional_id = request.transactional_id.as_ref().map(|id| StrBytes::from_string(id.to_string()));
@@ -86,23 +80,14 @@ pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, mut frame:
     if let Some(refusal) = refusal {
         topics.iter_mut().flat_map(|topic| &mut topic.parts).for_each(|part| part.partition = Err(refusal.clone()));
     }
-    let forwarded = match call.node.relay.get().filter(|_| topics.iter().any(Topic::is_forwarded)) {
-        Some(relay) => {
-            let id = transactional_id.clone().map(TransactionalId);
-            let terms = ProduceRequest::default().with_transactional_id(id).with_acks(acks).with_timeout_ms(timeout_ms);
-            relayed::forward(&call, relay, &terms, &mut topics, &mut frame)
-        }
-        None => Vec::new(),
-    };
-    let enlistment = transactional_id.and_then(|id| produce_in_transaction::admit(&call, &id, &mut topics, &frame));
-    let (response, pending) = Default::default();
-    let mut appends = Appends { call, topics, frame, acks, timeout_ms, response, pending, forwarded };
-    match enlistment {
-        Some(enlistment) => appends.wait(Obstacle::Coordinator(enlistment)),
-        None => match appends.advance(None) {
-            Ok(()) => appends.answer(),
-            Err(obstacle) => appends.wait(obstacle),
-        },
+    let partitions = topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.partition.as_ref().ok());
+    let old_routes = call.node.relay.get().and_then(|relay| call.note_batches(relay, partitions));
+    call.connection.state.activity.borrow_mut().acks = Some(acks);
+    let (response, pending, forwarded) = Default::default();
+    let appends = Appends { call, topics, frame, acks, timeout_ms, response, pending, forwarded };
+    match old_routes {
+        Some(old_routes) => appends.begin_after(old_routes, transactional_id),
+        None => appends.begin(transactional_id),
     }
 }
 
@@ -129,6 +114,34 @@ enum Obstacle {
 }
 
 impl Appends {
+    fn begin(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
+        let Self { call, topics, frame, acks, timeout_ms, forwarded, .. } = &mut self;
+        if let Some(relay) = call.node.relay.get() {
+            let id = transactional_id.clone().map(TransactionalId);
+            let terms =
+                ProduceRequest::default().with_transactional_id(id).with_acks(*acks).with_timeout_ms(*timeout_ms);
+            *forwarded = relayed::forward(call, relay, &terms, topics, frame);
+        }
+        match transactional_id.and_then(|id| produce_in_transaction::admit(call, &id, topics, frame)) {
+            Some(enlistment) => self.wait(Obstacle::Coordinator(enlistment)),
+            None => match self.advance(None) {
+                Ok(()) => self.answer(),
+                Err(obstacle) => self.wait(obstacle),
+            },
+        }
+    }
+
+    /// Lets the batches go first that the client has sent to other brokers.
+    #[cold]
+    fn begin_after(self, old_routes: OldRoutes, transactional_id: Option<StrBytes>) -> Dispatch {
+        let turn = self.call.connection.hold_later_requests();
+        Dispatch::Waiting(Box::pin(async move {
+            old_routes.drained(&self.call.connection, Duration::from_millis(self.timeout_ms.max(0) as u64)).await;
+            drop(turn);
+            response_of(self.begin(transactional_id)).await
+        }))
+    }
+
     /// Appends the parts that are not done. `verdict` is about the first of them.
     fn advance(&mut self, mut verdict: Option<Verdict>) -> Result<(), Obstacle> {
         let (call, acks, answers) = (&self.call, self.acks, &mut self.response.responses);
@@ -207,12 +220,7 @@ impl Appends {
                 obstacle = next;
             }
             drop(turn);
-            match self.answer() {
-                Dispatch::Ready(response) => response,
-                Dispatch::Waiting(response) => response.await,
-                Dispatch::None => Response::none(),
-                Dispatch::Close => Response::close(),
-            }
+            response_of(self.answer()).await
         }))
     }
 
@@ -231,6 +239,15 @@ impl Appends {
         }
         let deadline = deadline();
         call.later(move |call| acknowledged(call, response, pending, deadline))
+    }
+}
+
+async fn response_of(dispatched: Dispatch) -> Response {
+    match dispatched {
+        Dispatch::Ready(response) => response,
+        Dispatch::Waiting(response) => response.await,
+        Dispatch::None => Response::none(),
+        Dispatch::Close => Response::close(),
     }
 }
 

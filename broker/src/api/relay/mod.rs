@@ -6,9 +6,13 @@
 //! | `forwarding` | a stand-in's channels for one client connection |
 //! | `queries` | the requests other than Produce that a stand-in forwards |
 //! | `range` | the leader's word on an offset that a stand-in lacks |
-//! | `receiving` | the leader's side |
+//! | `inlets` | the partitions that a connection writes, and its wait on a new route |
+//! | `draining` | the old route's side of that wait |
+//! | `receiving` | the requests of other brokers |
 
+mod draining;
 pub(super) mod forwarding;
+pub(super) mod inlets;
 pub(super) mod queries;
 mod range;
 pub(super) mod receiving;

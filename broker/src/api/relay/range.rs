@@ -46,7 +46,7 @@ impl Call {
     }
 
     fn inquire(&self, leader: BrokerId, partition: &Partition, offset: Offset) -> Option<Inquiry> {
-        let relay = self.node.relay.get()?;
+        let relay = self.node.relay.get().filter(|_| self.image().is_active(leader))?;
         let wanted = FetchPartition::default().with_partition(partition.index().get()).with_fetch_offset(offset.get());
         let topic = FetchTopic::default()
             .with_topic(TopicName(StrBytes::from_string(partition.topic().name.to_string())))

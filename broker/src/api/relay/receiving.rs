@@ -1,16 +1,18 @@
-//! Weir's own APIs by which a stand-in reaches a leader.
+//! Weir's own APIs between stand-ins and leaders.
 //!
 //! A forwarded request is assembled, and then dispatched like any other of that user. Only its quotas are not charged again.
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
 
-use weir_private::{Refused, framing};
+use weir_private::{Question, Refused, framing};
 use weir_protocol::error_code::ErrorCode;
 
+use super::draining;
 use crate::api::dispatch::Apis;
 use crate::api::private_call::{PrivateCall, refuse_private};
 use crate::net::{Dispatch, Handler, Response};
+use crate::relay::hand_over::{HandOver, Step, offset_of};
 use crate::relay::pieces::{self, Extent, Piece};
 use crate::relay::{FORWARDED_VERSION, Load};
 use crate::security::Operation;
@@ -44,12 +46,8 @@ impl Receiving {
 
 pub(in crate::api) fn load(call: PrivateCall) -> Dispatch {
     let Some(Load { section, incarnation_id }) = call.question() else { return refuse_private(&call.connection) };
-    // Without ACLs every client has the right.
-    let is_of_node =
-        call.node.image().broker(call.node.id).is_some_and(|it| it.incarnation_id.as_u128() == incarnation_id);
-    if call.authorise(Operation::ClusterAction).is_err() || !is_of_node {
-        let refused = Refused::from(ErrorCode::ClusterAuthorizationFailed);
-        return Dispatch::Ready(call.answer::<Load>(Err(refused)).then_close());
+    if let Some(refusal) = refuse_client::<Load>(&call, incarnation_id) {
+        return refusal;
     }
     Dispatch::Waiting(Box::pin(async move {
         let is_loaded = match call.broker.relay.get() {
@@ -58,6 +56,33 @@ pub(in crate::api) fn load(call: PrivateCall) -> Dispatch {
         };
         call.answer::<Load>(Ok(is_loaded))
     }))
+}
+
+pub(in crate::api) fn hand_over(call: PrivateCall) -> Dispatch {
+    let Some(HandOver { step, incarnation_id }) = call.question() else { return refuse_private(&call.connection) };
+    if let Some(refusal) = refuse_client::<HandOver>(&call, incarnation_id) {
+        return refusal;
+    }
+    Dispatch::Waiting(Box::pin(async move {
+        let broker = &call.broker;
+        let progress = match step {
+            Step::CatchUp(offset) => {
+                draining::until(|| offset <= offset_of(&broker.image()) && broker.relay.get().is_some()).await
+            }
+            Step::Drain(writes) => draining::drain(broker, writes).await,
+        };
+        call.answer::<HandOver>(Ok(progress))
+    }))
+}
+
+/// The answer to a sender that is no broker. Without ACLs every client has the right, but none has the incarnation id.
+fn refuse_client<Q: Question>(call: &PrivateCall, incarnation_id: u128) -> Option<Dispatch> {
+    let is_of_node =
+        call.node.image().broker(call.node.id).is_some_and(|it| it.incarnation_id.as_u128() == incarnation_id);
+    (call.authorise(Operation::ClusterAction).is_err() || !is_of_node).then(|| {
+        let refused = Refused::from(ErrorCode::ClusterAuthorizationFailed);
+        Dispatch::Ready(call.answer::<Q>(Err(refused)).then_close())
+    })
 }
 
 /// Only a broker can have made the connection act for a user.

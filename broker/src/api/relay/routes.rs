@@ -10,11 +10,11 @@ use crate::api::call::Call;
 use crate::api::limiting::is_client_id_of_broker;
 use crate::metering::zones::ClientZone;
 use crate::partition::Partition;
-use crate::relay::ClientFault;
-use crate::relay::decide::stand_in;
+use crate::relay::decide::{RouteVersion, stand_in};
+use crate::relay::{ClientFault, Relay};
 use crate::replication::crosses_zones;
 
-/// The routes of a client that names its zone, to one relayed topic.
+/// The routes of a client that names its zone.
 pub(in crate::api) struct Routes<'a> {
     call: &'a Call,
     image: &'a MetadataImage,
@@ -24,20 +24,26 @@ pub(in crate::api) struct Routes<'a> {
 impl Call {
     /// `None` if the client gets the true leaders of `topic`.
     pub(in crate::api) fn routes<'a>(&'a self, image: &'a MetadataImage, topic: &str) -> Option<Routes<'a>> {
-        self.node.relay.get().filter(|_| image.is_relayed(topic)).and_then(|_| self.routes_if_relayed(image))
+        let relay = self.node.relay.get().filter(|_| image.is_relayed(topic))?;
+        let routes = self.zone_routes(image);
+        if routes.is_none()
+            && let ClientZone::Unmatched(zone) = self.zone_for_routes(image)
+        {
+            relay.note_client(ClientFault::UnknownZone(&zone));
+        }
+        routes
     }
 
-    fn routes_if_relayed<'a>(&'a self, image: &'a MetadataImage) -> Option<Routes<'a>> {
-        let relay = self.node.relay.get()?;
-        match self.zone_for_routes(image) {
-            // A broker without the bucket has no relay, and would forward nothing.
-            ClientZone::Known(zone) => common_bucket(image).is_ok().then_some(Routes { call: self, image, zone }),
-            ClientZone::Unmatched(zone) => {
-                relay.note_client(ClientFault::UnknownZone(&zone));
-                None
-            }
-            ClientZone::Unnamed => None,
-        }
+    /// `None` if the client gets the true leaders of all topics. Only for a broker whose relay runs.
+    pub(in crate::api) fn zone_routes<'a>(&'a self, image: &'a MetadataImage) -> Option<Routes<'a>> {
+        let ClientZone::Known(zone) = self.zone_for_routes(image) else { return None };
+        // A broker without the bucket has no relay, and would forward nothing.
+        common_bucket(image).is_ok().then_some(Routes { call: self, image, zone })
+    }
+
+    /// The relay, if other brokers may still give this client older routes than those of `image`.
+    pub(in crate::api) fn needs_agreement(&self, image: &MetadataImage) -> Option<&Arc<Relay>> {
+        self.node.relay.get().filter(|relay| !relay.is_agreed(image) && self.zone_routes(image).is_some())
     }
 
     /// The broker that this client is given as the leader. The request names the topic by its id or by its name.
@@ -63,34 +69,25 @@ impl Call {
         (routes.stand_in(registration)? == self.node.id()).then_some(registration.leader)
     }
 
-    /// The true leader, if this broker forwards the client's batches. It goes on after the key was switched off, and
-    /// outside the ISR. A rejection would not help: librdkafka can stay at B after it was given the leaders A, B and A in
-    /// quick succession, until it is given another.
-    pub(in crate::api) fn forwards_to(&self, image: &MetadataImage, partition: &Partition) -> Option<BrokerId> {
-        let registration =
-            image.partition(partition.topic().id, partition.index()).filter(|_| partition.is_forwarded())?;
-        self.routes_if_relayed(image)?.choose(registration.leader, &[self.node.id()]).map(|_| registration.leader)
-    }
-
-    /// Whether a consumer may take this follower for the leader, although it stands in no longer. The consumer would lag
-    /// with the follower, and reset its position after OFFSET_OUT_OF_RANGE.
-    pub(in crate::api) fn has_stale_route(
+    /// The true leader, if a consumer may take this follower for it although it stands in no longer. The consumer would
+    /// lag with the follower, and reset its position after OFFSET_OUT_OF_RANGE.
+    pub(in crate::api) fn stood_in_for(
         &self,
         image: &MetadataImage,
         partition: &Partition,
         rack: &str,
         offset: Offset,
-    ) -> bool {
+    ) -> Option<BrokerId> {
         let this = self.node.id();
-        let registration = image.partition(partition.topic().id, partition.index());
-        let Some(registration) = registration.filter(|it| it.leader != this) else { return false };
+        let registration = image.partition(partition.topic().id, partition.index()).filter(|it| it.leader != this)?;
         // The leader sends a consumer with a rack to such a follower (KIP-392).
         let may_be_preferred = !rack.is_empty()
             && registration.isr.contains(&this)
             && partition.log().is_ok_and(|log| offset <= log.log_end_offset());
-        !may_be_preferred
+        let is_stale = !may_be_preferred
             && matches!(self.zone_for_routes(image), ClientZone::Known(_))
-            && self.stands_in_for(image, &partition.topic().name, partition.index()).is_none()
+            && self.stands_in_for(image, &partition.topic().name, partition.index()).is_none();
+        is_stale.then_some(registration.leader)
     }
 
     /// Nodes and their services need the true leaders, so no request is forwarded twice. Weir's client needs them too:
@@ -111,6 +108,38 @@ impl Routes<'_> {
     /// The follower that the client is given instead of the leader.
     pub(in crate::api) fn stand_in(&self, registration: &PartitionRegistration) -> Option<BrokerId> {
         self.choose(registration.leader, &registration.isr)
+    }
+
+    /// The true leader, if this broker forwards the client's batches. Every follower in the client's zone does, so that an
+    /// old route rejects nothing.
+    pub(in crate::api) fn forwards_to(&self, partition: &Partition) -> Option<BrokerId> {
+        let leader = self.registration(partition)?.leader;
+        self.choose(leader, &[self.call.node.id()]).map(|_| leader)
+    }
+
+    /// The version of the routes, if Metadata gives the client this broker.
+    pub(super) fn version_if_named(&self, partition: &Partition) -> Option<RouteVersion> {
+        let registration = self.registration(partition)?;
+        let near = self.stand_in(registration).filter(|_| self.image.is_relayed(&partition.topic().name));
+        let version =
+            RouteVersion { path_switches: partition.path_switches(), partition_epoch: registration.partition_epoch };
+        (near.unwrap_or(registration.leader) == self.call.node.id()).then_some(version)
+    }
+
+    /// The other brokers that may have accepted batches of the client.
+    pub(super) fn others(&self, partition: &Partition) -> Vec<BrokerId> {
+        let Some(registration) = self.registration(partition) else { return Vec::new() };
+        let replicas = registration.replicas.iter().filter_map(|id| self.image.broker(*id));
+        let routes = replicas.filter(|it| it.id == registration.leader || it.rack.as_ref() == Some(&self.zone));
+        routes.filter(|it| !it.fenced && it.id != self.call.node.id()).map(|it| it.id).collect()
+    }
+
+    /// `None` for a topic that shows no sign of having been relayed. It behaves as in a cluster without the relay.
+    fn registration(&self, partition: &Partition) -> Option<&Arc<PartitionRegistration>> {
+        let topic = partition.topic();
+        let has_key = || self.image.topic_configs(&topic.name).is_some_and(|it| it.contains_key("replication.path"));
+        let has_routes = partition.is_relayed() || partition.path_switches() > 0 || has_key();
+        self.image.partition(topic.id, partition.index()).filter(|_| has_routes)
     }
 
     fn choose(&self, leader: BrokerId, candidates: &[BrokerId]) -> Option<BrokerId> {

@@ -55,7 +55,11 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
         _ => Vec::new(),
     };
     let is_repeated = is_repeated_request(&call, &image, asked.as_deref());
-    if missing.is_empty() && !is_repeated && outdated_until(&call, &image, asked.as_deref()).is_none() {
+    if missing.is_empty()
+        && !is_repeated
+        && outdated_until(&call, &image, asked.as_deref()).is_none()
+        && call.needs_agreement(&image).is_none()
+    {
         return call.ready(&answer(&call, &image, &request, asked));
     }
     let creation = (!missing.is_empty()).then(|| call.metered(call.node.automatic_creation(missing), true));
@@ -77,7 +81,11 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
             // The loop looks again after a change and after a timeout.
             let _ = timeout_at(until, call.node.other_metadata_than(&call.image())).await;
         }
-        answer(&call, &call.image(), &request, asked)
+        let mut image = call.image();
+        if let Some(relay) = call.needs_agreement(&image) {
+            image = Box::pin(relay.agreed_image()).await;
+        }
+        answer(&call, &image, &request, asked)
     })
 }
 

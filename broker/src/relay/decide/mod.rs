@@ -10,8 +10,10 @@
 //! | [`Sweep`] | which objects are deleted |
 //! | [`stand_in`] | which replica a client is given as the leader |
 //! | [`Order`] | whether a forwarded batch could overtake an earlier one |
+//! | [`Inlet`] | whether a batch waits for the client's old route |
 
 mod breaker;
+mod inlet;
 mod ledger;
 mod order;
 mod rounds;
@@ -21,6 +23,7 @@ mod sweep;
 mod tests;
 
 pub use breaker::Breaker;
+pub use inlet::{Inlet, RouteVersion};
 pub use ledger::{Ledger, Location, Plan, Wanted};
 pub use order::{Order, Sequence};
 pub use rounds::{OBJECT_BYTES, Rounds};

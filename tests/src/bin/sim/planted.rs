@@ -146,7 +146,7 @@ pub(crate) enum Bug {
     KeepLedger,
     /// It judges the lag of a relayed follower like that of any other.
     JudgeAsDirect,
-    /// It accepts any first sequence just after a switch of `replication.path`.
+    /// It takes a switch of `replication.path` for no change of routes, and awaits no stand-in.
     IgnoreSwitch,
     /// A stand-in forwards batches in the order in which their transfers end.
     ForwardWhenUploaded,

@@ -80,6 +80,11 @@ pub(in crate::api) fn leave(broker: &Broker, connection: &Connection) {
     }
 }
 
+/// The connections of this thread that `is_wanted` accepts.
+pub(in crate::api) fn select(is_wanted: impl Fn(&Connection) -> bool) -> Vec<Rc<Connection>> {
+    ROSTER.with_borrow(|roster| roster.iter().flat_map(BTreeMap::values).filter(|it| is_wanted(it)).cloned().collect())
+}
+
 /// Hands `take` every connection that has logged in, a few at a time.
 pub(super) async fn gather(broker: &Arc<Broker>, mut take: impl FnMut(Vec<Client>)) -> Result<(), Refused> {
     let threads = broker.clients.threads.lock().clone();

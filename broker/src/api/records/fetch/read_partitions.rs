@@ -334,9 +334,9 @@ fn read_partition(
         }
         Requester::Consumer { rack }
             if call.node.relay.get().is_some()
-                && call.has_stale_route(image, &partition, rack, wanted.fetch_offset) =>
+                && let Some(leader) = call.stood_in_for(image, &partition, rack, wanted.fetch_offset) =>
         {
-            return Err(failed(ErrorCode::NotLeaderOrFollower));
+            return as_leader_says(call, leader, &partition, wanted.fetch_offset);
         }
         Requester::Consumer { rack } if !rack.is_empty() && may_redirect(call, log, wanted, params, is_first) => {
             if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
@@ -376,7 +376,8 @@ fn read_partition(
     read_log(call, partition, wanted, params, request)
 }
 
-/// A stand-in's answer for an offset that it lacks. If the leader has the offset, the consumer is sent there (KIP-392).
+/// The answer of a former stand-in, or of one that lacks the offset. If the leader has the offset, the consumer is sent
+/// there (KIP-392). That also moves a librdkafka that no Metadata answer moves any more.
 #[cold]
 fn as_leader_says(
     call: &Call,

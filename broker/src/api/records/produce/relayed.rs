@@ -21,9 +21,10 @@ use weir_protocol::response::decode;
 use super::answer::{Pending, acknowledged, name_leaders, unanswered};
 use super::{Part, Topic};
 use crate::api::call::Call;
+use crate::api::relay::inlets::Unanswered;
 use crate::net::{Dispatch, Frame, Response};
 use crate::partition::{Appended, Partition, PartitionError};
-use crate::relay::decide::Sequence;
+use crate::relay::decide::{Direct, Sequence};
 use crate::relay::pieces::Extent;
 use crate::relay::{Channel, Hop, Outgoing, Relay};
 
@@ -38,6 +39,7 @@ struct Batch {
     /// The index of its topic in the client's request.
     at_topic: usize,
     sequence: Option<Sequence>,
+    _unanswered: Rc<Unanswered>,
 }
 
 /// Such a part before it is sent.
@@ -58,13 +60,14 @@ pub(super) fn forward(
     frame: &mut Frame,
 ) -> Vec<Forwarded> {
     let image = call.image();
+    let Some(routes) = call.zone_routes(&image) else { return Vec::new() };
     let mut drafts = BTreeMap::<BrokerId, Draft>::new();
     for (at_topic, Topic { name, id, parts }) in topics.iter_mut().enumerate() {
         parts.retain_mut(|part| {
             let (Ok(partition), Some(range), None) = (&part.partition, &part.records, &part.admission) else {
                 return true;
             };
-            let Some(leader) = call.forwards_to(&image, partition) else {
+            let Some(leader) = routes.forwards_to(partition) else {
                 return true;
             };
             let draft = drafts.entry(leader).or_insert_with(|| Draft {
@@ -90,7 +93,12 @@ pub(super) fn forward(
                         .with_partition_data(vec![data]),
                 ),
             }
-            draft.batches.push(Batch { partition: partition.clone(), at_topic, sequence });
+            draft.batches.push(Batch {
+                partition: partition.clone(),
+                at_topic,
+                sequence,
+                _unanswered: call.note_forwarded(partition),
+            });
             false
         });
     }
@@ -133,8 +141,13 @@ fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batche
     let deposits = encoded.zip(batches).filter_map(|(data, batch)| {
         let records = data.records.filter(|records| !records.is_empty() && batch.partition.is_relayed())?;
         let start = records.as_ptr().addr().checked_sub(frame.as_ptr().addr())?;
-        let readers = relay.readers(&image, image.partition(batch.partition.topic().id, batch.partition.index())?);
-        Some((start..start + records.len(), relay.deposit(Hop::Producer, readers, records)))
+        let registration = image.partition(batch.partition.topic().id, batch.partition.index())?;
+        let range = start..start + records.len();
+        // The client is about to change to the leader, and will wait there for these batches.
+        if !registration.isr.contains(&call.node.id()) {
+            return Some((range, Err(Direct::Behind)));
+        }
+        Some((range, relay.deposit(Hop::Producer, relay.readers(&image, registration), records)))
     });
     let batches = deposits.collect();
     Some(Outgoing { frame, batches, timeout: Duration::from_millis(request.timeout_ms.max(0) as u64), outlives_client })
@@ -149,7 +162,7 @@ impl Forwarded {
         let ProduceResponse { responses: topics, throttle_time_ms, .. } = response.await.unwrap_or_default();
         let mut answers = topics.into_iter().flat_map(|topic| topic.partition_responses);
         let mut orders = call.orders();
-        let answer = |Batch { partition, at_topic, sequence }| {
+        let answer = |Batch { partition, at_topic, sequence, .. }| {
             let index = partition.index().get();
             let answer = answers.next().filter(|answer| answer.index == index).unwrap_or_else(|| {
                 let code = ErrorCode::NotLeaderOrFollower.code();
@@ -222,13 +235,8 @@ pub(super) fn append(
     batch: &mut [u8],
     append: impl FnOnce(&mut [u8]) -> Result<Appended, PartitionError>,
 ) -> Result<Appended, PartitionError> {
-    let header = BatchHeader::parse(batch).ok().filter(BatchHeader::has_producer_id);
-    let appended = match call.node.relay.get().filter(|_| partition.is_relayed()) {
-        Some(relay) => relay.append_forwarded(partition, origin(call, part), batch, append)?,
-        None => append(batch)?,
-    };
-    if let Some(header) = header.filter(|_| !appended.info.duplicate) {
-        partition.on_forwarded(&header);
+    match call.node.relay.get().filter(|_| partition.is_relayed()) {
+        Some(relay) => relay.append_forwarded(partition, origin(call, part), batch, append),
+        None => append(batch),
     }
-    Ok(appended)
 }

@@ -47,6 +47,10 @@ impl Channel {
         }
     }
 
+    pub(super) fn is_drained(&self) -> bool {
+        self.admitted.is_empty()
+    }
+
     /// Fails every request, also those that the leader has appended. Later ones take a new channel.
     pub(super) fn fail(&mut self) {
         self.admitted.iter().for_each(|(_, reply)| reject(reply));

@@ -4,6 +4,7 @@
 //! channels break, the leadership moves, and the topic's key is switched with requests in flight. These rules must hold:
 //!
 //! - A log has each producer's batches once and in order, and a follower's log is a prefix of its leader's.
+//! - A batch on the route that Metadata names overtakes none at a stand-in, whatever their sequences.
 //! - An acknowledged batch is at its offset in all three logs.
 //! - No fault of the store costs a follower its place in the ISR.
 //! - A broker's uploads are an interval apart, and end soon after the store has fallen silent.

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use bytes::BytesMut;
 use uuid::Uuid;
 use weir_broker::partition::decide::{FollowerFetch, LeaderSettings, LeaderState, LogAtElection, RollCall};
-use weir_broker::relay::decide::{Direct, Ledger, Location, Plan, Wanted};
+use weir_broker::relay::decide::{Direct, Ledger, Location, Plan, RouteVersion, Wanted};
 use weir_controller::decide::IsrMember;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{MetadataRecord, PartitionRecord, TopicRecord};
@@ -45,6 +45,7 @@ pub(super) struct Partition {
     pub(super) leader: usize,
     pub(super) is_relayed: bool,
     pub(super) rerouted_ms: i64,
+    pub(super) routes: RouteVersion,
     /// The batches that followers have got through the store.
     pub(super) relayed_count: usize,
     state: LeaderState,
@@ -61,6 +62,7 @@ impl Partition {
             leader: 0,
             is_relayed: true,
             rerouted_ms: -REROUTING_MS,
+            routes: RouteVersion::default(),
             relayed_count: 0,
             state: lead(0, Offset(0), Offset(0), 0),
             ledger: Ledger::new(INTERVAL_MS + TIMEOUT_MS),
@@ -74,6 +76,7 @@ impl Partition {
         self.logs.iter_mut().for_each(|log| log.truncate(length));
         self.uncommitted.drain(..).for_each(|(_, reply)| reject(&reply));
         self.leader = leader;
+        self.routes.partition_epoch.0 += 1;
         self.state = lead(leader, self.end(leader), self.state.high_watermark(), around.now_ms);
         self.fetchers = Default::default();
         self.rerouted_ms = around.now_ms;

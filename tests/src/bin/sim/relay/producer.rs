@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use rand::Rng;
-use weir_broker::relay::decide::stand_in;
+use weir_broker::relay::decide::{Inlet, stand_in};
 
 use super::channel::Channel;
 use super::partition::{Batch, Partition, REPLICAS, Reply, reject};
@@ -27,6 +27,10 @@ pub(super) struct Producer {
     in_flight: VecDeque<Reply>,
     /// After an error it awaits all answers, and then sends those batches again.
     is_draining: bool,
+    /// The state of its connection at each broker.
+    inlets: [Inlet; 3],
+    /// Whether the leader holds its next batch until the stand-in has drained.
+    is_held: bool,
 }
 
 impl Producer {
@@ -69,12 +73,21 @@ impl Producer {
         if self.is_draining || self.in_flight.len() == MAX_IN_FLIGHT || sequence == self.written {
             return Ok(());
         }
+        let is_named = self.broker == self.route(partition);
+        self.is_held |= self.inlets[self.broker].on_batch(is_named.then_some(partition.routes));
+        // A direct batch is appended at once here, so a stand-in has nothing to wait for.
+        let would_overtake = self.broker == partition.leader && !self.channel.is_drained();
+        self.is_held &= would_overtake;
+        if self.is_held {
+            return Ok(());
+        }
+        require(!(is_named && would_overtake), "a batch on the new route overtakes those on the old one")?;
         let batch = self.batch(sequence);
         let reply = Reply::default();
         self.in_flight.push_back(reply.clone());
         if self.broker == partition.leader {
             partition.produce(around.now_ms, batch, None, reply)?;
-        } else if self.broker == self.route(partition) {
+        } else if self.broker == self.zone {
             self.channel.send(around, &mut partition.brokers[self.broker], batch, reply);
         } else {
             reject(&reply);

@@ -109,8 +109,9 @@ impl World {
             Event::Store(fault) => self.around.store.fault = fault,
             Event::Switch => {
                 self.partition.is_relayed = !self.partition.is_relayed;
+                self.partition.rerouted_ms = self.around.now_ms;
                 if !self.around.has(Bug::IgnoreSwitch) {
-                    self.partition.rerouted_ms = self.around.now_ms;
+                    self.partition.routes.path_switches += 1;
                 }
             }
             Event::Election(leader) => {

@@ -1,0 +1,110 @@
+//! The old route's side of a hand-over: waits until the batches that a client has sent here are appended or have failed.
+//!
+//! Another producer with the same client id may go on writing. So the wait covers only what has arrived when its socket is
+//! found empty. The waits poll, because they are rare and must add no work to other requests.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
+
+use super::inlets::Written;
+use crate::api::cluster::clients::roster;
+use crate::api::connection_state::Connection;
+use crate::broker::Broker;
+use crate::metering::clients::Errand;
+use crate::partition::PartitionKey;
+use crate::relay::hand_over::{MAX_DRAIN, MAX_SILENCE, Progress, Writes};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// Time in which a client's send buffer refills a socket that was read empty.
+const REFILL_TIME: Duration = Duration::from_millis(20);
+
+/// Has every network thread drain its connections.
+pub(super) async fn drain(broker: &Broker, writes: Writes) -> Progress {
+    let threads = broker.clients.threads.lock().clone();
+    let drains = join_all(threads.values().map(|thread| send_errand(thread, writes.clone())));
+    let Ok(outcomes) = timeout(MAX_DRAIN, drains).await else { return Progress::GivenUp };
+    outcomes.into_iter().flatten().max().unwrap_or(Progress::Needless)
+}
+
+/// `None` if the thread has no such writes, or has ended.
+async fn send_errand(thread: &mpsc::Sender<Errand>, writes: Writes) -> Option<Progress> {
+    let (done, progress) = oneshot::channel();
+    let errand = move || {
+        tokio::task::spawn_local(async move {
+            let connections = roster::select(|connection| carries(connection, &writes));
+            let drains = connections.iter().map(|connection| drain_connection(connection, &writes.partitions));
+            // The other broker may have given up.
+            let _ = done.send(join_all(drains).await.into_iter().max());
+        });
+    };
+    thread.send(Box::new(errand)).await.ok()?;
+    progress.await.ok()?
+}
+
+fn carries(connection: &Connection, writes: &Writes) -> bool {
+    let state = &connection.state;
+    *state.client_id.borrow() == writes.client_id
+        && state.has_produced()
+        && !state.session.acts_for_user()
+        && state.session.principal().name() == writes.user
+        && (state.inlets().has_unknown_writes || any(connection, &writes.partitions, |it| it.inlet.is_in_use()))
+}
+
+fn any(connection: &Connection, partitions: &[PartitionKey], holds: impl Fn(&Written) -> bool) -> bool {
+    let inlets = connection.state.inlets();
+    partitions.iter().filter_map(|key| inlets.by_partition.get(key)).any(holds)
+}
+
+async fn drain_connection(connection: &Connection, partitions: &[PartitionKey]) -> Progress {
+    let drained = async {
+        read_backlog(connection).await;
+        if any(connection, partitions, |it| it.last_at.is_some_and(|at| at.elapsed() < REFILL_TIME)) {
+            sleep(REFILL_TIME).await;
+            read_backlog(connection).await;
+        }
+        join_all(partitions.iter().map(|key| await_answers(connection, *key))).await;
+    };
+    let progress = timeout(MAX_DRAIN, drained).await.map_or(Progress::GivenUp, |()| Progress::Done);
+    connection.backlog.set_urgent(false);
+    connection.state.inlets().has_unknown_writes = false;
+    progress
+}
+
+async fn read_backlog(connection: &Connection) {
+    // If two partitions move in opposite directions, each connection waits for the other. The batch that holds this one
+    // was sent after the client's move, so the older batches have been read.
+    let is_blocked = || connection.state.inlets().waiting_since.is_some_and(|since| since.elapsed() > MAX_SILENCE);
+    loop {
+        connection.backlog.set_urgent(true);
+        // The sleep comes first, so that the connection has a turn for bytes that have just arrived.
+        sleep(POLL_INTERVAL).await;
+        if connection.backlog.is_empty() || is_blocked() {
+            return;
+        }
+    }
+}
+
+async fn await_answers(connection: &Connection, key: PartitionKey) {
+    let state = &connection.state;
+    let so_far = state.inlets().by_partition.get(&key).map(|it| (it.inlet.received(), it.last_forwarded.clone()));
+    let Some((count, last_forwarded)) = so_far else { return };
+    while last_forwarded.strong_count() > 0 {
+        sleep(POLL_INTERVAL).await;
+    }
+    if let Some(written) = state.inlets().by_partition.get_mut(&key) {
+        written.inlet.on_drained(count);
+    }
+}
+
+/// Waits until `holds`, for as long as the other broker waits for the answer.
+pub(super) async fn until(holds: impl Fn() -> bool) -> Progress {
+    let reached = async {
+        while !holds() {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(MAX_SILENCE, reached).await.map_or(Progress::GivenUp, |()| Progress::Done)
+}

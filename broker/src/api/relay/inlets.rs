@@ -1,0 +1,141 @@
+//! The partitions that a client connection writes, and its wait for the client's old routes: the shell around [`Inlet`].
+
+use std::cell::RefMut;
+use std::collections::BTreeMap;
+use std::rc::{Rc, Weak};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::Instant;
+use weir_protocol::ids::BrokerId;
+
+use crate::api::call::Call;
+use crate::api::connection_state::{Connection, ConnectionState};
+use crate::partition::{Partition, PartitionKey};
+use crate::relay::Relay;
+use crate::relay::decide::Inlet;
+use crate::relay::hand_over::{MAX_DRAIN, Progress, Writes};
+
+/// Time for which a connection skips a broker that has not drained. Otherwise it would wait again for each partition.
+const SKIP_TIME: Duration = Duration::from_secs(10);
+
+/// The state of one client connection.
+#[derive(Debug, Default)]
+pub(in crate::api) struct Inlets {
+    pub(super) by_partition: BTreeMap<PartitionKey, Written>,
+    /// Set if it has written before the relay started, and has not been drained since.
+    pub(super) has_unknown_writes: bool,
+    /// The start of its present wait for other routes.
+    pub(super) waiting_since: Option<Instant>,
+    skipped_until: BTreeMap<BrokerId, Instant>,
+}
+
+/// Its writes to one partition.
+#[derive(Debug, Default)]
+pub(super) struct Written {
+    pub(super) inlet: Inlet,
+    pub(super) last_at: Option<Instant>,
+    pub(super) last_forwarded: Weak<Unanswered>,
+}
+
+/// Exists until the leader has answered a forwarded batch, or its channel has failed.
+#[derive(Debug)]
+pub(in crate::api) struct Unanswered;
+
+/// The brokers that a request waits for, each with its partitions.
+pub(in crate::api) struct OldRoutes {
+    relay: Arc<Relay>,
+    brokers: BTreeMap<BrokerId, Vec<Arc<Partition>>>,
+}
+
+impl ConnectionState {
+    pub(super) fn has_produced(&self) -> bool {
+        self.activity.borrow().acks.is_some()
+    }
+
+    pub(super) fn inlets(&self) -> RefMut<'_, Inlets> {
+        let new = || Box::new(Inlets { has_unknown_writes: self.has_produced(), ..Inlets::default() }.into());
+        self.inlets.get_or_init(new).borrow_mut()
+    }
+}
+
+impl Call {
+    /// Notes a batch for each partition, before the request counts as activity. `None` if it need not wait.
+    #[inline(never)]
+    pub(in crate::api) fn note_batches<'p>(
+        &self,
+        relay: &Arc<Relay>,
+        partitions: impl Iterator<Item = &'p Arc<Partition>>,
+    ) -> Option<OldRoutes> {
+        let image = self.image();
+        let routes = self.zone_routes(&image)?;
+        let mut inlets = self.connection.state.inlets();
+        let mut brokers = BTreeMap::<BrokerId, Vec<Arc<Partition>>>::new();
+        let now = Instant::now();
+        for partition in partitions {
+            let known = &mut inlets.by_partition;
+            // Deleted topics are dropped whenever the map has doubled.
+            if known.len().is_power_of_two() && !known.contains_key(&partition.key()) {
+                known.retain(|(topic, _), _| image.topic(*topic).is_some());
+            }
+            let written = known.entry(partition.key()).or_default();
+            written.last_at = Some(now);
+            if written.inlet.on_batch(routes.version_if_named(partition)) {
+                for broker in routes.others(partition) {
+                    brokers.entry(broker).or_default().push(partition.clone());
+                }
+            }
+        }
+        (!brokers.is_empty()).then(|| OldRoutes { relay: relay.clone(), brokers })
+    }
+
+    /// Notes that a batch is forwarded. The caller keeps the result until it has the answer.
+    pub(in crate::api) fn note_forwarded(&self, partition: &Partition) -> Rc<Unanswered> {
+        let unanswered = Rc::new(Unanswered);
+        let mut inlets = self.connection.state.inlets();
+        inlets.by_partition.entry(partition.key()).or_default().last_forwarded = Rc::downgrade(&unanswered);
+        unanswered
+    }
+}
+
+impl OldRoutes {
+    /// Waits for all of them, but ends well before the client gives its request up.
+    pub(in crate::api) async fn drained(self, connection: &Connection, request_timeout: Duration) {
+        let state = &connection.state;
+        let now = Instant::now();
+        state.inlets().skipped_until.retain(|_, until| now < *until);
+        state.inlets().waiting_since = Some(now);
+        let limit = MAX_DRAIN.min(request_timeout / 2);
+        let drains = self.brokers.iter().map(|(broker, partitions)| self.drain(state, *broker, partitions, limit));
+        for (progress, partitions) in join_all(drains).await.into_iter().zip(self.brokers.values()) {
+            if progress != Progress::Needless {
+                partitions.iter().for_each(|partition| partition.expect_retries());
+            }
+        }
+        state.inlets().waiting_since = None;
+    }
+
+    async fn drain(
+        &self,
+        state: &ConnectionState,
+        broker: BrokerId,
+        partitions: &[Arc<Partition>],
+        limit: Duration,
+    ) -> Progress {
+        if state.inlets().skipped_until.contains_key(&broker) {
+            return Progress::GivenUp;
+        }
+        let writes = Writes {
+            user: state.session.principal().name().to_owned(),
+            client_id: state.client_id.borrow().clone(),
+            partitions: partitions.iter().map(|partition| partition.key()).collect(),
+        };
+        let progress = self.relay.drain(broker, writes, limit).await;
+        if progress == Progress::GivenUp {
+            tracing::info!(%broker, "a producer's other route has not drained; only idempotence keeps its order");
+            state.inlets().skipped_until.insert(broker, Instant::now() + SKIP_TIME);
+        }
+        progress
+    }
+}
