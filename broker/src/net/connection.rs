@@ -270,7 +270,7 @@ impl<H: Handler> ConnectionTask<H> {
 
     fn may_receive(&self, now: Instant) -> bool {
         !self.answers.ended()
-            && !self.connection.is_held.get()
+            && self.connection.holds.get() == 0
             && (self.muted_until(now).is_none() || self.reader.is_far_into_frame())
             && !self.takes_no_more()
             && !self.is_pipeline_full()
@@ -355,7 +355,7 @@ impl<H: Handler> ConnectionTask<H> {
             }
             let muted_until = self.muted_until(now);
             // A password may wait long for its turn to be hashed.
-            if self.is_pipeline_full() || (self.login.is_some() && self.connection.is_held.get()) {
+            if self.is_pipeline_full() || (self.login.is_some() && self.connection.holds.get() > 0) {
                 if now >= self.looked_at + HANG_UP_LOOK {
                     if self.transport.is_hung_up() && !self.has_requests_to_read(now) {
                         return Poll::Ready(CloseReason::PeerClosed);

@@ -93,8 +93,8 @@ pub struct ConnectionContext {
     pub(crate) certificate_name: Option<String>,
     /// The client, if it is inside this process.
     pub(crate) in_process: Option<Box<InProcessClient>>,
-    /// Whether a [`Hold`] exists.
-    pub(super) is_held: Cell<bool>,
+    /// The number of [`Hold`]s that exist.
+    pub(super) holds: Cell<u32>,
     /// The end of the last mute by [`ConnectionContext::mute_until`].
     pub(super) muted_until: Cell<Option<Instant>>,
     /// Set by [`ConnectionContext::read_to_end`].
@@ -109,14 +109,14 @@ pub(crate) struct Hold<S>(Rc<Connection<S>>);
 
 impl<S> Drop for Hold<S> {
     fn drop(&mut self) {
-        self.0.is_held.set(false);
+        self.0.holds.set(self.0.holds.get() - 1);
     }
 }
 
 impl<S> Connection<S> {
     /// Extends the ordered stage of the current request into its waiting stage, which must own the result.
     pub(crate) fn hold_later_requests(self: &Rc<Self>) -> Hold<S> {
-        self.is_held.set(true);
+        self.holds.set(self.holds.get() + 1);
         Hold(self.clone())
     }
 }
@@ -164,7 +164,7 @@ impl ConnectionContext {
             peer_certificates: Vec::new(),
             certificate_name: None,
             in_process: None,
-            is_held: Cell::new(false),
+            holds: Cell::new(0),
             muted_until: Cell::new(None),
             reads_to_end: Cell::new(false),
             backlog: Default::default(),

@@ -245,7 +245,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         peer_certificates: transport.peer_certificates(),
         certificate_name,
         in_process: None,
-        is_held: Cell::new(false),
+        holds: Cell::new(0),
         muted_until: Cell::new(None),
         reads_to_end: Cell::new(false),
         backlog: Default::default(),

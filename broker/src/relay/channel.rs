@@ -65,7 +65,7 @@ struct Job {
 struct Described(Job, Bytes);
 
 /// Counts a request's bytes while it exists.
-struct Queued(Arc<Relay>, u64);
+pub(crate) struct Queued(Arc<Relay>, u64);
 
 impl Drop for Queued {
     fn drop(&mut self) {
@@ -80,6 +80,12 @@ struct Awaited {
 }
 
 impl Relay {
+    /// Counts a request that waits for an upload.
+    pub(crate) fn queue(self: &Arc<Self>, bytes: usize) -> Queued {
+        self.report.queued_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        Queued(self.clone(), bytes as u64)
+    }
+
     /// Whether clients must wait for their answers before they send more.
     pub(crate) fn is_congested(&self) -> bool {
         self.report.queued_bytes.load(Ordering::Relaxed) > MAX_QUEUED_BYTES
@@ -105,10 +111,9 @@ impl Channel {
     /// Queues a request. The receiver gets the answer's frame. After an error, the leader may have handled the request.
     pub(crate) fn send(&self, relay: &Arc<Relay>, request: Outgoing) -> oneshot::Receiver<Bytes> {
         let (answer, answered) = oneshot::channel();
-        let bytes = request.frame.len() as u64;
-        relay.report.queued_bytes.fetch_add(bytes, Ordering::Relaxed);
+        let queued = relay.queue(request.frame.len());
         // A channel that has ended drops the job, which fails the receiver.
-        let _ = self.jobs.send(Job { request, arrived: Instant::now(), answer, _queued: Queued(relay.clone(), bytes) });
+        let _ = self.jobs.send(Job { request, arrived: Instant::now(), answer, _queued: queued });
         answered
     }
 }
@@ -156,7 +161,7 @@ impl Job {
     }
 
     async fn described(self, relay: &Relay, leader: BrokerId) -> Described {
-        let patience = (Duration::from_millis(relay.patience_ms() as u64) + relay.timeout).min(self.limit() / 2);
+        let patience = relay.longest_trip().min(self.limit() / 2);
         let message = pieces::encode(&describe(relay, leader, &self.request, self.arrived + patience).await);
         Described(self, message)
     }

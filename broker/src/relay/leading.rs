@@ -17,7 +17,7 @@ use weir_storage::log::{Log, ReadUpperBound};
 
 use super::decide::{Direct, Ledger, Location, Plan, Wanted};
 use super::pieces::{Extent, Piece};
-use super::{Deposit, Hop, Relay};
+use super::{Deposit, Relay, Source};
 use crate::partition::{Appended, Partition, PartitionError, PartitionKey};
 
 /// The most bytes of a run, unless one batch is larger.
@@ -36,7 +36,7 @@ struct Used {
 
 struct Leadership {
     ledger: Ledger<Place>,
-    /// For each running append of a forwarded batch, the log end before it. Its batch must not be taken for a gap.
+    /// For each running append of an uploaded batch, the log end before it. Its batch must not be taken for a gap.
     appending: Vec<Offset>,
 }
 
@@ -80,7 +80,7 @@ impl Relay {
             leadership.lock().ledger.insert(self.now_ms(), gap.start..run.end, || {
                 // The end of a transaction does not wait for an upload of its markers.
                 let deposit = if run.has_records {
-                    self.deposit(Hop::Follower, self.readers(image, &registration), run.batches)
+                    self.deposit(Source::Log, self.readers(image, &registration), run.batches)
                 } else {
                     Err(Direct::Small)
                 };
@@ -93,12 +93,12 @@ impl Relay {
         })
     }
 
-    /// Has `append` write a forwarded batch, and notes for the followers where its bytes have come from. A batch that the
+    /// Has `append` write a forwarded or staged batch, and notes its way to the followers. A batch that the
     /// log has compressed again gets no note, and is uploaded like any other.
-    pub(crate) fn append_forwarded(
+    pub(crate) fn append_uploaded(
         &self,
         partition: &Partition,
-        origin: Option<Extent>,
+        way: Result<Extent, Direct>,
         batch: &mut [u8],
         append: impl FnOnce(&mut [u8]) -> Result<Appended, PartitionError>,
     ) -> Result<Appended, PartitionError> {
@@ -114,7 +114,10 @@ impl Relay {
         let appended = outcome.as_ref().ok().filter(|it| !it.info.duplicate && it.leader_epoch == epoch);
         let run = appended.and_then(|appended| {
             let offsets = appended.info.first_offset..appended.required_offset;
-            let Some(origin) = origin else { return Some((offsets, Location::Direct(Direct::Forwarded))) };
+            let origin = match way {
+                Ok(extent) => extent,
+                Err(reason) => return Some((offsets, Location::Direct(reason))),
+            };
             let is_stored_as_is = partition.batch_header(offsets.start)? == BatchHeader::parse(batch).ok()?;
             is_stored_as_is.then(|| (offsets, Location::Stored(with_final_header(origin, &sent, batch))))
         });

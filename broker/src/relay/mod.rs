@@ -18,6 +18,9 @@
 //! 4. The channel sends the request as pieces, or with its bytes if the leader has not got the section.
 //! 5. The leader assembles the request, and handles it as the user's. Followers get the same extent with the final header.
 //!
+//! The leader *stages* the batches that such a client sends to it: it appends them after the upload and the downloads. So
+//! no forwarded batch waits behind them for a second round (`api/records/produce/staged.rs`).
+//!
 //! # From one route to another
 //!
 //! A switch of the key or a change of the ISR moves a client between a stand-in and the leader, with requests in flight.
@@ -69,10 +72,10 @@ use crate::peers::Peers;
 use crate::replication::crosses_zones;
 use decide::{Breaker, Rounds};
 
-pub(crate) use channel::{Channel, FORWARDED_VERSION, Outgoing};
+pub(crate) use channel::{Channel, FORWARDED_VERSION, Outgoing, Queued};
 pub(crate) use downloads::Load;
 pub(crate) use report::{ClientFault, Hop, Report, lacks_zone, without_effect};
-pub(crate) use uploads::Deposit;
+pub(crate) use uploads::{Deposit, Source};
 
 /// The parts that the relay starts from.
 pub(crate) struct RelayParts {
@@ -150,6 +153,11 @@ impl Relay {
     /// The longest time from a deposit to the end of its upload.
     fn patience_ms(&self) -> i64 {
         self.interval_ms + self.timeout.as_millis() as i64
+    }
+
+    /// The longest time from a deposit to the end of its downloads.
+    pub(crate) fn longest_trip(&self) -> Duration {
+        Duration::from_millis(self.patience_ms() as u64) + self.timeout
     }
 
     fn now_ms(&self) -> i64 {

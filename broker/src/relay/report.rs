@@ -42,7 +42,7 @@ pub(crate) struct Report {
     pub(crate) relayed_bytes: [AtomicU64; Hop::ALL.len()],
     /// By hop and reason.
     pub(crate) direct_bytes: [[AtomicU64; Direct::ALL.len()]; Hop::ALL.len()],
-    /// The size of the requests that this broker has accepted as a stand-in, and not sent yet.
+    /// The size of the requests that wait to be forwarded, or are staged.
     pub(crate) queued_bytes: AtomicU64,
     pub(super) last_failure: Mutex<String>,
     pub(super) sweep_failure: Mutex<Option<String>>,

@@ -6,13 +6,26 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, SetOnce};
+use tokio::time::{Instant, timeout_at};
 use weir_protocol::crc::crc32c;
 use weir_protocol::ids::BrokerId;
 use weir_storage::hold_point;
 
+use super::Relay;
 use super::decide::{Direct, Location, Rounds};
 use super::pieces::{Extent, Piece, Section};
-use super::{Hop, Relay};
+
+/// The origin of deposited batches. Each needs the work of those before it, too.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Source {
+    /// The leader's log. Fetches tell the readers of the section.
+    #[default]
+    Log,
+    /// A request that the leader has yet to append. The section is announced to its readers.
+    Staged,
+    /// A request at a stand-in. That keeps the section, because it will be sent the same extents as a follower.
+    Forwarded,
+}
 
 /// The open round.
 pub(super) struct Uploads {
@@ -30,8 +43,8 @@ struct Open {
 struct OpenSection {
     batches: Vec<Bytes>,
     length: u32,
-    /// Whether it has a batch that this broker forwards.
-    is_announced: bool,
+    /// The greatest of its batches.
+    source: Source,
     fate: Arc<Fate>,
 }
 
@@ -67,6 +80,15 @@ impl Deposit {
         if is_loaded { Ok(self.extent(section)) } else { Err(Direct::Failed) }
     }
 
+    /// Waits until all readers have tried to download these staged bytes. A reader that has failed fetches them directly.
+    pub(crate) async fn delivered(&self, deadline: Instant) -> Result<Extent, Direct> {
+        let section = timeout_at(deadline, self.fate.stored.wait()).await.map_or(Err(Direct::Late), |it| *it)?;
+        for is_loaded in self.fate.loaded.values() {
+            timeout_at(deadline, is_loaded.wait()).await.map_err(|_| Direct::Late)?;
+        }
+        Ok(self.extent(section))
+    }
+
     fn extent(&self, section: Section) -> Extent {
         Extent { section, start: self.start, length: self.length, crc: self.crc }
     }
@@ -82,7 +104,7 @@ impl Relay {
     /// Adds batches to the open round.
     pub(crate) fn deposit(
         self: &Arc<Self>,
-        hop: Hop,
+        source: Source,
         readers: Vec<BrokerId>,
         batches: Bytes,
     ) -> Result<Deposit, Direct> {
@@ -99,7 +121,7 @@ impl Relay {
         });
         let deposit = Deposit { fate: section.fate.clone(), start: section.length, length: batches.len() as u32, crc };
         section.length += deposit.length;
-        section.is_announced |= hop == Hop::Producer;
+        section.source = section.source.max(source);
         section.batches.push(batches);
         if open.rounds.next_deadline() != deadline {
             self.close_if_due(&mut open);
@@ -124,15 +146,16 @@ impl Relay {
         self.uploads.open.lock().rounds.on_upload_ended(bytes);
         let Some(object) = object else { return give_up(&sections, Direct::Failed) };
         let mut start = 0;
-        for OpenSection { batches, length, is_announced, fate } in sections {
+        for OpenSection { batches, length, source, fate } in sections {
             let section = Section { object, start, length };
             start += length;
             let _ = fate.stored.set(Ok(section));
-            if is_announced {
-                // This broker will be sent the same extents, as a follower.
+            if source == Source::Forwarded {
                 let mut content = BytesMut::with_capacity(length as usize);
                 batches.iter().for_each(|batch| content.extend_from_slice(batch));
                 self.keep(section, content.freeze());
+            }
+            if source >= Source::Staged {
                 for reader in fate.loaded.keys() {
                     tokio::spawn(self.clone().announce(section, *reader, fate.clone()));
                 }

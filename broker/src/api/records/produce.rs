@@ -4,11 +4,12 @@
 //! that the topic asks for. The bytes are received once and written once. The first batch of a transaction in a
 //! partition waits for the coordinator before it is appended, and so do the requests behind it. A batch that the
 //! validator must judge waits in the same way. `answer` makes the response, and `rejection` notes its errors.
-//! `relayed` forwards the batches for which this broker stands in for the leader.
+//! `relayed` forwards the batches for which this broker stands in for the leader, and `staged` uploads its own.
 
 mod answer;
 mod rejection;
 mod relayed;
+mod staged;
 
 use std::io;
 use std::mem::take;
@@ -38,6 +39,8 @@ use crate::coordinators::transactions::Enlistment;
 use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Frame, Response};
 use crate::partition::{Append, Appended, Partition, PartitionError, Placement, ProduceOrigin};
+use crate::relay::decide::Direct;
+use crate::relay::pieces::Extent;
 use crate::security::refusals::Fault;
 use crate::security::{Operation, Resource};
 use crate::validation::Verdict;
@@ -57,6 +60,8 @@ pub(super) struct Part {
     pub(super) admission: Option<Admission>,
     /// Whether the batch went to the validator.
     is_judged: bool,
+    /// The way of a staged batch to the followers.
+    staged: Option<Box<Result<Extent, Direct>>>,
 }
 
 /// A topic of the request.
@@ -84,7 +89,7 @@ pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, frame: Fra
     let old_routes = call.node.relay.get().and_then(|relay| call.note_batches(relay, partitions));
     call.connection.state.activity.borrow_mut().acks = Some(acks);
     let (response, pending, forwarded) = Default::default();
-    let appends = Appends { call, topics, frame, acks, timeout_ms, response, pending, forwarded };
+    let appends = Appends { call, topics, frame, acks, timeout_ms, response, pending, forwarded, turn: None };
     match old_routes {
         Some(old_routes) => appends.begin_after(old_routes, transactional_id),
         None => appends.begin(transactional_id),
@@ -101,6 +106,7 @@ struct Appends {
     response: ProduceResponse,
     pending: Vec<Pending>,
     forwarded: Vec<relayed::Forwarded>,
+    turn: Option<Box<staged::Turn>>,
 }
 
 /// The reason why the next part is not appended.
@@ -121,7 +127,15 @@ impl Appends {
             let terms =
                 ProduceRequest::default().with_transactional_id(id).with_acks(*acks).with_timeout_ms(*timeout_ms);
             *forwarded = relayed::forward(call, relay, &terms, topics, frame);
+            if let Some(staged) = self.stage() {
+                return self.append_after(staged, transactional_id);
+            }
         }
+        self.append_all(transactional_id)
+    }
+
+    fn append_all(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
+        let Self { call, topics, frame, .. } = &mut self;
         match transactional_id.and_then(|id| produce_in_transaction::admit(call, &id, topics, frame)) {
             Some(enlistment) => self.wait(Obstacle::Coordinator(enlistment)),
             None => match self.advance(None) {
@@ -225,7 +239,8 @@ impl Appends {
     }
 
     fn answer(self) -> Dispatch {
-        let Self { call, acks, timeout_ms, mut response, pending, forwarded, .. } = self;
+        let Self { call, acks, timeout_ms, mut response, pending, forwarded, turn, .. } = self;
+        drop(turn);
         let deadline = || Instant::now() + Duration::from_millis(timeout_ms.max(0) as u64);
         if !forwarded.is_empty() {
             return relayed::answer(call, acks, (response, pending), forwarded, deadline());
@@ -329,6 +344,7 @@ fn locate(call: &Call, request: ProduceRequest, condition: Option<Offset>, frame
                 records,
                 admission: condition.map(Admission::LogEndsAt),
                 is_judged: false,
+                staged: None,
             }
         });
         Topic { parts: parts.collect(), id: topic.topic_id, name: owned(&topic.name) }
@@ -396,7 +412,7 @@ fn append(
             let acks_all = acks == ACKS_ALL;
             partition.append(Append { records, origin, admission, screen, acks_all, now_ms: call.now_ms() })
         };
-        if call.connection.state.is_forwarded() {
+        if part.staged.is_some() || call.connection.state.is_forwarded() {
             relayed::append(call, part, partition, records, append)
         } else {
             append(records)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 use tokio::time::Instant;
 use weir_protocol::ids::BrokerId;
 
@@ -29,6 +30,8 @@ pub(in crate::api) struct Inlets {
     /// The start of its present wait for other routes.
     pub(super) waiting_since: Option<Instant>,
     skipped_until: BTreeMap<BrokerId, Instant>,
+    /// Closed once its last staged request is appended.
+    last_staged: Option<oneshot::Receiver<()>>,
 }
 
 /// Its writes to one partition.
@@ -39,7 +42,7 @@ pub(super) struct Written {
     pub(super) last_forwarded: Weak<Unanswered>,
 }
 
-/// Exists until the leader has answered a forwarded batch, or its channel has failed.
+/// Exists until the leader has answered a forwarded batch, or its channel has failed; or until a staged one is appended.
 #[derive(Debug)]
 pub(in crate::api) struct Unanswered;
 
@@ -90,12 +93,25 @@ impl Call {
         (!brokers.is_empty()).then(|| OldRoutes { relay: relay.clone(), brokers })
     }
 
-    /// Notes that a batch is forwarded. The caller keeps the result until it has the answer.
+    /// Notes that a batch is forwarded or staged. The caller keeps the result until it has the answer.
     pub(in crate::api) fn note_forwarded(&self, partition: &Partition) -> Rc<Unanswered> {
         let unanswered = Rc::new(Unanswered);
         let mut inlets = self.connection.state.inlets();
         inlets.by_partition.entry(partition.key()).or_default().last_forwarded = Rc::downgrade(&unanswered);
         unanswered
+    }
+
+    /// The last staged request, unless it is appended. The caller waits for it, and calls [`Self::note_staged`] at once.
+    pub(in crate::api) fn take_last_staged(&self) -> Option<oneshot::Receiver<()>> {
+        let mut last = self.connection.state.inlets.get()?.borrow_mut().last_staged.take()?;
+        matches!(last.try_recv(), Err(TryRecvError::Empty)).then_some(last)
+    }
+
+    /// Notes that this request is staged. The caller drops the result after its appends.
+    pub(in crate::api) fn note_staged(&self) -> oneshot::Sender<()> {
+        let (sender, receiver) = oneshot::channel();
+        self.connection.state.inlets().last_staged = Some(receiver);
+        sender
     }
 }
 

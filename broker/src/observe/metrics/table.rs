@@ -273,7 +273,7 @@ metrics! {
         RELAY_ERRORS = Counter "weir_relay_errors_total" [kind];
         /// 1 while this broker sends all records directly: it has no zone or no bucket, or the bucket has failed or is not this cluster's.
         RELAY_FALLBACK = Gauge "weir_relay_fallback";
-        /// Size of the batches that wait to be forwarded to their leaders.
+        /// Size of the batches that wait for the bucket before their leaders append them.
         RELAY_QUEUED = Gauge "weir_relay_queued_bytes";
     }
 

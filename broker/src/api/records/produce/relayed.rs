@@ -26,7 +26,7 @@ use crate::net::{Dispatch, Frame, Response};
 use crate::partition::{Appended, Partition, PartitionError};
 use crate::relay::decide::{Direct, Sequence};
 use crate::relay::pieces::Extent;
-use crate::relay::{Channel, Hop, Outgoing, Relay};
+use crate::relay::{Channel, Outgoing, Relay, Source};
 
 /// The part of a request that goes to one leader.
 pub(super) struct Forwarded {
@@ -147,7 +147,7 @@ fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batche
         if !registration.isr.contains(&call.node.id()) {
             return Some((range, Err(Direct::Behind)));
         }
-        Some((range, relay.deposit(Hop::Producer, relay.readers(&image, registration), records)))
+        Some((range, relay.deposit(Source::Forwarded, relay.readers(&image, registration), records)))
     });
     let batches = deposits.collect();
     Some(Outgoing { frame, batches, timeout: Duration::from_millis(request.timeout_ms.max(0) as u64), outlives_client })
@@ -226,7 +226,7 @@ pub(super) fn origin(call: &Call, part: &Part) -> Option<Extent> {
     call.connection.state.receiving.get()?.origin(part.records.as_ref()?)
 }
 
-/// Has `append` write a batch that a stand-in has forwarded.
+/// Has `append` write a batch that was forwarded or staged.
 #[inline(never)]
 pub(super) fn append(
     call: &Call,
@@ -235,8 +235,9 @@ pub(super) fn append(
     batch: &mut [u8],
     append: impl FnOnce(&mut [u8]) -> Result<Appended, PartitionError>,
 ) -> Result<Appended, PartitionError> {
+    let way = part.staged.as_deref().copied().unwrap_or_else(|| origin(call, part).ok_or(Direct::Forwarded));
     match call.node.relay.get().filter(|_| partition.is_relayed()) {
-        Some(relay) => relay.append_forwarded(partition, origin(call, part), batch, append),
+        Some(relay) => relay.append_uploaded(partition, way, batch, append),
         None => append(batch),
     }
 }
