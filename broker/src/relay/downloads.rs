@@ -1,4 +1,6 @@
-//! Downloads each section once, however many partitions and requests need it, and keeps it for a few seconds.
+//! Downloads each section once, however many partitions and requests need it.
+//!
+//! A section is kept until all its batches have been read, for a few seconds at most. Dropping it too early costs a download.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,8 +15,8 @@ use weir_private::numbers::PrivateApi;
 use weir_private::{Outcome, Question};
 use weir_protocol::ids::BrokerId;
 
-use super::Relay;
 use super::pieces::{self, Piece, Section};
+use super::{Hop, Relay};
 use crate::peers::Purpose;
 use crate::replication::RelayedRecords;
 
@@ -40,10 +42,16 @@ type Download = Arc<SetOnce<Option<Bytes>>>;
 /// The sections that are here or under way.
 #[derive(Default)]
 pub(super) struct Cache {
-    downloads: AHashMap<Section, Download>,
-    /// With the time of arrival, oldest first.
+    sections: AHashMap<Section, Cached>,
+    /// With the time of arrival, oldest first. Some have been dropped since.
     arrivals: VecDeque<(i64, Section)>,
     bytes: usize,
+}
+
+struct Cached {
+    download: Download,
+    /// The size of the batches that this broker has yet to read.
+    unread_bytes: usize,
 }
 
 impl Cache {
@@ -53,22 +61,36 @@ impl Cache {
             && (arrived_ms < before_ms || self.bytes > MAX_CACHED_BYTES)
         {
             self.arrivals.pop_front();
-            self.downloads.remove(&section);
-            self.bytes -= section.length as usize;
+            self.remove(&section);
         }
     }
 
-    fn insert(&mut self, now_ms: i64, section: Section, download: Download) {
-        self.downloads.insert(section, download);
+    fn insert(&mut self, now_ms: i64, section: Section, cached: Cached) {
+        self.remove(&section);
+        self.sections.insert(section, cached);
         self.arrivals.push_back((now_ms, section));
         self.bytes += section.length as usize;
         self.expire(i64::MIN);
+    }
+
+    fn on_read(&mut self, section: &Section, bytes: usize) {
+        let Some(cached) = self.sections.get_mut(section) else { return };
+        cached.unread_bytes = cached.unread_bytes.saturating_sub(bytes);
+        if cached.unread_bytes == 0 {
+            self.remove(section);
+        }
+    }
+
+    fn remove(&mut self, section: &Section) {
+        if self.sections.remove(section).is_some() {
+            self.bytes -= section.length as usize;
+        }
     }
 }
 
 impl Relay {
     /// The bytes that `pieces` describe, verified. After `None` the breaker is tripped.
-    pub(crate) async fn assemble(self: &Arc<Self>, pieces: &[Piece]) -> Option<BytesMut> {
+    pub(crate) async fn assemble(self: &Arc<Self>, hop: Hop, pieces: &[Piece]) -> Option<BytesMut> {
         let mut downloads = AHashMap::new();
         for extent in pieces.iter().filter_map(|piece| piece.extent) {
             downloads.entry(extent.section).or_insert_with(|| self.download(extent.section));
@@ -85,6 +107,13 @@ impl Relay {
         let whole = pieces::assemble(pieces, |section| downloads.get(section)?.get()?.as_deref());
         if whole.is_none() {
             self.on_failure("an object has other bytes than its sender".to_owned());
+        }
+        let mut cache = self.cache.lock();
+        for piece in pieces {
+            let Some(extent) = &piece.extent else { continue };
+            // A follower's literal replaces the start of the uploaded batch.
+            let bytes = if hop == Hop::Follower { piece.size_bytes() } else { extent.length as usize };
+            cache.on_read(&extent.section, bytes);
         }
         whole
     }
@@ -104,18 +133,23 @@ impl Relay {
         matches!(timeout(self.timeout, ask).await, Ok(Some(true)))
     }
 
-    /// Keeps a section that this broker has uploaded.
-    pub(super) fn keep(&self, section: Section, content: Bytes) {
-        self.cache.lock().insert(self.now_ms(), section, Arc::new(SetOnce::new_with(Some(Some(content)))));
+    /// Keeps a section that this broker has uploaded, and of which it will read so many bytes.
+    pub(super) fn keep(&self, section: Section, content: Bytes, unread_bytes: usize) {
+        let download = Arc::new(SetOnce::new_with(Some(Some(content))));
+        self.cache.lock().insert(self.now_ms(), section, Cached { download, unread_bytes });
     }
 
     fn download(self: &Arc<Self>, section: Section) -> Download {
         let mut cache = self.cache.lock();
-        if let Some(known) = cache.downloads.get(&section) {
-            return known.clone();
+        if let Some(known) = cache.sections.get(&section) {
+            return known.download.clone();
         }
         let download = Download::default();
-        cache.insert(self.now_ms(), section, download.clone());
+        cache.insert(
+            self.now_ms(),
+            section,
+            Cached { download: download.clone(), unread_bytes: section.length as usize },
+        );
         let relay = self.clone();
         let outcome = download.clone();
         self.runtime.spawn(async move {
@@ -137,7 +171,27 @@ impl RelayedRecords for Relay {
                 self.on_failure("a leader's extents cannot be decoded".to_owned());
                 return None;
             };
-            self.assemble(&pieces).await.map(BytesMut::freeze)
+            self.assemble(Hop::Follower, &pieces).await.map(BytesMut::freeze)
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_section_goes_when_it_is_read_or_old() {
+        let mut cache = Cache::default();
+        let [read, unread] = [1, 2].map(|object| Section { object, start: 0, length: 10 });
+        for section in [read, unread] {
+            cache.insert(0, section, Cached { download: Download::default(), unread_bytes: 10 });
+        }
+        cache.on_read(&read, 9);
+        assert_eq!(cache.bytes, 20);
+        cache.on_read(&read, 1);
+        assert_eq!(cache.bytes, 10);
+        cache.expire(1);
+        assert_eq!((cache.bytes, cache.sections.len()), (0, 0));
     }
 }

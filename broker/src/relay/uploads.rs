@@ -15,15 +15,14 @@ use super::Relay;
 use super::decide::{Direct, Location, Rounds};
 use super::pieces::{Extent, Piece, Section};
 
-/// The origin of deposited batches. Each needs the work of those before it, too.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// The origin of deposited batches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
     /// The leader's log. Fetches tell the readers of the section.
-    #[default]
     Log,
     /// A request that the leader has yet to append. The section is announced to its readers.
     Staged,
-    /// A request at a stand-in. That keeps the section, because it will be sent the same extents as a follower.
+    /// A request at a stand-in. The section is announced too, and kept: as a follower, the stand-in gets the same extents.
     Forwarded,
 }
 
@@ -43,8 +42,8 @@ struct Open {
 struct OpenSection {
     batches: Vec<Bytes>,
     length: u32,
-    /// The greatest of its batches.
-    source: Source,
+    is_announced: bool,
+    forwarded_bytes: usize,
     fate: Arc<Fate>,
 }
 
@@ -121,7 +120,10 @@ impl Relay {
         });
         let deposit = Deposit { fate: section.fate.clone(), start: section.length, length: batches.len() as u32, crc };
         section.length += deposit.length;
-        section.source = section.source.max(source);
+        section.is_announced |= source != Source::Log;
+        if source == Source::Forwarded {
+            section.forwarded_bytes += batches.len();
+        }
         section.batches.push(batches);
         if open.rounds.next_deadline() != deadline {
             self.close_if_due(&mut open);
@@ -146,16 +148,16 @@ impl Relay {
         self.uploads.open.lock().rounds.on_upload_ended(bytes);
         let Some(object) = object else { return give_up(&sections, Direct::Failed) };
         let mut start = 0;
-        for OpenSection { batches, length, source, fate } in sections {
+        for OpenSection { batches, length, is_announced, forwarded_bytes, fate } in sections {
             let section = Section { object, start, length };
             start += length;
             let _ = fate.stored.set(Ok(section));
-            if source == Source::Forwarded {
+            if forwarded_bytes > 0 {
                 let mut content = BytesMut::with_capacity(length as usize);
                 batches.iter().for_each(|batch| content.extend_from_slice(batch));
-                self.keep(section, content.freeze());
+                self.keep(section, content.freeze(), forwarded_bytes);
             }
-            if source >= Source::Staged {
+            if is_announced {
                 for reader in fate.loaded.keys() {
                     tokio::spawn(self.clone().announce(section, *reader, fate.clone()));
                 }

@@ -14,7 +14,7 @@ use crate::api::private_call::{PrivateCall, refuse_private};
 use crate::net::{Dispatch, Handler, Response};
 use crate::relay::hand_over::{HandOver, Step, offset_of};
 use crate::relay::pieces::{self, Extent, Piece};
-use crate::relay::{FORWARDED_VERSION, Load};
+use crate::relay::{FORWARDED_VERSION, Hop, Load};
 use crate::security::Operation;
 
 /// The state of a connection that is a stand-in's channel.
@@ -97,7 +97,7 @@ pub(in crate::api) fn forwarded(call: PrivateCall) -> Dispatch {
         let assembled = async {
             let pieces = pieces::decode(&request.body).filter(|_| !receiving.is_broken.get())?;
             receiving.note_origins(&pieces);
-            broker.relay.get()?.assemble(&pieces).await.filter(|frame| !framing::is_private(frame))
+            broker.relay.get()?.assemble(Hop::Producer, &pieces).await.filter(|frame| !framing::is_private(frame))
         };
         let frame = assembled.await;
         // The request may hold the later ones itself.
