@@ -94,7 +94,7 @@ pub(super) static TABLE: &[Api] = &[
         [Write on TransactionalId | Topic, ClusterAction on Cluster]),
     api!(AddOffsetsToTxn, Broker, producers::transactions::add_offsets, [Write on TransactionalId, Read on Group]),
     api!(EndTxn, Broker, producers::transactions::end, [Write on TransactionalId]),
-    api!(WriteTxnMarkers, Broker, producers::write_txn_markers::handle,
+    api!(WriteTxnMarkers, Leader, producers::write_txn_markers::handle,
         [Alter on Cluster, ClusterAction on Cluster, Write on Topic]),
     api!(TxnOffsetCommit, Broker, producers::txn_offset_commit::handle,
         [Write on TransactionalId, Read on Group | Topic]),

@@ -79,7 +79,10 @@ fn attempt(topic: &WritableTxnMarkerTopic, place: usize) -> Result<Option<Marker
 }
 
 /// The answer for one marker, with the next `codes` for its partitions.
-fn result(written: WritableTxnMarker, codes: &mut impl Iterator<Item = ErrorCode>) -> WritableTxnMarkerResult {
+pub(in crate::api) fn result(
+    written: WritableTxnMarker,
+    codes: &mut impl Iterator<Item = ErrorCode>,
+) -> WritableTxnMarkerResult {
     let topics = written.topics.into_iter().map(|topic| {
         let partitions = topic.partition_indexes.into_iter().zip(&mut *codes).map(|(index, code)| {
             WritableTxnMarkerPartitionResult::default().with_partition_index(index).with_error_code(code.code())

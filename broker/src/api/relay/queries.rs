@@ -14,13 +14,15 @@ use weir_protocol::messages::delete_records_response::{DeleteRecordsPartitionRes
 use weir_protocol::messages::describe_producers_response::{PartitionResponse, TopicResponse};
 use weir_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use weir_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
+use weir_protocol::messages::write_txn_markers_response::{WritableTxnMarkerResult, WritableTxnMarkerTopicResult};
 use weir_protocol::messages::{
     DeleteRecordsRequest, DescribeProducersRequest, ListOffsetsRequest, ListOffsetsResponse,
-    OffsetForLeaderEpochRequest, Request,
+    OffsetForLeaderEpochRequest, ProducerId, Request, TopicName, WriteTxnMarkersRequest,
 };
 use weir_protocol::response::decode;
 
 use crate::api::call::Call;
+use crate::api::producers::write_txn_markers;
 use crate::net::Dispatch;
 use crate::partition::Placement;
 use crate::relay::Outgoing;
@@ -115,6 +117,46 @@ query!(
     TopicResponse,
     PartitionResponse::default().with_partition_index(*asked)
 );
+
+/// An administrator sends it to abort a hanging transaction (KIP-664). Coordinators know the true leaders.
+impl Query for WriteTxnMarkersRequest {
+    fn partitions(&self) -> impl Iterator<Item = (&str, i32)> {
+        let topics = self.markers.iter().flat_map(|marker| &marker.topics);
+        topics.flat_map(|topic| topic.partition_indexes.iter().map(move |index| (topic.name.as_str(), *index)))
+    }
+
+    fn retain(&mut self, keeps: impl Fn(&str, i32) -> bool) {
+        self.markers.retain_mut(|marker| {
+            marker.topics.retain_mut(|topic| {
+                topic.partition_indexes.retain(|index| keeps(topic.name.as_str(), *index));
+                !topic.partition_indexes.is_empty()
+            });
+            !marker.topics.is_empty()
+        });
+    }
+
+    fn unanswered(&self) -> Self::Response {
+        let mut codes = std::iter::repeat(ErrorCode::NotLeaderOrFollower);
+        let results = self.markers.iter().map(|marker| write_txn_markers::result(marker.clone(), &mut codes));
+        Self::Response::default().with_markers(results.collect())
+    }
+
+    fn join(answers: Vec<Self::Response>) -> Self::Response {
+        let mut producers = BTreeMap::<i64, BTreeMap<TopicName, WritableTxnMarkerTopicResult>>::new();
+        for marker in answers.into_iter().flat_map(|answer| answer.markers) {
+            let topics = producers.entry(marker.producer_id.0).or_default();
+            for mut topic in marker.topics {
+                let partitions = std::mem::take(&mut topic.partitions);
+                topics.entry(topic.name.clone()).or_insert(topic).partitions.extend(partitions);
+            }
+        }
+        let results = producers.into_iter().map(|(id, topics)| {
+            let result = WritableTxnMarkerResult::default().with_producer_id(ProducerId(id));
+            result.with_topics(topics.into_values().collect())
+        });
+        Self::Response::default().with_markers(results.collect())
+    }
+}
 
 /// Each replica applies retention by itself, so this log may start after the leader's. A consumer that was given an offset
 /// in between would be out of range here, and ask for that offset again and again.
