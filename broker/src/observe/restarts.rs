@@ -2,7 +2,7 @@
 //! whether the cluster can spare it now. Both follow from this node's metadata, except that dedicated controllers are asked.
 //!
 //! Neither answer asks for something that waiting cannot bring, such as a leader for a partition that has lost all its
-//! replicas, or a second replica for a topic that has one.
+//! replicas, or a second replica for a topic that has one. The outage of such a topic is only named.
 
 use std::sync::Arc;
 
@@ -10,6 +10,9 @@ use weir_protocol::ids::BrokerId;
 
 use crate::cluster::administration::Administration;
 use crate::config::in_metadata::min_insync_replicas;
+
+/// The most topics that [`outage_of_stop`] names.
+const MAX_NAMED_TOPICS: usize = 10;
 
 /// What the node has yet to catch up with, in words. A replica that a move adds does not count: no write depends on it.
 pub(crate) fn backlog(node: &Administration) -> Option<String> {
@@ -41,6 +44,30 @@ pub(crate) async fn harm_of_stop(node: Arc<Administration>) -> Option<String> {
         let (index, _) = topic.partitions().find(|(_, it)| is_needed(id, &it.isr, it.replication_factor(), least))?;
         Some(format!("partition {}-{} would have fewer replicas in sync than min.insync.replicas", topic.name, index.0))
     })
+}
+
+/// Names the topics that cannot spare this node even while all the other nodes run.
+pub(crate) fn outage_of_stop(node: &Administration) -> Option<String> {
+    let id = node.id();
+    let image = node.image();
+    let affected = image.topics().filter(|topic| {
+        let least = min_insync_replicas(id, &node.settings, &image, &topic.name);
+        topic.partitions().any(|(_, it)| it.isr.contains(&id) && it.replication_factor() <= least)
+    });
+    let mut names: Vec<&str> = affected.map(|topic| &*topic.name).collect();
+    if names.is_empty() {
+        return None;
+    }
+    names.sort_unstable();
+    let others = match names.len().saturating_sub(MAX_NAMED_TOPICS) {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    names.truncate(MAX_NAMED_TOPICS);
+    Some(format!(
+        "these topics have no replica to spare, so their partitions here will be offline or reject acks=all: {}{others}",
+        names.join(", ")
+    ))
 }
 
 /// Whether this node is a voter without which the voters that are present would be no majority.

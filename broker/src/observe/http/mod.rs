@@ -83,6 +83,11 @@ pub trait Monitored: Send + Sync + 'static {
     /// The harm that a stop would do now, and would not do later.
     fn harm_of_stop(&self) -> Harm;
 
+    /// The harm that a stop would do at any time. It delays no stop, because a rolling restart would never end.
+    fn outage_of_stop(&self) -> Option<String> {
+        None
+    }
+
     /// The node's metrics in Prometheus text.
     fn exposition(self: Arc<Self>) -> Text;
 }
@@ -162,6 +167,10 @@ impl Monitored for Starting {
         }
     }
 
+    fn outage_of_stop(&self) -> Option<String> {
+        self.started.get()?.outage_of_stop()
+    }
+
     /// Empty until the node has started.
     fn exposition(self: Arc<Self>) -> Text {
         match self.started.get() {
@@ -213,5 +222,6 @@ async fn stoppable(State(node): State<Arc<dyn Monitored>>, uri: Uri) -> (StatusC
         }
         sleep(STOP_LOOK_EVERY).await;
     }
-    (StatusCode::OK, "stoppable\n".to_owned())
+    let outage = node.outage_of_stop().map(|outage| format!("but {outage}\n")).unwrap_or_default();
+    (StatusCode::OK, format!("stoppable\n{outage}"))
 }

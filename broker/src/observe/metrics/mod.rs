@@ -101,6 +101,10 @@ impl Monitored for Exposition {
         Box::pin(restarts::harm_of_stop(Arc::clone(&self.broker.administration)))
     }
 
+    fn outage_of_stop(&self) -> Option<String> {
+        restarts::outage_of_stop(&self.broker.administration)
+    }
+
     fn exposition(self: Arc<Self>) -> Text {
         Box::pin(async move {
             let broker = &self.broker;
