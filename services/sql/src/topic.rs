@@ -85,8 +85,8 @@ pub(crate) async fn view(
     selection: Selection<'_>,
     files: &mut Files,
 ) -> Result<TopicView, String> {
-    let withheld = api::withheld_offsets(client, topic).await.map_err(|error| reason(&error))?;
-    let (all, request) = open(client, topic, selection).await.map_err(|error| reason(&error))?;
+    let withheld = api::withheld_offsets(client, topic).await.map_err(|error| with_remedy(&error))?;
+    let (all, request) = open(client, topic, selection).await.map_err(|error| with_remedy(&error))?;
     let (read, unread) = read_back(client, request, &all, selection.max_bytes).await.map_err(|error| match error {
         ApiError::Refused(refused) if refused.code == ErrorCode::InvalidRequest => {
             "a broker runs an earlier release, which has no SQL over topics".to_owned()
@@ -122,6 +122,20 @@ pub(crate) async fn view(
     }
     let remarks = remarks.iter().map(|remark| format!("topic {topic}: {remark}")).collect();
     Ok(TopicView { query, columns, remarks, lacks_records })
+}
+
+/// The cause in words, and the next step if a partition is offline.
+fn with_remedy(error: &ClientError) -> String {
+    let last: &ClientError = match error {
+        ClientError::RetriesExhausted { last, .. } => last,
+        _ => error,
+    };
+    let ClientError::NoLeader { partition } = last else { return reason(error) };
+    format!(
+        "{partition} has no leader, and a query reads every partition: `weir health` shows how it gets one, \
+         and `weir consume {} --partition N` reads another",
+        partition.topic
+    )
 }
 
 /// False if the user may not read the topic's settings.

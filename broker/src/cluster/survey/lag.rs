@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use ahash::{AHashMap, AHashSet};
-use weir_controller::image::Topic;
+use weir_controller::image::{MetadataImage, Topic};
 use weir_coordinator::group::GroupId;
 use weir_coordinator::share::Progress;
 use weir_private::groups::PartitionLag;
@@ -167,9 +167,12 @@ impl Known {
         }
     }
 
-    /// A partition of the topic that has no leader, or whose leader has never told its end.
-    pub(super) fn unanswered(&self, committed: &Committed) -> Option<i32> {
-        if let Some((index, _)) = committed.topic.partitions().find(|(_, partition)| !partition.has_leader()) {
+    /// A partition of the topic that has no leader in service, or whose leader has never told its end.
+    pub(super) fn unanswered(&self, image: &MetadataImage, committed: &Committed) -> Option<i32> {
+        // The only replica stays the leader after an orderly stop.
+        let is_stopped = |id: BrokerId| image.broker(id).is_some_and(|broker| broker.fenced);
+        if let Some((index, _)) = committed.topic.partitions().find(|(_, it)| !it.has_leader() || is_stopped(it.leader))
+        {
             return Some(index.get());
         }
         committed.positions().find_map(|(partition, offset)| {
@@ -248,7 +251,6 @@ impl Known {
 
 #[cfg(test)]
 mod tests {
-    use weir_controller::image::MetadataImage;
     use weir_controller::record::TopicRecord;
 
     use super::*;
@@ -338,14 +340,14 @@ mod tests {
     fn a_partition_is_unanswered_if_it_has_no_leader_or_was_used_and_has_no_end() {
         let mut known = Known::default();
         known.learn(question(0, 5), answer(5, None));
-        assert_eq!(known.unanswered(&committed(&[5, 0])), None);
-        assert_eq!(known.unanswered(&committed(&[5, 1])), Some(1));
+        assert_eq!(known.unanswered(&image(), &committed(&[5, 0])), None);
+        assert_eq!(known.unanswered(&image(), &committed(&[5, 1])), Some(1));
         let (mut image, mut offline) = (image(), partition_record(TOPIC, &[3]));
         offline.partition = PartitionIndex(2);
         offline.leader = BrokerId::NONE;
         image.apply(&offline.into()).unwrap();
         let group = Committed { topic: image.topic(TOPIC).unwrap().clone(), ..committed(&[5, 0, 0]) };
-        assert_eq!(known.unanswered(&group), Some(2));
+        assert_eq!(known.unanswered(&image, &group), Some(2));
     }
 
     #[test]

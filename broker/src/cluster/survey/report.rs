@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ahash::{AHashMap, AHashSet};
+use weir_controller::image::MetadataImage;
 use weir_coordinator::group::GroupSummary;
 use weir_private::groups::{BOOKMARK_SUFFIX, Group, LONG_MS, PartitionProgress, Pending, QueueCounts, TopicLag};
 
@@ -38,6 +39,7 @@ impl Scope {
 pub(super) fn groups(
     scope: &Scope,
     summaries: Vec<GroupSummary>,
+    image: &MetadataImage,
     committed: &[Committed],
     known: &Known,
     mut findings: Findings,
@@ -46,7 +48,7 @@ pub(super) fn groups(
     let mut lags: AHashMap<&str, (Vec<TopicLag>, Option<i64>)> = AHashMap::with_capacity(summaries.len());
     for committed in committed {
         let (topics, last_commit_ms) = lags.entry(&committed.group).or_insert_with(|| (Vec::with_capacity(1), None));
-        topics.push(topic_lag(committed, known, now_ms, scope.is_detailed));
+        topics.push(topic_lag(image, committed, known, now_ms, scope.is_detailed));
         *last_commit_ms = committed.commit_times_ms.iter().copied().max().max(*last_commit_ms);
     }
     let group = |summary: GroupSummary| {
@@ -114,7 +116,13 @@ fn is_notable(progress: &PartitionProgress) -> bool {
     }
 }
 
-fn topic_lag(committed: &Committed, known: &Known, now_ms: i64, with_partitions: bool) -> TopicLag {
+fn topic_lag(
+    image: &MetadataImage,
+    committed: &Committed,
+    known: &Known,
+    now_ms: i64,
+    with_partitions: bool,
+) -> TopicLag {
     let beyond_end = known.beyond_end(committed);
     let lag = known.reported_lag(committed, now_ms);
     let count = |count: i64| u64::try_from(count).unwrap_or(0);
@@ -129,7 +137,7 @@ fn topic_lag(committed: &Committed, known: &Known, now_ms: i64, with_partitions:
             dying: count(it.dying),
             given_up: count(it.given_up),
         }),
-        unanswered: known.unanswered(committed),
+        unanswered: known.unanswered(image, committed),
         beyond_end,
         ..TopicLag::default()
     }

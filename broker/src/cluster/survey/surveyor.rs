@@ -123,7 +123,8 @@ impl Surveyor {
             } else {
                 self.uncommitted(disks, &scope, &summaries, &measured).await
             };
-            list.groups = report::groups(&scope, summaries, &measured.committed, &measured.known, findings, now_ms());
+            let Measured { image, committed, known, .. } = &measured;
+            list.groups = report::groups(&scope, summaries, image, committed, known, findings, now_ms());
         }
         list
     }

@@ -52,7 +52,7 @@ pub struct TopicMetadata {
 pub struct PartitionMetadata {
     /// Why it is unavailable, or [`ErrorCode::None`].
     pub error: ErrorCode,
-    /// Its leader, if it has one.
+    /// Its leader, if it has one in service.
     pub leader: Option<BrokerId>,
     /// The leader's epoch, or -1.
     pub leader_epoch: LeaderEpoch,
@@ -118,9 +118,12 @@ fn topic_metadata(topic: &MetadataResponseTopic) -> Option<TopicMetadata> {
 
 fn partition_metadata(partition: &MetadataResponsePartition) -> PartitionMetadata {
     let ids = |ids: &[weir_protocol::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
+    let error = ErrorCode::from_code(partition.error_code);
+    // A broker that has stopped cleanly is still named as the leader of partitions that no other can lead.
+    let is_led = error != ErrorCode::LeaderNotAvailable;
     PartitionMetadata {
-        error: ErrorCode::from_code(partition.error_code),
-        leader: Some(BrokerId(partition.leader_id.0)).filter(|&id| id != BrokerId::NONE),
+        error,
+        leader: Some(BrokerId(partition.leader_id.0)).filter(|&id| is_led && id != BrokerId::NONE),
         leader_epoch: LeaderEpoch(partition.leader_epoch),
         replicas: ids(&partition.replica_nodes),
         isr: ids(&partition.isr_nodes),

@@ -1,0 +1,47 @@
+"""An orderly stop of a node with an only replica. Unlike after a crash, the metadata still name it as the leader."""
+
+from urllib.request import urlopen
+
+import pytest
+import shop
+from confluent_kafka.admin import NewTopic
+from harness import PATIENCE_S, eventually
+from scenes import commit
+from test_topics import create
+
+
+@pytest.fixture(scope="module")
+def cluster(module_cluster):
+    """Node 2 has stopped, with the only replica of split-1. The group has a lag of 1 in each partition."""
+    cluster = module_cluster(nodes=2, settings=shop.SQL)
+    create(cluster, [NewTopic("split", 2, replica_assignment=[[1], [2]])])
+    cluster.produce("split", [{"value": "{}", "partition": index} for index in (0, 1)])
+    commit(cluster, "readers", "split", [0, 0])
+    cluster.nodes[2].stop()
+    eventually(lambda: "1 of 2 partitions: no leader" in cluster.visitor().get("topics/split"))
+    return cluster
+
+
+def test_a_lag_without_the_offline_partition_is_a_lower_bound(cluster):
+    visitor = cluster.visitor()
+    # The coordinator may remember the end of split-1.
+    eventually(lambda: visitor.get("groups/readers").facts.get("Lag") in ("≥ 1", "≥ 2"))
+
+
+def test_commands_show_the_other_partitions(cluster):
+    assert [it["leader"] for it in cluster.json("topic", "describe", "split")[0]["partitions"]] == [1, None]
+    assert [it["lag"] for it in cluster.json("group", "describe", "readers")[0]["partitions"]] == [1, None]
+
+
+def test_a_query_names_the_offline_partition_and_the_next_step(cluster):
+    page = cluster.visitor().get("sql", q="select count(*) from split")
+    assert "split-1 has no leader" in page and "weir consume split --partition N" in page
+
+
+def test_a_stoppable_node_names_the_topics_that_cannot_spare_it(new_cluster):
+    cluster = new_cluster(nodes=2)
+    shapes = {"alone": ([2], 1), "strict": ([1, 2], 2), "safe": ([1, 2], 1), "elsewhere": ([1], 1)}
+    create(cluster, [NewTopic(name, 1, replica_assignment=[on], config={"min.insync.replicas": n}) for name, (on, n) in shapes.items()])
+    with urlopen(f"http://{cluster.nodes[2].settings['http.listener']}/health/stoppable", timeout=PATIENCE_S) as answer:
+        text = answer.read().decode()
+    assert text.startswith("stoppable\n") and text.endswith("offline or reject acks=all: alone, strict\n")
