@@ -3,6 +3,7 @@
 import itertools
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 from connection import Anonymous, Connection, Identity
@@ -11,6 +12,8 @@ from topic import IN_ZONE
 
 # More than a connection has in flight, so some stay in its socket.
 BACKLOG = 300
+# More than the connections that one broker opens to another for one purpose.
+PRODUCERS = 70
 
 
 def switch(topic, path, connection, leader):
@@ -57,6 +60,20 @@ def test_a_stuck_stand_in_is_given_up_within_the_requests_timeout(region, topic)
             leader.produce(Anonymous(), 1, acks=1, timeout_ms=200)
             assert leader.offsets(1) == [0]
         assert stand_in.offsets(1) == [1]
+
+
+def test_many_waiting_producers_do_not_make_a_stand_in_seem_silent(region, topic):
+    with Connection(topic) as stand_in, ExitStack() as stack:
+        impatient, *others = (stack.enter_context(Connection(topic, 1)) for _ in range(PRODUCERS))
+        with region.bucket.holding_upload(lambda: stand_in.produce(Anonymous(), 0)):
+            switch(topic, "direct", impatient, 1)
+            for leader in others:
+                leader.produce(Anonymous(), 1)
+            # Half of this timeout is longer than the wait for a silent broker.
+            impatient.produce(Anonymous(), 1, timeout_ms=3_000)
+            assert impatient.offsets(1) == [0]
+        assert stand_in.offsets(1) == [1]
+        assert sorted(leader.produced().offset for leader in others) == list(range(2, PRODUCERS + 1))
 
 
 def test_no_broker_names_the_old_route_after_one_has_named_the_new(topic):

@@ -42,6 +42,8 @@ pub(crate) enum Purpose {
     Queues,
     Link,
     Relay,
+    /// The relay's waits for old routes. They can use all their connections for seconds.
+    Drain,
     /// The login of a connection that then acts for a user.
     Service,
 }
@@ -60,6 +62,7 @@ impl Purpose {
             Self::Queues => "queues",
             Self::Link => "link",
             Self::Relay => "relay",
+            Self::Drain => "drain",
             Self::Service => "service",
         }
     }
@@ -68,7 +71,7 @@ impl Purpose {
     pub(crate) fn connect_timeout(self) -> Duration {
         Duration::from_secs(match self {
             Self::Cleaner | Self::Lag => 1,
-            Self::Fetcher | Self::Scrub | Self::Queues | Self::Link | Self::Relay => 2,
+            Self::Fetcher | Self::Scrub | Self::Queues | Self::Link | Self::Relay | Self::Drain => 2,
             Self::Transactions | Self::Audit | Self::Usage | Self::Backup | Self::Service => 5,
         })
     }

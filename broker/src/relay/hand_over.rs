@@ -121,8 +121,12 @@ impl Relay {
 
     async fn ask_for(&self, broker: BrokerId, step: Step) -> Option<Progress> {
         let incarnation_id = self.parts.node.image().broker(broker)?.incarnation_id.as_u128();
+        let purpose = match step {
+            Step::CatchUp(_) => Purpose::Relay,
+            Step::Drain(_) => Purpose::Drain,
+        };
         let body = serde_json::to_vec(&HandOver { step, incarnation_id }).ok()?;
-        let ask = || self.parts.peers.ask_private(broker, Purpose::Relay, HandOver::API, HandOver::VERSION, &body);
+        let ask = || self.parts.peers.ask_private(broker, purpose, HandOver::API, HandOver::VERSION, &body);
         let answer = match ask().await {
             Ok(answer) => answer,
             // The broker may have closed an idle connection.

@@ -3,13 +3,14 @@
 //! Another producer with the same client id may go on writing. So the wait covers only what has arrived when its socket is
 //! found empty. The waits poll, because they are rare and must add no work to other requests.
 
+use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use super::inlets::Written;
+use super::inlets::{Unanswered, Written};
 use crate::api::cluster::clients::roster;
 use crate::api::connection_state::Connection;
 use crate::broker::Broker;
@@ -21,6 +22,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Time in which a client's send buffer refills a socket that was read empty.
 const REFILL_TIME: Duration = Duration::from_millis(20);
 
+/// The batches that one connection had received for one partition when its socket was empty.
+struct Arrived<'c> {
+    connection: &'c Connection,
+    partition: PartitionKey,
+    count: u64,
+    last_forwarded: Weak<Unanswered>,
+}
+
 /// Has every network thread drain its connections.
 pub(super) async fn drain(broker: &Broker, writes: Writes) -> Progress {
     let threads = broker.clients.threads.lock().clone();
@@ -29,19 +38,18 @@ pub(super) async fn drain(broker: &Broker, writes: Writes) -> Progress {
     outcomes.into_iter().flatten().max().unwrap_or(Progress::Needless)
 }
 
-/// `None` if the thread has no such writes, or has ended.
+/// `None` if the thread has ended.
 async fn send_errand(thread: &mpsc::Sender<Errand>, writes: Writes) -> Option<Progress> {
     let (done, progress) = oneshot::channel();
     let errand = move || {
         tokio::task::spawn_local(async move {
             let connections = roster::select(|connection| carries(connection, &writes));
-            let drains = connections.iter().map(|connection| drain_connection(connection, &writes.partitions));
             // The other broker may have given up.
-            let _ = done.send(join_all(drains).await.into_iter().max());
+            let _ = done.send(drain_connections(&connections, &writes.partitions).await);
         });
     };
     thread.send(Box::new(errand)).await.ok()?;
-    progress.await.ok()?
+    progress.await.ok()
 }
 
 fn carries(connection: &Connection, writes: &Writes) -> bool {
@@ -58,19 +66,37 @@ fn any(connection: &Connection, partitions: &[PartitionKey], holds: impl Fn(&Wri
     partitions.iter().filter_map(|key| inlets.by_partition.get(key)).any(holds)
 }
 
-async fn drain_connection(connection: &Connection, partitions: &[PartitionKey]) -> Progress {
+async fn drain_connections(connections: &[Rc<Connection>], partitions: &[PartitionKey]) -> Progress {
+    if connections.is_empty() {
+        return Progress::Needless;
+    }
     let drained = async {
-        read_backlog(connection).await;
-        if any(connection, partitions, |it| it.last_at.is_some_and(|at| at.elapsed() < REFILL_TIME)) {
-            sleep(REFILL_TIME).await;
-            read_backlog(connection).await;
+        let arrivals = join_all(connections.iter().map(|connection| read_batches(connection, partitions))).await;
+        // One after the other, so that a drain has one timer, however many producers and partitions it covers.
+        for arrived in arrivals.into_iter().flatten() {
+            await_answers(arrived).await;
         }
-        join_all(partitions.iter().map(|key| await_answers(connection, *key))).await;
     };
     let progress = timeout(MAX_DRAIN, drained).await.map_or(Progress::GivenUp, |()| Progress::Done);
-    connection.backlog.set_urgent(false);
-    connection.state.inlets().has_unknown_writes = false;
+    for connection in connections {
+        connection.backlog.set_urgent(false);
+        connection.state.inlets().has_unknown_writes = false;
+    }
     progress
+}
+
+async fn read_batches<'c>(connection: &'c Connection, partitions: &[PartitionKey]) -> Vec<Arrived<'c>> {
+    read_backlog(connection).await;
+    if any(connection, partitions, |it| it.last_at.is_some_and(|at| at.elapsed() < REFILL_TIME)) {
+        sleep(REFILL_TIME).await;
+        read_backlog(connection).await;
+    }
+    let arrived = |partition: PartitionKey| {
+        let inlets = connection.state.inlets();
+        let Written { inlet, last_forwarded, .. } = inlets.by_partition.get(&partition)?;
+        Some(Arrived { connection, partition, count: inlet.received(), last_forwarded: last_forwarded.clone() })
+    };
+    partitions.iter().copied().filter_map(arrived).collect()
 }
 
 async fn read_backlog(connection: &Connection) {
@@ -87,14 +113,12 @@ async fn read_backlog(connection: &Connection) {
     }
 }
 
-async fn await_answers(connection: &Connection, key: PartitionKey) {
-    let state = &connection.state;
-    let so_far = state.inlets().by_partition.get(&key).map(|it| (it.inlet.received(), it.last_forwarded.clone()));
-    let Some((count, last_forwarded)) = so_far else { return };
+async fn await_answers(arrived: Arrived<'_>) {
+    let Arrived { connection, partition, count, last_forwarded } = arrived;
     while last_forwarded.strong_count() > 0 {
         sleep(POLL_INTERVAL).await;
     }
-    if let Some(written) = state.inlets().by_partition.get_mut(&key) {
+    if let Some(written) = connection.state.inlets().by_partition.get_mut(&partition) {
         written.inlet.on_drained(count);
     }
 }
