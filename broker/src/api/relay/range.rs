@@ -21,11 +21,11 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(super) struct Inquiry {
     asked: (BrokerId, Offset),
-    answered: oneshot::Receiver<Bytes>,
+    answered: oneshot::Receiver<Option<PartitionData>>,
 }
 
 impl Call {
-    /// The leader's answer to a fetch at `offset`. The first call asks, and a later one gets the answer.
+    /// The leader's answer to a fetch at `offset`, without records. The first call asks, and a later one gets the answer.
     pub(in crate::api) fn ask_leader(
         &self,
         leader: BrokerId,
@@ -36,7 +36,7 @@ impl Call {
         let earlier = inquiries.remove(&partition.key()).filter(|it| it.asked == (leader, offset));
         let mut inquiry = earlier.or_else(|| self.inquire(leader, partition, offset))?;
         match inquiry.answered.try_recv() {
-            Ok(frame) => decode::frame::<FetchRequest>(self.version(), frame).ok()?.responses.pop()?.partitions.pop(),
+            Ok(answer) => answer,
             Err(TryRecvError::Closed) => None,
             Err(TryRecvError::Empty) => {
                 inquiries.insert(partition.key(), inquiry);
@@ -55,6 +55,19 @@ impl Call {
         let frame = self.frame_of(&FetchRequest::default().with_topics(vec![topic]))?;
         // A fetch that is given up must not end the channel, which may carry batches too.
         let request = Outgoing { frame, batches: Vec::new(), timeout: TIMEOUT, outlives_client: true };
-        Some(Inquiry { asked: (leader, offset), answered: self.channel(relay, leader).send(relay, request) })
+        let response = self.channel(relay, leader).send(relay, request);
+        let version = self.version();
+        let (answer, answered) = oneshot::channel();
+        tokio::task::spawn_local(async move {
+            // The consumer may have disconnected.
+            let _ = answer.send(response.await.ok().and_then(|frame| without_records(version, frame)));
+        });
+        Some(Inquiry { asked: (leader, offset), answered })
     }
+}
+
+/// Keeps no slice of `frame`, which may hold a batch. A consumer that has moved to the leader never takes its answer.
+fn without_records(version: i16, frame: Bytes) -> Option<PartitionData> {
+    let answer = decode::frame::<FetchRequest>(version, frame).ok()?.responses.pop()?.partitions.pop()?;
+    Some(answer.with_records(None))
 }
