@@ -50,7 +50,7 @@ impl Appends {
             for (at_topic, topic) in topics.iter_mut().enumerate() {
                 for (at_part, part) in topic.parts.iter_mut().enumerate() {
                     let (Ok(partition), Some(range)) = (&part.partition, &part.records) else { continue };
-                    let Some(readers) = readers(relay, &image, partition) else { continue };
+                    let Some(readers) = readers(relay, &image, partition, range.len()) else { continue };
                     match relay.deposit(Source::Staged, readers, frame.share().slice(range.clone())) {
                         Ok(deposit) => deposits.push(((at_topic, at_part), deposit)),
                         Err(reason) => part.staged = Some(Box::new(Err(reason))),
@@ -96,9 +96,11 @@ impl Appends {
 }
 
 /// The followers that would download a batch as it has arrived. `None` if there are none.
-fn readers(relay: &Relay, image: &MetadataImage, partition: &Partition) -> Option<Vec<BrokerId>> {
+fn readers(relay: &Relay, image: &MetadataImage, partition: &Partition, size_bytes: usize) -> Option<Vec<BrokerId>> {
     let config = partition.topic().config.load();
-    if !config.is_relayed || config.log.compression != CompressionType::Producer {
+    // The log rejects it. Its upload could be late, and trip the breaker for all clients.
+    let is_too_large = size_bytes > config.log.max_message_bytes as usize;
+    if !config.is_relayed || is_too_large || config.log.compression != CompressionType::Producer {
         return None;
     }
     let registration = image.partition(partition.topic().id, partition.index())?;
