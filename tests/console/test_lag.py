@@ -39,6 +39,7 @@ def test_a_lag_that_omits_partitions_without_a_commit_is_a_lower_bound_everywher
         consumer.subscribe([topic])
         consumer.commit(consumer.poll(PATIENCE_S), asynchronous=False)
         eventually(lambda: shown() == {"≥ 9"})
+        eventually(lambda: visitor.get().facts["Lag"].startswith("≥ "))
         assert "omits 2 partitions without a commit" in visitor.get(f"groups/{group}")
         assert "≥9" in laptop.weir("group", "list", group)
         assert {"lag": 9, "lag_is_lower_bound": True}.items() <= laptop.json("group", "list", group)[0].items()

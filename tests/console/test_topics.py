@@ -99,6 +99,9 @@ def test_partitions_in_trouble_come_first_also_if_all_their_brokers_are_down(new
     page = visitor.get("topics/d")
     assert "1 of 1 partition: no leader" in page and any("figures of broker 2" in gap for gap in page.gaps)
     assert page.facts["Offset count"] == listed(visitor, "offline")["Offset count"] == "≥ 0"
+    assert page.facts["On disk"] == visitor.get("topics/d/delete").facts["On disk"] == "≥ 0 B"
+    page = visitor.get("topics")
+    assert [row["On disk"] for row in page.rows("topics")] == ["≥ 0 B"] * 3 + ["0 B"] and "≥ 0 B on disk" in page
     eventually(lambda: visitor.get("topics/b/partitions").rows("partitions")[0]["Replicas"] == "1 2 is down")
     assert "d-0 has no leader" in visitor.act("topics/d/trim", before="latest", sure=True)
 

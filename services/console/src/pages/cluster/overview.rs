@@ -51,7 +51,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         @if is_empty {
             (first_steps(visit, &brokers))
         } @else {
-            (stats(&brokers, &survey.metadata, &past, sees_cluster, groups.is_complete))
+            (stats(&brokers, &survey.metadata, &past, sees_cluster, &groups))
             @if past.interval_ms().is_some() {
                 div.columns { (groups.section(visit, &past)) (rankings::topics(visit, &past, &survey.metadata)) }
             }
@@ -96,7 +96,7 @@ fn users_topics(metadata: &Metadata) -> impl Iterator<Item = &TopicMetadata> {
     metadata.topics.iter().filter(|(name, topic)| is_users_topic(name, topic)).map(|(_, topic)| topic)
 }
 
-fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: bool, knows_groups: bool) -> Markup {
+fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: bool, groups: &RankedGroups) -> Markup {
     let topics = || users_topics(metadata);
     let partitions: usize = topics().map(|topic| topic.partitions.len()).sum();
     let internal = metadata.topics.values().map(|topic| topic.partitions.len()).sum::<usize>() - partitions;
@@ -107,7 +107,9 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
     let down = brokers.iter().filter(|broker| broker.is_down).count();
     let state = if down == 0 { "in service".to_owned() } else { format!("in service, {down} down") };
     let now = past.present();
-    let bound = if down > 0 { "≥ " } else { "" };
+    let lacks_broker = down > 0 || brokers.iter().any(|broker| past.present_on(broker.id).is_none());
+    let bound = if lacks_broker { "≥ " } else { "" };
+    let lag_bound = if groups.has_lower_bound() { "≥ " } else { bound };
     let rate = |label, rate: Option<(f64, f64)>| {
         let records = rate.map(|(_, records)| figures::rough(records) + " records/s");
         parts::stat(label, or_none(rate.map(|(bytes, _)| figures::byte_rate(bytes))), records.unwrap_or_default())
@@ -119,7 +121,7 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
             (rate("In", now.map(|it| (it.rates.bytes_in, it.rates.records_in))))
             (rate("Out", now.map(|it| (it.rates.bytes_out, it.rates.records_out))))
             @if sees_cluster {
-                (parts::stat("Lag", or_none(now.filter(|_| knows_groups).map(|it| html! { (bound) (figures::rough(it.lag.records)) })), "offsets of all groups and deliveries"))
+                (parts::stat("Lag", or_none(now.filter(|_| groups.is_complete).map(|it| html! { (lag_bound) (figures::rough(it.lag.records)) })), "offsets of all groups and deliveries"))
                 (parts::stat("On disks", or_none(now.map(|it| html! { (bound) (figures::bytes(it.stored_bytes as u64)) })), "all replicas, without the bucket"))
             }
         }

@@ -5,6 +5,7 @@
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
+use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::Level;
 use weir_admin::health::{Answer, NoAnswer, Reader};
 use weir_client::Metadata;
@@ -45,6 +46,11 @@ impl RankedGroups {
         listed.groups.retain(|group| !group.name.starts_with(DELIVERY_GROUP_PREFIX));
         listed.groups.sort_by_cached_key(|group| Reverse(group.age_ms()));
         Self { rows: GroupRow::ranked(listed.groups), is_complete: listed.is_complete }
+    }
+
+    /// Whether the lag of one of these groups is a lower bound.
+    pub(super) fn has_lower_bound(&self) -> bool {
+        self.rows.iter().any(|row| omitted::in_group(&row.group))
     }
 
     /// The groups as the check of consumers reads them.

@@ -10,7 +10,7 @@ use weir_protocol::acl::Operation;
 
 use super::readers::Readers;
 use super::survey::Survey;
-use super::{find, form_page, link, offset_count};
+use super::{bucket_size, disk_size, find, form_page, link, offset_count};
 use crate::problem::Problem;
 use crate::ui::{Command, Form, Plan, Reply, Tone, figures, parts};
 use crate::visit::Visit;
@@ -34,8 +34,8 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
         @for warning in &warnings { (parts::notice(Tone::Warning, warning, "")) }
         dl.facts {
             (parts::fact("Offset count", offset_count(&topic)))
-            (parts::fact("On disk", figures::bytes(topic.disk_bytes)))
-            @if topic.is_tiered { (parts::fact("In bucket", figures::bytes(topic.bucket_bytes))) }
+            (parts::fact("On disk", disk_size(&topic)))
+            @if topic.is_tiered { (parts::fact("In bucket", bucket_size(&topic))) }
             (parts::fact("Read by", figures::counted(readers.of(name).len(), "group") + " that you may describe"))
         }
     };

@@ -8,7 +8,7 @@ use weir_private::history::Rates;
 use weir_private::topics::{State, Topic, Topics, merge};
 
 use super::readers::Readers;
-use super::{badges, marks, offset_count};
+use super::{badges, bounded, bucket_size, disk_size, marks, may_lack_replica, offset_count};
 use crate::pages::groups::cells;
 use crate::pages::history;
 use crate::problem::Problem;
@@ -43,6 +43,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let listing = listing(visit, &rows, &readers).tools(parts::choices("Kinds of topics", choices));
     let partitions = figures::counted(rows.iter().map(|it| it.topic.partitions).sum::<usize>(), "partition");
     let size = figures::bytes(rows.iter().map(|it| it.topic.disk_bytes).sum());
+    let size = bounded(size, rows.iter().any(|it| may_lack_replica(&it.topic)));
     Ok(Page::new("Topics")
         .remark(format!("{} · {partitions} · {size} on disk", figures::counted(rows.len(), "topic")))
         .button(!visit.frame.is_read_only, "Create a topic", visit.link("new-topic"))
@@ -77,8 +78,6 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
     let lag = move |it: &Row| readers.of(&it.topic.name).first().and_then(|slowest| slowest.lag);
     let is_lower_bound = move |it: &Row| readers.of(&it.topic.name).iter().any(|reader| reader.is_lower_bound);
     let rate = |bytes| figures::byte_rate(bytes as f64);
-    let offsets =
-        |it: &Row| html! { span class=[(it.topic.offsets == 0).then_some("muted")] { (offset_count(&it.topic)) } };
     let has_bucket = rows.iter().any(|it| it.topic.is_tiered);
     Listing::new(visit, "topics", rows)
         .filter(|it| marks(&it.topic).fold(it.topic.name.to_string(), |words, (_, word)| words + " " + word))
@@ -87,9 +86,9 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
         .column(figure("Replicas", |it| it.topic.replicas as u64, figures::count).minor())
         .column(figure("In", |it| it.rates.bytes_in.ceil() as u64, rate))
         .column(figure("Out", |it| it.rates.bytes_out.ceil() as u64, rate).minor())
-        .column(Column::number("Offset count", offsets).sorted_by(|it| it.topic.offsets).minor())
-        .column(figure("On disk", |it| it.topic.disk_bytes, figures::bytes))
-        .column_if(has_bucket, figure("In bucket", |it| it.topic.bucket_bytes, figures::bytes).minor())
+        .column(sum("Offset count", |it| it.topic.offsets, offset_count).minor())
+        .column(sum("On disk", |it| it.topic.disk_bytes, disk_size))
+        .column_if(has_bucket, sum("In bucket", |it| it.topic.bucket_bytes, bucket_size).minor())
         .column(Column::text("Readers", groups).minor())
         .column(Column::number("Lag", move |it| cells::bounded_count(lag(it), is_lower_bound(it))).sorted_by(lag))
 }
@@ -97,5 +96,11 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
 /// A column whose zeros recede.
 fn figure<'a>(title: &'static str, value: fn(&Row) -> u64, text: fn(u64) -> String) -> Column<'a, Row> {
     let cell = move |row: &Row| html! { @if value(row) == 0 { span.muted { (text(0)) } } @else { (text(value(row))) } };
+    Column::number(title, cell).sorted_by(value)
+}
+
+/// The same for a sum over brokers, which may be a lower bound.
+fn sum<'a>(title: &'static str, value: fn(&Row) -> u64, text: fn(&Topic) -> String) -> Column<'a, Row> {
+    let cell = move |row: &Row| html! { span class=[(value(row) == 0).then_some("muted")] { (text(&row.topic)) } };
     Column::number(title, cell).sorted_by(value)
 }

@@ -135,8 +135,25 @@ fn marks(topic: &Topic) -> impl Iterator<Item = (Tone, &'static str)> {
 
 /// The offsets of a partition without a leader are not counted.
 fn offset_count(topic: &Topic) -> String {
-    let bound = if topic.state == State::Offline { "≥ " } else { "" };
-    format!("{bound}{}", figures::count(topic.offsets))
+    bounded(figures::count(topic.offsets), topic.state == State::Offline)
+}
+
+/// Only leaders report sizes in the bucket.
+fn bucket_size(topic: &Topic) -> String {
+    bounded(figures::bytes(topic.bucket_bytes), topic.is_tiered && topic.state == State::Offline)
+}
+
+fn disk_size(topic: &Topic) -> String {
+    bounded(figures::bytes(topic.disk_bytes), may_lack_replica(topic))
+}
+
+/// A replica that is out of sync may be on a broker that is down, which reports no size.
+fn may_lack_replica(topic: &Topic) -> bool {
+    topic.state >= State::UnderReplicated
+}
+
+fn bounded(figure: String, is_lower_bound: bool) -> String {
+    if is_lower_bound { format!("≥ {figure}") } else { figure }
 }
 
 /// Whether a value of `cleanup.policy` rules out retention and trims.

@@ -7,7 +7,7 @@ use weir_private::topics::State;
 use weir_protocol::acl::Operation;
 
 use super::survey::Survey;
-use super::{backup, badges, link, offset_count, page, readers, storage, tone_and_word};
+use super::{backup, badges, bucket_size, disk_size, link, offset_count, page, readers, storage, tone_and_word};
 use crate::pages::{clients, history, schemas};
 use crate::problem::Problem;
 use crate::ui::{Page, Tone, figures, parts};
@@ -92,8 +92,8 @@ fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
             (parts::stat("In", figures::byte_rate(rates.bytes_in), records(rates.records_in)))
             (parts::stat("Out", figures::byte_rate(rates.bytes_out), records(rates.records_out)))
             (parts::stat("Offset count", offset_count(topic), counted))
-            (parts::stat("On disk", figures::bytes(topic.disk_bytes), measured))
-            @if topic.is_tiered { (parts::stat("In bucket", figures::bytes(topic.bucket_bytes), "one copy")) }
+            (parts::stat("On disk", disk_size(topic), measured))
+            @if topic.is_tiered { (parts::stat("In bucket", bucket_size(topic), "one copy")) }
             (parts::stat("Partitions", figures::count(partitions.len()), replicas))
         }
     }
