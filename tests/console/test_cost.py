@@ -5,7 +5,9 @@ from contextlib import closing
 
 import pytest
 from confluent_kafka import TopicPartition
-from harness import eventually, metric, scrape
+from confluent_kafka.admin import NewTopic
+from harness import PATIENCE_S, eventually, metric, scrape
+from test_topics import create
 
 VALUE = b"x" * 100_000
 # With the headers of the record and of its batch.
@@ -95,6 +97,29 @@ def test_a_listener_names_the_zone_and_a_broker_that_is_down_is_named(new_cluste
     assert done.returncode != 0 and list(json.loads(done.stdout)["missing_brokers"]) == ["3"]
     page = cluster.visitor().get("cost")
     assert "of broker 3" in page and "Brokers that answered" in page
+
+
+def test_a_corrected_rack_applies_to_open_connections(new_cluster):
+    cluster = new_cluster(2, by_node={2: {"broker.rack": "misspelt"}})
+    create(cluster, [NewTopic("orders", 1, replica_assignment=[[1]])])
+    producer = cluster.producer({"client.id": "zone=zone-b", "enable.idempotence": False})
+
+    def write():
+        producer.produce("orders", VALUE)
+        assert producer.flush(PATIENCE_S) == 0
+        return batches(cluster, "orders")["producers"]
+
+    assert write() == (0, 1)
+    cluster.nodes[2].stop()
+    cluster.nodes[2].settings["broker.rack"] = "zone-b"
+    cluster.nodes[2].start()
+    cluster.settle()
+    assert write() == (1, 1)
+
+
+def test_an_empty_currency_is_rejected(cluster):
+    done = cluster.weir("config", "set", "brokers", "cost.currency=", check=False)
+    assert done.returncode != 0 and "must be non-empty" in done.stderr
 
 
 def test_the_report_needs_its_right_and_names_no_hidden_topic(secured):

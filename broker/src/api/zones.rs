@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use weir_controller::image::MetadataImage;
+use weir_controller::image::{AppliedPosition, MetadataImage};
 use weir_private::clients::Kind;
 use weir_private::cost::{Cause, Flow, Party, Via};
 use weir_protocol::ids::{BrokerId, TopicId};
@@ -36,8 +36,8 @@ pub(super) enum Transfer<'a> {
 #[derive(Debug, Default)]
 pub(super) struct Tallies {
     period: u64,
-    /// The number of registered brokers. A new one may have the zone that the client names.
-    brokers: usize,
+    /// The version of the metadata. In a later one, a broker may have gained or lost the zone that the client names.
+    applied: Option<AppliedPosition>,
     client_id: String,
     rack: String,
     /// `None` for traffic within the zone.
@@ -75,7 +75,7 @@ impl Call {
         let image = self.image();
         let client_id = self.header.client_id.as_deref().unwrap_or_default();
         let mut tallies = self.connection.state.tallies.borrow_mut();
-        let tallies = tallies.get_or_insert_default().valid_for(meter.period(), image.broker_count(), client_id, rack);
+        let tallies = tallies.get_or_insert_default().valid_for(meter.period(), image.applied(), client_id, rack);
         match tallies.get(&(topic, peer)) {
             Some(Some(tally)) => return tally.add(bytes as u64),
             Some(None) => return,
@@ -130,13 +130,13 @@ impl Tallies {
     fn valid_for(
         &mut self,
         period: u64,
-        brokers: usize,
+        applied: Option<AppliedPosition>,
         client_id: &str,
         rack: Option<&str>,
     ) -> &mut BTreeMap<(TopicId, Peer), Option<Tally>> {
         let rack = rack.unwrap_or(&self.rack);
-        if self.period != period || self.brokers != brokers || self.client_id != client_id || self.rack != rack {
-            *self = Self { period, brokers, client_id: client_id.into(), rack: rack.into(), by_topic: BTreeMap::new() };
+        if self.period != period || self.applied != applied || self.client_id != client_id || self.rack != rack {
+            *self = Self { period, applied, client_id: client_id.into(), rack: rack.into(), by_topic: BTreeMap::new() };
         }
         &mut self.by_topic
     }

@@ -25,6 +25,8 @@ pub enum Kind {
     Double(f64, f64),
     /// Any text.
     String,
+    /// Any text but the empty one.
+    NonEmptyString,
     /// A secret text, which is never shown.
     Password,
     /// The name of a JVM class.
@@ -203,7 +205,8 @@ impl Definition {
                     )));
                 }
             }
-            Kind::String | Kind::Password | Kind::Class | Kind::List => {}
+            Kind::NonEmptyString if value.is_empty() => return Err(wrong("String must be non-empty".into())),
+            Kind::String | Kind::NonEmptyString | Kind::Password | Kind::Class | Kind::List => {}
         }
         Ok(value)
     }
@@ -256,7 +259,7 @@ impl fmt::Display for Kind {
             Kind::IntOr(other, min, max) => write!(f, "{other}, {min} to {max}"),
             Kind::Double(f64::MIN, f64::MAX) => f.write_str("number"),
             Kind::Double(min, max) => write!(f, "{min} to {max}"),
-            Kind::String => f.write_str("text"),
+            Kind::String | Kind::NonEmptyString => f.write_str("text"),
             Kind::Password => f.write_str("secret"),
             Kind::Class => f.write_str("class"),
             Kind::OneOf(words) | Kind::OneOfAnyCase(words) => f.write_str(&words.join(", ")),

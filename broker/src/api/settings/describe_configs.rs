@@ -162,7 +162,7 @@ fn wire_name(name: Cow<'static, str>) -> StrBytes {
 fn type_number(kind: Kind) -> i8 {
     match kind {
         Kind::Boolean => 1,
-        Kind::String | Kind::OneOf(_) | Kind::OneOfAnyCase(_) | Kind::ShareOffsetReset => 2,
+        Kind::String | Kind::NonEmptyString | Kind::OneOf(_) | Kind::OneOfAnyCase(_) | Kind::ShareOffsetReset => 2,
         Kind::Int(..) | Kind::IntOr(..) => 3,
         Kind::Short(..) => 4,
         Kind::Long(..) => 5,
