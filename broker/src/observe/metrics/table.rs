@@ -263,7 +263,7 @@ metrics! {
     /// These metrics exist once the cluster has had a topic with `replication.path=bucket`. The sender counts the bytes.
     /// The hop is `follower`, from the leader, or `producer`, from the broker in the producer's zone to the leader.
     "Relay" {
-        /// Bytes of records sent to another zone through the bucket.
+        /// Bytes of records offered to another zone through the bucket. If a follower fails to download them, they count again when they are sent directly.
         RELAY_BYTES = Counter "weir_relay_bytes_total" [hop];
         /// Bytes of records sent directly instead. The reason is `small`, `behind`, `late`, `failed`, or `forwarded` if they reached the leader directly.
         RELAY_DIRECT_BYTES = Counter "weir_relay_direct_bytes_total" [hop, reason];
