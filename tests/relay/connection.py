@@ -19,8 +19,10 @@ from topic import IN_ZONE
 PRODUCE = (0, 7)
 FETCH_WITH_RACK = (1, 11)
 METADATA = (3, 0)
+FIND_COORDINATOR = (10, 1)
 OFFSET_FOR_LEADER_EPOCH = (23, 2)
 ADD_PARTITIONS_TO_TXN = (24, 0)
+TRANSACTION_KEY_TYPE = 1
 TRANSACTIONAL_BIT = 0x10
 CRC32C_POLYNOMIAL = 0x82F63B78
 
@@ -51,6 +53,8 @@ class Identity:
         self.region = topic.region
         self.transactional_id = transactional_id
         if transactional_id:
+            # The first search for a coordinator creates its topic.
+            self._ask_coordinator(FIND_COORDINATOR, bytes([TRANSACTION_KEY_TYPE]), error_at=8)
             self.fields = self._ask_coordinator(INIT_PRODUCER_ID, struct.pack(">i", timeout_ms), error_at=8)[10:]
             self._ask_coordinator(ADD_PARTITIONS_TO_TXN, self.fields + first_partition(topic))
         else:

@@ -107,8 +107,6 @@ def test_only_log_append_time_is_answered(region, kind):
 @pytest.mark.parametrize("times_out", [True, False], ids=["timeout", "abort"])
 def test_a_batch_that_outlasts_its_transaction_is_rejected(region, topic, times_out):
     name = unique("transaction")
-    # A client's search for the coordinator creates its topic.
-    topic.producer({"transactional.id": name}).init_transactions(PATIENCE_S)
     first = Identity(topic, name, 1_000 if times_out else 60_000)
     with Connection(topic) as stand_in:
         with region.bucket.holding_upload(lambda: stand_in.produce(first, 0)):

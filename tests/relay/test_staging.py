@@ -3,7 +3,7 @@
 import pytest
 from bucket import DENIED
 from connection import Anonymous, Connection, Identity
-from harness import PATIENCE_S, eventually, metric, unique
+from harness import eventually, metric, unique
 from topic import IN_ZONE
 
 
@@ -60,10 +60,7 @@ def test_acks_0_behind_a_staged_batch_outlives_its_connection(region, topic):
 
 
 def test_staged_batches_wait_for_the_coordinator_in_their_order(region, topic, leader):
-    name = unique("transaction")
-    # A client's search for the coordinator creates its topic.
-    topic.producer({"transactional.id": name}).init_transactions(PATIENCE_S)
-    identity = Identity(topic, name)
+    identity = Identity(topic, unique("transaction"))
     with region.through_bucket(5 * len(identity.value(0)), ["follower"]):
         leader.produce(identity, *range(5))
         assert leader.offsets(5) == list(range(5))
