@@ -2,6 +2,7 @@
 
 import pytest
 from bucket import DENIED
+from confluent_kafka import KafkaError
 from connection import Anonymous, Connection, Identity
 from harness import eventually, metric, unique
 from topic import IN_ZONE
@@ -66,3 +67,12 @@ def test_staged_batches_wait_for_the_coordinator_in_their_order(region, topic, l
         assert leader.offsets(5) == list(range(5))
     identity.end(commits=True)
     verify(topic, identity, 5)
+
+
+def test_a_batch_that_is_too_large_is_not_uploaded(region):
+    topic = region.relayed({"max.message.bytes": "70"})
+    uploads = len(region.bucket.upload_sizes)
+    with Connection(topic, 1, IN_ZONE[1]) as leader:
+        leader.produce(Anonymous(), 0)
+        assert leader.produced().error == KafkaError.MSG_SIZE_TOO_LARGE
+    assert len(Anonymous().batch(0)) not in region.bucket.upload_sizes[uploads:]
