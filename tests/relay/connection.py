@@ -1,5 +1,6 @@
 """Requests without a client, for tests that choose each sequence and keep several requests in flight."""
 
+import os
 import socket
 import struct
 import time
@@ -89,6 +90,10 @@ class Anonymous(Identity):
     def __init__(self):
         self.transactional_id = None
         self.fields = struct.pack(">qh", -1, -1)
+        self.name = os.urandom(10).hex()
+
+    def value(self, sequence):
+        return f"{self.name}-{sequence}".encode()
 
 
 class Connection:
@@ -145,7 +150,13 @@ class Connection:
         return struct.unpack(">i4x", self._receive()[-8:])[0]
 
     def leader(self):
+        self.ask_for_leader()
+        return self.named_leader()
+
+    def ask_for_leader(self):
         self._send_body(METADATA, struct.pack(">i", 1) + self.topic)
+
+    def named_leader(self):
         return struct.unpack_from(">10xi", self._receive().partition(self.topic)[2])[0]
 
     def end_of_epoch(self, epoch):

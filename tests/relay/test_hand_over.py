@@ -87,6 +87,17 @@ def test_no_broker_names_the_old_route_after_one_has_named_the_new(topic):
             switched.result()
 
 
+def test_metadata_behind_a_slow_write_names_the_new_route(region, topic):
+    def write_and_ask():
+        stand_in.produce(Anonymous(), 0)
+        stand_in.ask_for_leader()
+
+    with Connection(topic) as stand_in, Connection(topic, 1) as leader:
+        with region.bucket.holding_upload(write_and_ask):
+            switch(topic, "direct", leader, 1)
+        assert (stand_in.offsets(1), stand_in.named_leader()) == ([0], 1)
+
+
 def test_a_former_stand_in_sends_a_consumer_that_stays_to_the_leader(topic):
     with Connection(topic) as stand_in:
         switch(topic, "direct", stand_in, 1)

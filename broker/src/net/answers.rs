@@ -5,6 +5,7 @@ use std::task::{Context, Poll};
 
 use tokio::time::Instant;
 
+use super::backlog::Backlog;
 use super::handler::{Dispatch, WaitingResponse};
 use super::outbox::Outbox;
 use super::response::Response;
@@ -59,16 +60,18 @@ impl Answers {
     }
 
     /// Polls the waiting answers, and moves those that are ready to the outbox, in order.
-    pub(super) fn poll(&mut self, context: &mut Context<'_>, outbox: &mut Outbox) {
+    pub(super) fn poll(&mut self, context: &mut Context<'_>, outbox: &mut Outbox, backlog: &Backlog) {
         if self.waiting > 0 {
             for slot in &mut self.slots {
-                if let Slot::Waiting(future) = slot
-                    && let Poll::Ready(response) = future.as_mut().poll(context)
-                {
+                let Slot::Waiting(future) = slot else { continue };
+                if let Poll::Ready(response) = future.as_mut().poll(context) {
                     *slot = Slot::Ready(response);
                     self.waiting -= 1;
+                } else {
+                    backlog.is_behind.set(true);
                 }
             }
+            backlog.is_behind.set(false);
         }
         while let Some(Slot::Ready(_)) = self.slots.front() {
             if let Some(Slot::Ready(response)) = self.slots.pop_front() {

@@ -300,7 +300,7 @@ impl<H: Handler> ConnectionTask<H> {
     }
 
     fn poll_answers(&mut self, context: &mut Context<'_>) {
-        self.answers.poll(context, &mut self.outbox);
+        self.answers.poll(context, &mut self.outbox, &self.connection.backlog);
         if self.login.take_if(|_| self.handler.has_logged_in(&self.connection.state)).is_some() {
             self.reader.set_limits(self.thread.config.socket_request_max_bytes, self.thread.reservation());
         }

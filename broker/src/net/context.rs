@@ -99,7 +99,7 @@ pub struct ConnectionContext {
     pub(super) muted_until: Cell<Option<Instant>>,
     /// Set by [`ConnectionContext::read_to_end`].
     pub(super) reads_to_end: Cell<bool>,
-    /// The requests that have not finished their ordered stage.
+    /// The requests that are not done.
     pub(crate) backlog: Backlog,
 }
 

@@ -25,6 +25,8 @@ pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(1);
 pub(crate) const MAX_DRAIN: Duration = Duration::from_secs(5);
 /// Interval of the check that such a broker still answers.
 const PING_INTERVAL: Duration = Duration::from_millis(250);
+/// Time for the last answers with the old routes to reach their clients.
+const HEAD_START: Duration = Duration::from_millis(20);
 
 /// Asks a broker to answer once it has taken a step.
 #[derive(Serialize, Deserialize)]
@@ -80,7 +82,7 @@ pub(crate) fn offset_of(image: &MetadataImage) -> Offset {
 
 impl Relay {
     /// Whether clients may be given the routes of `image`.
-    pub(crate) fn is_agreed(&self, image: &MetadataImage) -> bool {
+    fn is_agreed(&self, image: &MetadataImage) -> bool {
         offset_of(image).get() <= self.agreement.offset.load(Ordering::Relaxed)
     }
 
@@ -97,6 +99,7 @@ impl Relay {
             let others = image.brokers().filter(|it| !it.fenced && it.id != self.parts.local.id());
             // A silent broker delays the answers once for each change, until it is fenced.
             let _ = timeout_at(deadline, join_all(others.map(|it| self.ask_for(it.id, Step::CatchUp(offset))))).await;
+            sleep(HEAD_START).await;
             self.agreement.offset.fetch_max(offset.get(), Ordering::Relaxed);
         }
     }

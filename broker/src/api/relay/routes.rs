@@ -41,9 +41,9 @@ impl Call {
         common_bucket(image).is_ok().then_some(Routes { call: self, image, zone })
     }
 
-    /// The relay, if other brokers may still give this client older routes than those of `image`.
+    /// The relay, if this client's routes can change within a leader epoch.
     pub(in crate::api) fn needs_agreement(&self, image: &MetadataImage) -> Option<&Arc<Relay>> {
-        self.node.relay.get().filter(|relay| !relay.is_agreed(image) && self.zone_routes(image).is_some())
+        self.node.relay.get().filter(|_| self.zone_routes(image).is_some())
     }
 
     /// The broker that this client is given as the leader. The request names the topic by its id or by its name.

@@ -83,6 +83,8 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
         }
         let mut image = call.image();
         if let Some(relay) = call.needs_agreement(&image) {
+            // An answer that waited behind slow writes would arrive after a newer one from another broker.
+            call.connection.backlog.earlier_answers().await;
             image = Box::pin(relay.agreed_image()).await;
         }
         answer(&call, &image, &request, asked)
