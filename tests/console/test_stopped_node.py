@@ -14,7 +14,8 @@ from test_topics import create
 def cluster(module_cluster):
     """Node 2 has stopped, with the only replica of split-1. The group has a lag of 1 in each partition."""
     cluster = module_cluster(nodes=2, settings=shop.SQL)
-    create(cluster, [NewTopic("split", 2, replica_assignment=[[1], [2]])])
+    policies = {"split": "delete", "state": "compact"}
+    create(cluster, [NewTopic(name, 2, replica_assignment=[[1], [2]], config={"cleanup.policy": it}) for name, it in policies.items()])
     cluster.produce("split", [{"value": "{}", "partition": index} for index in (0, 1)])
     commit(cluster, "readers", "split", [0, 0])
     cluster.nodes[2].stop()
@@ -26,6 +27,13 @@ def test_a_lag_without_the_offline_partition_is_a_lower_bound(cluster):
     visitor = cluster.visitor()
     # The coordinator may remember the end of split-1.
     eventually(lambda: visitor.get("groups/readers").facts.get("Lag") in ("≥ 1", "≥ 2"))
+
+
+def test_the_sums_of_a_topic_say_that_they_lack_the_offline_partition(cluster):
+    for path in ("topics/split", "topics/split/delete"):
+        facts = cluster.visitor().get(path).facts
+        assert facts["Offset count"] == "≥ 1" and facts["On disk"].startswith("≥ ")
+    assert "compaction (1 of 2 partitions reported): " in cluster.weir("topic", "describe", "state")
 
 
 def test_commands_show_the_other_partitions(cluster):

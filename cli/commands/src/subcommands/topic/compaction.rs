@@ -82,7 +82,9 @@ pub(super) fn table<'a>(
     now_ms: i64,
 ) -> Option<String> {
     let (mut led, mut rows) = (Vec::new(), Vec::new());
+    let mut omitted = 0_usize;
     for (partition, leader, logs) in partitions {
+        omitted += usize::from(logs.iter().all(|log| leader != Some(log.broker)));
         for log in logs {
             let is_led = leader == Some(log.broker);
             if is_led {
@@ -101,11 +103,12 @@ pub(super) fn table<'a>(
         numbers("NEW"),
         words("NEXT PASS"),
     ];
-    (!rows.is_empty()).then(|| format!("{}\n\n{}", summary(&led, now_ms), output::table(columns, rows)))
+    (!rows.is_empty()).then(|| format!("{}\n\n{}", summary(&led, omitted, now_ms), output::table(columns, rows)))
 }
 
 /// The last and the next pass over any of the logs, and the bytes that the last passes over all of them saved.
-fn summary(logs: &[&CompactedLog], now_ms: i64) -> String {
+/// `omitted` counts the partitions whose leader has reported no log.
+fn summary(logs: &[&CompactedLog], omitted: usize, now_ms: i64) -> String {
     let passes = || logs.iter().filter_map(|log| log.last_pass);
     let last = passes().map(|pass| pass.ended_ms).max();
     let last = last.map_or_else(
@@ -114,7 +117,9 @@ fn summary(logs: &[&CompactedLog], now_ms: i64) -> String {
     );
     let next = soonest(logs.iter().map(|log| &log.next_pass));
     let next = next.map_or_else(|| "-".to_owned(), |next| in_words(next, now_ms, size));
-    format!("compaction: {last}; next pass: {next}")
+    let (known, all) = (logs.len(), logs.len() + omitted);
+    let scope = if omitted > 0 { format!(" ({known} of {all} partitions reported)") } else { String::new() };
+    format!("compaction{scope}: {last}; next pass: {next}")
 }
 
 impl CompactedLog {

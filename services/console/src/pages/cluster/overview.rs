@@ -97,9 +97,17 @@ fn users_topics(metadata: &Metadata) -> impl Iterator<Item = &TopicMetadata> {
 }
 
 fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: bool, groups: &RankedGroups) -> Markup {
-    let topics = || users_topics(metadata);
-    let partitions: usize = topics().map(|topic| topic.partitions.len()).sum();
-    let internal = metadata.topics.values().map(|topic| topic.partitions.len()).sum::<usize>() - partitions;
+    let (mut topics, mut partitions, mut internal) = (0_usize, 0_usize, 0_usize);
+    let mut lacks_leader = false;
+    for (name, topic) in &metadata.topics {
+        if is_users_topic(name, topic) {
+            topics += 1;
+            partitions += topic.partitions.len();
+        } else {
+            internal += topic.partitions.len();
+        }
+        lacks_leader |= topic.partitions.values().any(|it| it.leader.is_none());
+    }
     let mut partitions = figures::counted(partitions, "partition");
     if internal > 0 {
         partitions.push_str(&format!(", and {} internal", figures::count(internal)));
@@ -109,7 +117,8 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
     let now = past.present();
     let lacks_broker = down > 0 || brokers.iter().any(|broker| past.present_on(broker.id).is_none());
     let bound = if lacks_broker { "≥ " } else { "" };
-    let lag_bound = if groups.has_lower_bound() { "≥ " } else { bound };
+    // The samples do not say what they omit, and only the ranked groups are examined. The remark covers the others.
+    let lag_bound = if lacks_leader || groups.has_lower_bound() { "≥ " } else { bound };
     let rate = |label, rate: Option<(f64, f64)>| {
         let records = rate.map(|(_, records)| figures::rough(records) + " records/s");
         parts::stat(label, or_none(rate.map(|(bytes, _)| figures::byte_rate(bytes))), records.unwrap_or_default())
@@ -117,11 +126,11 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
     html! {
         dl.stats {
             (parts::stat("Brokers", brokers.len() - down, state))
-            (parts::stat("Topics", figures::count(topics().count()), partitions))
+            (parts::stat("Topics", figures::count(topics), partitions))
             (rate("In", now.map(|it| (it.rates.bytes_in, it.rates.records_in))))
             (rate("Out", now.map(|it| (it.rates.bytes_out, it.rates.records_out))))
             @if sees_cluster {
-                (parts::stat("Lag", or_none(now.filter(|_| groups.is_complete).map(|it| html! { (lag_bound) (figures::rough(it.lag.records)) })), "offsets of all groups and deliveries"))
+                (parts::stat("Lag", or_none(now.filter(|_| groups.is_complete).map(|it| html! { (lag_bound) (figures::rough(it.lag.records)) })), "offsets of all groups and deliveries, where known"))
                 (parts::stat("On disks", or_none(now.map(|it| html! { (bound) (figures::bytes(it.stored_bytes as u64)) })), "all replicas, without the bucket"))
             }
         }

@@ -79,7 +79,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             (parts::stat("Held", bounded(sum(queue, |it| it.held)), "by consumers"))
             (parts::stat("Delayed", bounded(sum(queue, |it| it.delayed)), "so far, for a time or a key"))
             (parts::stat("Dead letters", cells::count(dead.map(|it| it.letters.unsigned_abs())), dead_remark))
-            @if missed.is_some() { (parts::stat("Missed", cells::count(missed), "offsets lost to retention or a trim")) }
+            @if missed.is_some() { (parts::stat("Missed", bounded(missed), "offsets lost to retention or a trim")) }
             (parts::stat("Time lag", cells::time_lag(queue), "age of the oldest not known to be delayed"))
         }
         small { (COUNTING) }

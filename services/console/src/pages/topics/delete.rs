@@ -10,7 +10,7 @@ use weir_protocol::acl::Operation;
 
 use super::readers::Readers;
 use super::survey::Survey;
-use super::{bucket_size, disk_size, find, form_page, link, offset_count};
+use super::{find, form_page, link};
 use crate::problem::Problem;
 use crate::ui::{Command, Form, Plan, Reply, Tone, figures, parts};
 use crate::visit::Visit;
@@ -24,18 +24,19 @@ pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
     }
     let (survey, readers, warnings) =
         tokio::join!(Survey::take(visit), Readers::ask(visit, Some(vec![name.to_owned()])), warnings(visit, name));
-    let topic = survey?.topic;
+    let survey = survey?;
+    let sums = survey.sums();
     let fields = html! {
         input type="hidden" name="id" value=(id);
-        @if topic.is_internal {
+        @if survey.topic.is_internal {
             @let content = if name == SCHEMAS_TOPIC { "all schemas" } else { "its own state" };
             (parts::notice(Tone::Bad, &format!("The cluster keeps {content} in this topic."), ""))
         }
         @for warning in &warnings { (parts::notice(Tone::Warning, warning, "")) }
         dl.facts {
-            (parts::fact("Offset count", offset_count(&topic)))
-            (parts::fact("On disk", disk_size(&topic)))
-            @if topic.is_tiered { (parts::fact("In bucket", bucket_size(&topic))) }
+            (parts::fact("Offset count", sums.offset_count()))
+            (parts::fact("On disk", sums.disk_size()))
+            @if survey.topic.is_tiered { (parts::fact("In bucket", sums.bucket_size())) }
             (parts::fact("Read by", figures::counted(readers.of(name).len(), "group") + " that you may describe"))
         }
     };

@@ -4,11 +4,13 @@ use std::cmp::Reverse;
 
 use futures_util::future::join;
 use maud::{Markup, html};
+use weir_admin::brokers::{self, Unanswered};
 use weir_private::history::Rates;
 use weir_private::topics::{State, Topic, Topics, merge};
 
 use super::readers::Readers;
-use super::{badges, bounded, bucket_size, disk_size, marks, may_lack_replica, offset_count};
+use super::sums::{Sums, bounded};
+use super::{badges, marks};
 use crate::pages::groups::cells;
 use crate::pages::history;
 use crate::problem::Problem;
@@ -19,13 +21,29 @@ use crate::visit::Visit;
 struct Row {
     topic: Topic,
     rates: Rates,
+    /// Whether a broker that is not fenced has not answered. No state shows which topics it has.
+    lacks_answer: bool,
+}
+
+impl Row {
+    fn sums(&self) -> Sums<'_> {
+        Sums {
+            topic: &self.topic,
+            may_lack_leader: self.lacks_answer || self.topic.state == State::Offline,
+            // A replica that is out of sync may be on a broker that is down, which reports no size.
+            may_lack_replica: self.lacks_answer || self.topic.state >= State::UnderReplicated,
+        }
+    }
 }
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
-    let (answers, rates) = join(visit.ask_all("partitions", &Topics::default()), history::topic_rates(visit)).await;
+    let (asked, rates) = join(brokers::ask_all(visit.client(), &Topics::default()), history::topic_rates(visit)).await;
+    let asked = asked?;
+    let lacks_answer = asked.missing.values().any(|cause| !matches!(cause, Unanswered::Down));
+    let answers = visit.note_missing("partitions", asked)?;
     let shows_internal = visit.field("show") == Some("internal");
-    let topics = answers?.into_values().flat_map(|answer| answer.topics).filter(|it| it.is_internal == shows_internal);
-    let row = |topic: Topic| Row { rates: rates.get(&*topic.name).copied().unwrap_or_default(), topic };
+    let topics = answers.into_values().flat_map(|answer| answer.topics).filter(|it| it.is_internal == shows_internal);
+    let row = |topic: Topic| Row { rates: rates.get(&*topic.name).copied().unwrap_or_default(), topic, lacks_answer };
     let mut rows: Vec<_> = merge(topics).into_iter().map(row).collect();
     // Trouble comes first, and a move is none.
     rows.sort_by_key(|it| Reverse(it.topic.state.max(State::Moving)));
@@ -43,9 +61,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let listing = listing(visit, &rows, &readers).tools(parts::choices("Kinds of topics", choices));
     let partitions = figures::counted(rows.iter().map(|it| it.topic.partitions).sum::<usize>(), "partition");
     let size = figures::bytes(rows.iter().map(|it| it.topic.disk_bytes).sum());
-    let size = bounded(size, rows.iter().any(|it| may_lack_replica(&it.topic)));
+    let size = bounded(size, lacks_answer || rows.iter().any(|it| it.sums().may_lack_replica));
+    let topics = bounded(figures::counted(rows.len(), "topic"), lacks_answer);
     Ok(Page::new("Topics")
-        .remark(format!("{} · {partitions} · {size} on disk", figures::counted(rows.len(), "topic")))
+        .remark(format!("{topics} · {} · {size} on disk", bounded(partitions, lacks_answer)))
         .button(!visit.frame.is_read_only, "Create a topic", visit.link("new-topic"))
         .refreshed()
         .content(listing.empty(empty(shows_internal))))
@@ -86,9 +105,9 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Row], readers: &'a Readers) -> Listi
         .column(figure("Replicas", |it| it.topic.replicas as u64, figures::count).minor())
         .column(figure("In", |it| it.rates.bytes_in.ceil() as u64, rate))
         .column(figure("Out", |it| it.rates.bytes_out.ceil() as u64, rate).minor())
-        .column(sum("Offset count", |it| it.topic.offsets, offset_count).minor())
-        .column(sum("On disk", |it| it.topic.disk_bytes, disk_size))
-        .column_if(has_bucket, sum("In bucket", |it| it.topic.bucket_bytes, bucket_size).minor())
+        .column(sum("Offset count", |it| it.topic.offsets, |it| it.sums().offset_count()).minor())
+        .column(sum("On disk", |it| it.topic.disk_bytes, |it| it.sums().disk_size()))
+        .column_if(has_bucket, sum("In bucket", |it| it.topic.bucket_bytes, |it| it.sums().bucket_size()).minor())
         .column(Column::text("Readers", groups).minor())
         .column(Column::number("Lag", move |it| cells::bounded_count(lag(it), is_lower_bound(it))).sorted_by(lag))
 }
@@ -100,7 +119,7 @@ fn figure<'a>(title: &'static str, value: fn(&Row) -> u64, text: fn(u64) -> Stri
 }
 
 /// The same for a sum over brokers, which may be a lower bound.
-fn sum<'a>(title: &'static str, value: fn(&Row) -> u64, text: fn(&Topic) -> String) -> Column<'a, Row> {
-    let cell = move |row: &Row| html! { span class=[(value(row) == 0).then_some("muted")] { (text(&row.topic)) } };
+fn sum<'a>(title: &'static str, value: fn(&Row) -> u64, text: fn(&Row) -> String) -> Column<'a, Row> {
+    let cell = move |row: &Row| html! { span class=[(value(row) == 0).then_some("muted")] { (text(row)) } };
     Column::number(title, cell).sorted_by(value)
 }

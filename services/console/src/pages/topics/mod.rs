@@ -3,6 +3,7 @@
 //! | file | owns |
 //! |---|---|
 //! | `survey`, `readers` | the brokers' figures of one topic; the groups that read topics |
+//! | `sums` | a topic's offset count and sizes, exact or as lower bounds |
 //! | `list` | all topics |
 //! | `settings`, `storage` | the tab of settings; the parts about retention, compaction and the bucket |
 //! | `backup` | whether backups copy a topic |
@@ -23,6 +24,7 @@ pub(crate) mod replicas;
 mod setting_fields;
 pub(crate) mod settings;
 mod storage;
+mod sums;
 mod survey;
 pub(crate) mod trim;
 
@@ -36,7 +38,7 @@ use weir_protocol::acl::Operation;
 
 use crate::link::Link;
 use crate::problem::Problem;
-use crate::ui::{Page, Tone, figures, parts};
+use crate::ui::{Page, Tone, parts};
 use crate::visit::Visit;
 
 /// The last segment of its path, its label, and the right that it needs.
@@ -131,29 +133,6 @@ fn marks(topic: &Topic) -> impl Iterator<Item = (Tone, &'static str)> {
     let kinds = [(topic.is_compacted, "compacted"), (topic.is_tiered, "tiered"), (topic.link.is_some(), "copy")];
     let kinds = kinds.into_iter().filter_map(|(applies, word)| applies.then_some((Tone::Plain, word)));
     kinds.chain((topic.state != State::InSync).then(|| tone_and_word(topic.state)))
-}
-
-/// The offsets of a partition without a leader are not counted.
-fn offset_count(topic: &Topic) -> String {
-    bounded(figures::count(topic.offsets), topic.state == State::Offline)
-}
-
-/// Only leaders report sizes in the bucket.
-fn bucket_size(topic: &Topic) -> String {
-    bounded(figures::bytes(topic.bucket_bytes), topic.is_tiered && topic.state == State::Offline)
-}
-
-fn disk_size(topic: &Topic) -> String {
-    bounded(figures::bytes(topic.disk_bytes), may_lack_replica(topic))
-}
-
-/// A replica that is out of sync may be on a broker that is down, which reports no size.
-fn may_lack_replica(topic: &Topic) -> bool {
-    topic.state >= State::UnderReplicated
-}
-
-fn bounded(figure: String, is_lower_bound: bool) -> String {
-    if is_lower_bound { format!("≥ {figure}") } else { figure }
 }
 
 /// Whether a value of `cleanup.policy` rules out retention and trims.

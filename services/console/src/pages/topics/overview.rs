@@ -7,7 +7,7 @@ use weir_private::topics::State;
 use weir_protocol::acl::Operation;
 
 use super::survey::Survey;
-use super::{backup, badges, bucket_size, disk_size, link, offset_count, page, readers, storage, tone_and_word};
+use super::{backup, badges, link, page, readers, storage, tone_and_word};
 use crate::pages::{clients, history, schemas};
 use crate::problem::Problem;
 use crate::ui::{Page, Tone, figures, parts};
@@ -76,12 +76,13 @@ fn copied_by(visit: &Visit, link: &str) -> Markup {
     parts::notice(Tone::Plain, &finding, next)
 }
 
-fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
+fn stats(survey: &Survey, rates: Rates) -> Markup {
+    let Survey { topic, partitions } = survey;
     let records = |rate| figures::rough(rate) + " records/s";
     let counted =
         if topic.is_compacted { "compaction leaves fewer records" } else { "records and transaction markers" };
-    let is_complete = partitions.iter().all(|it| it.replicas.len() >= it.metadata.replicas.len());
-    let measured = if is_complete { "all replicas" } else { "only the replicas that answer" };
+    let sums = survey.sums();
+    let measured = if sums.may_lack_replica { "only the replicas that answer" } else { "all replicas" };
     let counts = partitions.iter().map(|it| it.metadata.replicas.len());
     let replicas = match counts.clone().min().zip(counts.max()) {
         Some((least, most)) if least < most => format!("{least} to {most} replicas each"),
@@ -91,9 +92,9 @@ fn stats(Survey { topic, partitions }: &Survey, rates: Rates) -> Markup {
         dl.stats {
             (parts::stat("In", figures::byte_rate(rates.bytes_in), records(rates.records_in)))
             (parts::stat("Out", figures::byte_rate(rates.bytes_out), records(rates.records_out)))
-            (parts::stat("Offset count", offset_count(topic), counted))
-            (parts::stat("On disk", disk_size(topic), measured))
-            @if topic.is_tiered { (parts::stat("In bucket", bucket_size(topic), "one copy")) }
+            (parts::stat("Offset count", sums.offset_count(), counted))
+            (parts::stat("On disk", sums.disk_size(), measured))
+            @if topic.is_tiered { (parts::stat("In bucket", sums.bucket_size(), "one copy")) }
             (parts::stat("Partitions", figures::count(partitions.len()), replicas))
         }
     }

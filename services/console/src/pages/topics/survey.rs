@@ -6,6 +6,7 @@ use weir_client::PartitionMetadata;
 use weir_private::topics::{Replica, State, Topic, Topics, merge};
 use weir_protocol::ids::{BrokerId, PartitionIndex};
 
+use super::sums::Sums;
 use crate::problem::Problem;
 use crate::visit::Visit;
 
@@ -38,6 +39,14 @@ impl Survey {
         Ok(Self { topic: merge(parts).pop().unwrap_or(Topic { replicas, ..Topic::default() }), partitions })
     }
 
+    pub(super) fn sums(&self) -> Sums<'_> {
+        Sums {
+            topic: &self.topic,
+            may_lack_leader: self.leaders().count() < self.partitions.len(),
+            may_lack_replica: self.partitions.iter().any(Partition::lacks_replica),
+        }
+    }
+
     pub(super) fn leaders(&self) -> impl Iterator<Item = &Replica> + Clone {
         self.partitions.iter().filter_map(Partition::leader)
     }
@@ -46,6 +55,10 @@ impl Survey {
 impl Partition {
     pub(super) fn leader(&self) -> Option<&Replica> {
         self.replicas.iter().find(|(broker, _)| self.metadata.leader == Some(*broker)).map(|(_, replica)| replica)
+    }
+
+    fn lacks_replica(&self) -> bool {
+        self.replicas.len() < self.metadata.replicas.len() || !self.metadata.offline_replicas.is_empty()
     }
 
     /// `None` if its leader has not answered.
