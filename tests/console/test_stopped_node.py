@@ -18,6 +18,7 @@ def cluster(module_cluster):
     create(cluster, [NewTopic(name, 2, replica_assignment=[[1], [2]], config={"cleanup.policy": it}) for name, it in policies.items()])
     cluster.produce("split", [{"value": "{}", "partition": index} for index in (0, 1)])
     commit(cluster, "readers", "split", [0, 0])
+    cluster.weir("queue", "create", "split")
     cluster.nodes[2].stop()
     eventually(lambda: "1 of 2 partitions: no leader" in cluster.visitor().get("topics/split"))
     return cluster
@@ -39,6 +40,11 @@ def test_the_sums_of_a_topic_say_that_they_lack_the_offline_partition(cluster):
 def test_commands_show_the_other_partitions(cluster):
     assert [it["leader"] for it in cluster.json("topic", "describe", "split")[0]["partitions"]] == [1, None]
     assert [it["lag"] for it in cluster.json("group", "describe", "readers")[0]["partitions"]] == [1, None]
+
+
+@pytest.mark.parametrize("command", [["list"], ["describe", "split"]])
+def test_the_sums_of_a_queue_say_that_they_lack_the_offline_partition(cluster, command):
+    assert "queue split: the sums omit 1 of 2 partitions" in cluster.weir("queue", *command, check=False).stderr
 
 
 def test_a_query_names_the_offline_partition_and_the_next_step(cluster):

@@ -86,6 +86,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             output::print(&[head, partitions, described.consumers_table(), settings].join("\n\n"))?;
         }
     }
+    state.remark_on_omitted(name);
     CommandError::all(state.failures)
 }
 

@@ -53,6 +53,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         for ((name, consumers), state) in queues.iter().zip(states) {
             listed.push(Listed { name, consumers: *consumers, counts: state.total(), dead: state.dead });
             may_count_early |= state.may_count_early();
+            state.remark_on_omitted(name);
             failures.extend(state.failures);
         }
     }

@@ -116,6 +116,15 @@ impl State {
         Ok(())
     }
 
+    /// Says so if [`Self::total`] omits partitions, such as an offline one.
+    pub(super) fn remark_on_omitted(&self, name: &str) {
+        let all = self.partitions.len();
+        let omitted = self.partitions.iter().filter(|it| it.counts.waiting.is_none()).count();
+        if (1..all).contains(&omitted) {
+            output::remark(&format!("queue {name}: the sums omit {omitted} of {all} partitions, whose lag is unknown"));
+        }
+    }
+
     /// The sums over the partitions whose numbers are known.
     pub(super) fn total(&self) -> Counts {
         let counts = || self.partitions.iter().map(|partition| &partition.counts);
