@@ -42,7 +42,8 @@ def test_the_stand_in_applies_the_quota(region, topic):
     throttles = []
     producer = topic.producer({"throttle_cb": throttles.append}, user)
     eventually(lambda: topic.write_through_bucket(producer) or throttles)
-    assert {throttle.broker_id for throttle in throttles} == {2}
+    # librdkafka also reports the first answer without a throttle time, from whichever broker it comes.
+    assert {throttle.broker_id for throttle in throttles if throttle.throttle_time > 0} == {2}
     topic.verify()
 
 

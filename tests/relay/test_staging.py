@@ -27,37 +27,41 @@ def produce_behind(region, leader, identity, sequence, acks=-1):
 
 
 def test_a_forwarded_batch_does_not_wait_for_the_leaders_upload(region, topic, leader):
+    identity = Anonymous()
     uploads = len(region.bucket.upload_sizes)
-    with Connection(topic) as stand_in, region.bucket.holding_upload(lambda: leader.produce(Anonymous(), 1)):
-        stand_in.produce(Anonymous(), 0)
+    with Connection(topic) as stand_in, region.bucket.holding_upload(lambda: leader.produce(identity, 1)):
+        stand_in.produce(identity, 0)
         assert stand_in.offsets(1) == [0]
     assert leader.offsets(1) == [1]
     assert len(region.bucket.upload_sizes) == uploads + 2
-    verify(topic, Anonymous(), 2)
+    verify(topic, identity, 2)
 
 
 @pytest.mark.parametrize("rejection", [None, DENIED], ids=["late", "failed"])
 def test_no_batch_overtakes_a_staged_one(region, topic, leader, rejection):
-    with region.bucket.holding_upload(lambda: leader.produce(Anonymous(), 0), rejection):
-        produce_behind(region, leader, Anonymous(), 1)
+    identity = Anonymous()
+    with region.bucket.holding_upload(lambda: leader.produce(identity, 0), rejection):
+        produce_behind(region, leader, identity, 1)
         topic.switch("direct")
         topic.until_leaders([1])
-        produce_behind(region, leader, Anonymous(), 2)
+        produce_behind(region, leader, identity, 2)
     assert leader.offsets(3) == [0, 1, 2]
-    verify(topic, Anonymous(), 3)
+    verify(topic, identity, 3)
 
 
 def test_a_staged_batch_is_appended_while_its_upload_hangs(region, topic, leader):
-    with region.bucket.holding_upload(lambda: leader.produce(Anonymous(), 0, acks=1, timeout_ms=200)):
+    identity = Anonymous()
+    with region.bucket.holding_upload(lambda: leader.produce(identity, 0, acks=1, timeout_ms=200)):
         assert leader.offsets(1) == [0]
-        verify(topic, Anonymous(), 1)
+        verify(topic, identity, 1)
 
 
 def test_acks_0_behind_a_staged_batch_outlives_its_connection(region, topic):
+    identity = Anonymous()
     leader = Connection(topic, 1, IN_ZONE[1])
-    with region.bucket.holding_upload(lambda: leader.produce(Anonymous(), 0)), leader:
-        produce_behind(region, leader, Anonymous(), 1, acks=0)
-    verify(topic, Anonymous(), 2)
+    with region.bucket.holding_upload(lambda: leader.produce(identity, 0)), leader:
+        produce_behind(region, leader, identity, 1, acks=0)
+    verify(topic, identity, 2)
 
 
 def test_staged_batches_wait_for_the_coordinator_in_their_order(region, topic, leader):
