@@ -128,8 +128,9 @@ fn documents(value_bytes: usize) -> Vec<Vec<u8>> {
             let number: u32 = random.random();
             text.push_str(&format!("\"{name}\":\"{word} {number}\","));
         }
-        // A search counts an object without its end as undecoded.
-        text.truncate(value_bytes - 1);
+        // A search by a field needs valid JSON, so spaces replace the member that does not fit.
+        text.truncate(text[..value_bytes].rfind(',').unwrap_or(1));
+        text.push_str(&" ".repeat(value_bytes - 1 - text.len()));
         text.push('}');
         text.into_bytes()
     };
