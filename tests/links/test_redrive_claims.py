@@ -134,9 +134,10 @@ def test_a_redrive_that_a_rollback_interrupts_leaves_its_letters_in_doubt(new_cl
 
 
 @pytest.mark.upgrade
-def test_an_earlier_command_is_rejected_only_while_it_would_repeat_a_letter(new_cluster):
+@pytest.mark.parametrize("expired", [0, 2])
+def test_an_earlier_command_is_rejected_only_while_it_would_repeat_a_letter(new_cluster, expired):
     cluster = new_cluster()
-    topic, redrive = with_letters(cluster, "abc")
+    topic, redrive = with_letters(cluster, "x" * expired + "abc")
 
     def earlier():
         current, cluster.binary = cluster.binary, os.environ["WEIR_EARLIER_BINARY"]
@@ -144,7 +145,9 @@ def test_an_earlier_command_is_rejected_only_while_it_would_repeat_a_letter(new_
         cluster.binary = current
         return done
 
-    cluster.weir("dead-letter", "retry", 1, "--topic", redrive[2])
+    cluster.weir("dead-letter", "retry", expired + 1, "--topic", redrive[2])
+    if expired:
+        cluster.weir("topic", "trim", redrive[2], "--before", expired, "--yes")
     assert "the brokers' release" in earlier().stderr and sent(cluster, topic) == ["b"]
     cluster.weir(*redrive, "--max", 1)
     assert earlier().returncode == 0 and sent(cluster, topic) == list("bac")

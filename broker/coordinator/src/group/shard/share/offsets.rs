@@ -135,15 +135,14 @@ impl GroupCoordinatorShard {
     }
 }
 
-/// Whether `offsets` begin the redrive of an earlier release in a topic with marks or a shipment, which it cannot see. Before
-/// it sends anything, such a command sets one partition of the bookmark to its present start. Its later moves must succeed,
-/// because they record letters that are sent.
+/// Whether `offsets` may begin the redrive of an earlier release, with marks or a shipment ahead that it cannot see. Before
+/// it sends anything, such a command sets one partition of the bookmark to the first letter that retention has left.
 fn begins_blind_redrive(
     offsets: &BTreeMap<TopicIdPartition, Offset>,
     bookmark: &BTreeMap<TopicIdPartition, Progress>,
 ) -> bool {
     let Some((partition, offset)) = offsets.first_key_value().filter(|_| offsets.len() == 1) else { return false };
     let has_marks = |it: &Progress| it.held > 0 || it.unfinished < it.end - it.start;
-    bookmark.get(partition).is_none_or(|it| it.end == Offset::NONE || it.start == *offset)
-        && bookmark.iter().any(|(other, progress)| other.topic == partition.topic && has_marks(progress))
+    let is_ahead = |other: &TopicIdPartition, it: &Progress| other != partition || *offset < it.end;
+    bookmark.iter().any(|(other, it)| other.topic == partition.topic && has_marks(it) && is_ahead(other, it))
 }
