@@ -1,6 +1,8 @@
 """Clients that change between a stand-in and the leader with requests in flight."""
 
 import itertools
+import select
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -53,6 +55,35 @@ def test_a_forwarded_batch_waits_for_those_in_the_leaders_socket(region, topic):
         assert leader.offsets(BACKLOG) + stand_in.offsets(1) == list(range(BACKLOG + 1))
 
 
+def test_a_direct_batch_waits_for_a_stand_in_that_is_silent_but_not_fenced(region, topic):
+    process = region.nodes[2].process
+    with Connection(topic) as stand_in, Connection(topic, 1) as leader:
+        with region.bucket.holding_upload(lambda: stand_in.produce(Anonymous(), 0)):
+            switch(topic, "direct", leader, 1)
+            process.send_signal(signal.SIGSTOP)
+            try:
+                leader.produce(Anonymous(), 1, acks=1)
+                # Only a batch that has overtaken is answered in this time.
+                select.select([leader.socket], [], [], 2)
+            finally:
+                process.send_signal(signal.SIGCONT)
+        assert stand_in.offsets(1) + leader.offsets(1) == [0, 1]
+
+
+def test_a_direct_batch_waits_for_a_first_one_that_is_unread_behind_another_topic(region, topic):
+    def write():
+        stand_in.produce(Anonymous(), *range(BACKLOG))
+        stand_in.partition = leader.partition
+        stand_in.produce(Anonymous(), 0)
+
+    with Connection(region.relayed()) as stand_in, Connection(topic, 1) as leader:
+        with region.bucket.holding_upload(write):
+            switch(topic, "direct", leader, 1)
+            leader.produce(Anonymous(), 1)
+            select.select([leader.socket], [], [], 0.3)
+        assert leader.offsets(1) == [1]
+
+
 def test_a_stuck_stand_in_is_given_up_within_the_requests_timeout(region, topic):
     with Connection(topic) as stand_in, Connection(topic, 1) as leader:
         with region.bucket.holding_upload(lambda: stand_in.produce(Anonymous(), 0)):
@@ -62,14 +93,13 @@ def test_a_stuck_stand_in_is_given_up_within_the_requests_timeout(region, topic)
         assert stand_in.offsets(1) == [1]
 
 
-def test_many_waiting_producers_do_not_make_a_stand_in_seem_silent(region, topic):
+def test_each_of_many_waiting_producers_has_its_own_timeout(region, topic):
     with Connection(topic) as stand_in, ExitStack() as stack:
         impatient, *others = (stack.enter_context(Connection(topic, 1)) for _ in range(PRODUCERS))
         with region.bucket.holding_upload(lambda: stand_in.produce(Anonymous(), 0)):
             switch(topic, "direct", impatient, 1)
             for leader in others:
                 leader.produce(Anonymous(), 1)
-            # Half of this timeout is longer than the wait for a silent broker.
             impatient.produce(Anonymous(), 1, timeout_ms=3_000)
             assert impatient.offsets(1) == [0]
         assert stand_in.offsets(1) == [1]

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use weir_controller::image::MetadataImage;
 use weir_private::numbers::PrivateApi;
 use weir_private::{Outcome, Question};
@@ -17,14 +17,12 @@ use weir_protocol::ids::{BrokerId, Offset};
 
 use super::Relay;
 use crate::partition::PartitionKey;
-use crate::peers::Purpose;
+use crate::peers::{Purpose, other_metadata_than};
 
 /// The longest wait for a broker that does not answer, or whose metadata lags.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(1);
-/// The longest wait for a broker that is draining.
-pub(crate) const MAX_DRAIN: Duration = Duration::from_secs(5);
-/// Interval of the check that such a broker still answers.
-const PING_INTERVAL: Duration = Duration::from_millis(250);
+/// The longest wait for a broker that is draining: half of the clients' default `request.timeout.ms`.
+pub(crate) const MAX_DRAIN: Duration = Duration::from_secs(15);
 /// Time for the last answers with the old routes to reach their clients.
 const HEAD_START: Duration = Duration::from_millis(20);
 
@@ -55,6 +53,8 @@ pub(crate) struct Writes {
     pub(crate) user: String,
     pub(crate) client_id: Option<Box<str>>,
     pub(crate) partitions: Vec<PartitionKey>,
+    /// Whether connections that have not written these partitions yet are read too. Their first batch may be unread.
+    pub(crate) includes_unread: bool,
 }
 
 /// The outcome of a step, from best to worst.
@@ -104,20 +104,21 @@ impl Relay {
         }
     }
 
-    /// Waits until `broker` has finished the `writes` that it has received.
+    /// Waits until `broker` has finished the `writes` that it has received, or is fenced. Slow answers are no sign of a
+    /// failure: a broker is slowest when it has the most batches left.
     pub(crate) async fn drain(&self, broker: BrokerId, writes: Writes, limit: Duration) -> Progress {
-        let silence = async {
-            loop {
-                sleep(PING_INTERVAL).await;
-                if timeout(MAX_SILENCE, self.ask_for(broker, Step::CatchUp(Offset(0)))).await.is_err() {
-                    break;
-                }
+        let node = &self.parts.node;
+        let fenced = async {
+            let mut image = node.image();
+            while image.broker(broker).is_some_and(|it| !it.fenced) {
+                other_metadata_than(&node.controller, &image).await;
+                image = node.image();
             }
         };
         tokio::select! {
             biased;
             progress = self.ask_for(broker, Step::Drain(writes)) => progress.unwrap_or(Progress::GivenUp),
-            () = silence => Progress::GivenUp,
+            () = fenced => Progress::GivenUp,
             () = sleep(limit) => Progress::GivenUp,
         }
     }

@@ -150,10 +150,16 @@ impl Appends {
     fn begin_after(self, old_routes: OldRoutes, transactional_id: Option<StrBytes>) -> Dispatch {
         let turn = self.call.connection.hold_later_requests();
         Dispatch::Waiting(Box::pin(async move {
-            old_routes.drained(&self.call.connection, Duration::from_millis(self.timeout_ms.max(0) as u64)).await;
+            let timeout = Duration::from_millis(self.timeout_ms.max(0) as u64);
+            old_routes.drained(&self.call.connection, timeout, self.is_idempotent()).await;
             drop(turn);
             response_of(self.begin(transactional_id)).await
         }))
+    }
+
+    fn is_idempotent(&self) -> bool {
+        let mut batches = self.topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.records.clone());
+        batches.all(|range| BatchHeader::parse(&self.frame.as_slice()[range]).is_ok_and(|it| it.has_producer_id()))
     }
 
     /// Appends the parts that are not done. `verdict` is about the first of them.

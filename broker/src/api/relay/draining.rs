@@ -54,11 +54,15 @@ async fn send_errand(thread: &mpsc::Sender<Errand>, writes: Writes) -> Option<Pr
 
 fn carries(connection: &Connection, writes: &Writes) -> bool {
     let state = &connection.state;
+    // A connection that waits for another route may be waiting for the one that asks.
+    let has_unread = || !connection.backlog.is_empty() && state.inlets().waiting_since.is_none();
     *state.client_id.borrow() == writes.client_id
         && state.has_produced()
         && !state.session.acts_for_user()
         && state.session.principal().name() == writes.user
-        && (state.inlets().has_unknown_writes || any(connection, &writes.partitions, |it| it.inlet.is_in_use()))
+        && (state.inlets().has_unknown_writes
+            || any(connection, &writes.partitions, |it| it.inlet.is_in_use())
+            || (writes.includes_unread && has_unread()))
 }
 
 fn any(connection: &Connection, partitions: &[PartitionKey], holds: impl Fn(&Written) -> bool) -> bool {

@@ -116,14 +116,23 @@ impl Call {
 }
 
 impl OldRoutes {
-    /// Waits for all of them, but ends well before the client gives its request up.
-    pub(in crate::api) async fn drained(self, connection: &Connection, request_timeout: Duration) {
+    /// Waits for all of them, but ends well before the client gives its request up. For an idempotent producer the
+    /// wait only saves retries, so it is short.
+    pub(in crate::api) async fn drained(self, connection: &Connection, request_timeout: Duration, is_idempotent: bool) {
         let state = &connection.state;
         let now = Instant::now();
         state.inlets().skipped_until.retain(|_, until| now < *until);
         state.inlets().waiting_since = Some(now);
-        let limit = MAX_DRAIN.min(request_timeout / 2);
-        let drains = self.brokers.iter().map(|(broker, partitions)| self.drain(state, *broker, partitions, limit));
+        let limit = if is_idempotent { self.relay.longest_trip() } else { MAX_DRAIN };
+        let drains = self.brokers.iter().map(|(broker, partitions)| {
+            let writes = Writes {
+                user: state.session.principal().name().to_owned(),
+                client_id: state.client_id.borrow().clone(),
+                partitions: partitions.iter().map(|partition| partition.key()).collect(),
+                includes_unread: !is_idempotent && partitions.iter().any(|partition| partition.path_switches() > 0),
+            };
+            self.drain(state, *broker, writes, limit.min(request_timeout / 2))
+        });
         for (progress, partitions) in join_all(drains).await.into_iter().zip(self.brokers.values()) {
             if progress != Progress::Needless {
                 partitions.iter().for_each(|partition| partition.expect_retries());
@@ -132,21 +141,10 @@ impl OldRoutes {
         state.inlets().waiting_since = None;
     }
 
-    async fn drain(
-        &self,
-        state: &ConnectionState,
-        broker: BrokerId,
-        partitions: &[Arc<Partition>],
-        limit: Duration,
-    ) -> Progress {
+    async fn drain(&self, state: &ConnectionState, broker: BrokerId, writes: Writes, limit: Duration) -> Progress {
         if state.inlets().skipped_until.contains_key(&broker) {
             return Progress::GivenUp;
         }
-        let writes = Writes {
-            user: state.session.principal().name().to_owned(),
-            client_id: state.client_id.borrow().clone(),
-            partitions: partitions.iter().map(|partition| partition.key()).collect(),
-        };
         let progress = self.relay.drain(broker, writes, limit).await;
         if progress == Progress::GivenUp {
             tracing::info!(%broker, "a producer's other route has not drained; only idempotence keeps its order");
