@@ -49,6 +49,20 @@ def test_forwarding_after_a_switch_hides_no_gap(topic):
         assert error(leader, forwarded, next(sequences) + 1) == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER
 
 
+def test_a_forwarded_batch_that_stops_waiting_for_the_leaders_own_is_told_to_retry(region, topic):
+    identity = Identity(topic)
+
+    def error(connection, sequence, **options):
+        connection.produce(identity, sequence, **options)
+        return connection.produced().error
+
+    with Connection(topic) as stand_in, Connection(topic, 1) as leader:
+        assert error(leader, 0) == 0
+        eventually(lambda: error(leader, 2) == KafkaError.OUT_OF_ORDER_SEQUENCE_NUMBER)
+        with region.bucket.holding_upload(lambda: leader.produce(identity, 1)):
+            assert error(stand_in, 2, timeout_ms=1_000) == KafkaError.NOT_LEADER_FOR_PARTITION
+
+
 def test_retries_get_their_first_offsets_after_each_switch(region, topic):
     identity = Identity(topic)
     with region.through_bucket(5 * len(identity.value(0))):

@@ -61,7 +61,10 @@ def test_a_size_limit_is_kept_and_skips_nothing(topic):
 def test_tight_limits_starve_no_partition(region):
     topic = region.relayed(replicas=[(1, 2, 3)] * 6)
     topic.write_through_bucket(topic.producer({"batch.num.messages": 1}))
-    topic.verify({"fetch.max.bytes": VALUE_BYTES, "message.max.bytes": VALUE_BYTES})
+    limits = {"fetch.max.bytes": VALUE_BYTES, "message.max.bytes": VALUE_BYTES}
+    topic.verify(limits)
+    with topic.consumer(2, limits) as consumer:
+        assert {message.partition() for message in consumer.consume(30, PATIENCE_S)} == set(range(6))
 
 
 def test_a_backfill_makes_no_request_to_the_store(region, topic):

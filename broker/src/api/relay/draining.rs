@@ -34,8 +34,20 @@ struct Arrived<'c> {
 pub(super) async fn drain(broker: &Broker, writes: Writes) -> Progress {
     let threads = broker.clients.threads.lock().clone();
     let drains = join_all(threads.values().map(|thread| send_errand(thread, writes.clone())));
-    let Ok(outcomes) = timeout(MAX_DRAIN, drains).await else { return Progress::GivenUp };
-    outcomes.into_iter().flatten().max().unwrap_or(Progress::Needless)
+    // The other broker may stop waiting, and forward a later batch.
+    let expect_retries = async {
+        loop {
+            sleep(REFILL_TIME).await;
+            let partitions =
+                writes.partitions.iter().filter_map(|(topic, index)| broker.partitions.get(*topic, *index));
+            partitions.for_each(|partition| partition.expect_retries());
+        }
+    };
+    tokio::select! {
+        biased;
+        outcomes = drains => outcomes.into_iter().flatten().max().unwrap_or(Progress::Needless),
+        _ = timeout(MAX_DRAIN, expect_retries) => Progress::GivenUp,
+    }
 }
 
 /// `None` if the thread has ended.
@@ -43,6 +55,10 @@ async fn send_errand(thread: &mpsc::Sender<Errand>, writes: Writes) -> Option<Pr
     let (done, progress) = oneshot::channel();
     let errand = move || {
         tokio::task::spawn_local(async move {
+            if writes.includes_unread {
+                // Gives the connections a turn for bytes that have just arrived.
+                sleep(POLL_INTERVAL).await;
+            }
             let connections = roster::select(|connection| carries(connection, &writes));
             // The other broker may have given up.
             let _ = done.send(drain_connections(&connections, &writes.partitions).await);
