@@ -62,9 +62,10 @@ def test_tight_limits_starve_no_partition(region):
     topic = region.relayed(replicas=[(1, 2, 3)] * 6)
     topic.write_through_bucket(topic.producer({"batch.num.messages": 1}))
     limits = {"fetch.max.bytes": VALUE_BYTES, "message.max.bytes": VALUE_BYTES}
+    topic.write(topic.producer({"batch.num.messages": 1}), 240)
     topic.verify(limits)
     with topic.consumer(2, limits) as consumer:
-        assert {message.partition() for message in consumer.consume(30, PATIENCE_S)} == set(range(6))
+        assert {message.partition() for message in consumer.consume(130, PATIENCE_S)} == set(range(6))
 
 
 def test_a_backfill_makes_no_request_to_the_store(region, topic):
