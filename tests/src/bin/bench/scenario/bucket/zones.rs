@@ -161,14 +161,15 @@ impl Loads<'_> {
         let work = Work::Pipelined { topic, in_flight, bytes: bytes / count as u64 };
         let pids = self.cluster.pids();
         let cpu_seconds = || pids.iter().copied().map(usage::cpu_seconds).sum::<io::Result<f64>>();
-        let direct_before = self.metric("weir_relay_direct_bytes_total")?;
+        let direct_before =
+            (self.path == "bucket").then(|| self.metric("weir_relay_direct_bytes_total")).transpose()?;
         let cpu_before = cpu_seconds()?;
         let clients = nodes.into_iter().take(count).map(|node| start_beside(node, &work, &[]));
         let runs = finish(clients.collect::<io::Result<_>>()?)?;
         let bytes: u64 = runs.iter().map(|run| run.bytes).sum();
         self.add(&format!("{name}.rate"), bytes as f64 / 1e6 / runs.iter().map(|run| run.seconds).fold(0.0, f64::max));
         self.add(&format!("{name}.cpu"), (cpu_seconds()? - cpu_before) * 1e9 / bytes as f64);
-        if self.path == "bucket" {
+        if let Some(direct_before) = direct_before {
             let direct = self.metric("weir_relay_direct_bytes_total")? - direct_before;
             self.add(&format!("{name}.fallback"), direct / bytes as f64 * 100.0);
         }
