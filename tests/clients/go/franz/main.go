@@ -189,8 +189,10 @@ func groups(admin *kadm.Client) error {
 	for name, balancer := range map[string]kgo.GroupBalancer{"range": kgo.RangeBalancer(), "round-robin": kgo.RoundRobinBalancer(), "cooperative": kgo.CooperativeStickyBalancer()} {
 		group := "franz-" + name
 		join := func() *kgo.Client {
+			// A coordinator that takes over in a rebalance still has the member that left. Its session must end before the
+			// next restart, because each new coordinator starts it anew.
 			return client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.Balancers(balancer), kgo.HeartbeatInterval(300*time.Millisecond),
-				kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
+				kgo.SessionTimeout(6*time.Second), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 		}
 		var found kadm.DescribedGroup
 		settle := func(members []*kgo.Client, wanted int) error {
@@ -205,7 +207,7 @@ func groups(admin *kadm.Client) error {
 					return nil
 				}
 				if time.Now().After(deadline) {
-					return fmt.Errorf("%d members of %s never came (last error: %v)", wanted, group, err)
+					return fmt.Errorf("%d members of %s never came (last: %q with %d, error: %v)", wanted, group, found.State, len(found.Members), err)
 				}
 			}
 		}

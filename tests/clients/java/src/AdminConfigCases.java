@@ -2,6 +2,7 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.Callable;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
@@ -82,6 +83,11 @@ final class AdminConfigCases {
         }
     }
 
+    /** The first list that is not empty. Any broker may answer, including one that has not applied the last change yet. */
+    private static <T> List<T> onceListed(Callable<List<T>> ask) throws Exception {
+        return Outcome.eventually("a listed change", ask, listed -> !listed.isEmpty());
+    }
+
     private static void change(Admin admin) throws Exception {
         changed(admin, "set", TOPIC, "retention.ms", "777777", OpType.SET, "777777 ");
         changed(admin, "delete", TOPIC, "retention.ms", null, OpType.DELETE, "-1 ");
@@ -154,7 +160,8 @@ final class AdminConfigCases {
 
     private static void dynamic(Admin admin) throws Exception {
         changed(admin, "cluster-default", EVERY_BROKER, "log.flush.interval.messages", "1000000", OpType.SET, "1000000 ");
-        Outcome.of("config.dynamic.every-broker", () -> describe(admin, EVERY_BROKER).stream().filter(entry -> entry.name().contains("flush")).map(ConfigEntry::name).toList());
+        Outcome.of("config.dynamic.every-broker", () -> onceListed(() -> describe(admin, EVERY_BROKER).stream()
+            .filter(entry -> entry.name().contains("flush")).map(ConfigEntry::name).toList()));
         changed(admin, "one-broker", BROKER, "log.flush.interval.messages", "2000000", OpType.SET, "2000000 ");
         Outcome.of("config.dynamic.topic-follows", () -> eventually(admin, new ConfigResource(Type.TOPIC, "java-groups"), "flush.messages", "2000000 "));
         changed(admin, "one-broker-deleted", BROKER, "log.flush.interval.messages", null, OpType.DELETE, "1000000 ");
@@ -182,8 +189,8 @@ final class AdminConfigCases {
     private static void groups(Admin admin) throws Exception {
         ConfigResource group = new ConfigResource(Type.GROUP, "java-config-group");
         changed(admin, "group", group, "consumer.session.timeout.ms", "50000", OpType.SET, "50000 ");
-        Outcome.of("config.group.listed", () -> admin.listConfigResources(java.util.Set.of(Type.GROUP), new ListConfigResourcesOptions()).all().get()
-            .stream().filter(resource -> resource.name().startsWith("java-")).toList());
+        Outcome.of("config.group.listed", () -> onceListed(() -> admin.listConfigResources(java.util.Set.of(Type.GROUP), new ListConfigResourcesOptions()).all().get()
+            .stream().filter(resource -> resource.name().startsWith("java-")).toList()));
         Outcome.of("config.group.refused.unknown", () -> alter(admin, group, "retention.ms", "1", OpType.SET));
         Outcome.of("config.group.refused.not-a-number", () -> alter(admin, group, "consumer.session.timeout.ms", "soon", OpType.SET));
         Outcome.of("config.group.refused.low", () -> alter(admin, group, "consumer.session.timeout.ms", "1000", OpType.SET));

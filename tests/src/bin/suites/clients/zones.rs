@@ -11,7 +11,7 @@ use weir_tests::relay::{self, Switcher};
 pub(super) const ZONED_DRIVERS: [&str; 6] =
     ["java", "kafka-streams", "confluent-python", "aiokafka", "franz-go", "kafkajs"];
 /// Parts of the names of topics whose settings are compared with Apache Kafka's.
-pub(super) const SPARED_TOPICS: &[&str] = &["config", "admin", "tools-topic", "operated"];
+pub(super) const SPARED_TOPICS: &[&str] = &["config", "admin", "tools-topic", "tools-three", "operated"];
 
 pub(super) struct Zones {
     /// The addresses of the listener with a zone.

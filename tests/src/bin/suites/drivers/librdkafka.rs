@@ -223,18 +223,31 @@ fn groups() -> Result<(), AnyError> {
         settle(&[&first], &[3])?;
         let second = join()?;
         settle(&[&first, &second], &[1, 2])?;
-        let listed = first.fetch_group_list(Some(&group), PATIENCE)?;
-        let shown: Vec<_> = listed
-            .groups()
-            .iter()
-            .map(|g| format!("{} {} {} {}", g.state(), g.protocol_type(), g.protocol(), g.members().len()))
-            .collect();
+        let shown = describe_group(&first, &group)?;
         line(&format!("group.{strategy}.two"), format!("{shown:?}"));
         drop(second);
         settle(&[&first], &[3])?;
         line(&format!("group.{strategy}.one"), 3);
     }
     Ok(())
+}
+
+/// The client lists the groups of each broker, and has that broker describe them. If the coordinator moves meanwhile,
+/// the group is missing or has no state, and the client does not ask again.
+fn describe_group(client: &BaseConsumer, group: &str) -> Result<Vec<String>, AnyError> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let listed = client.fetch_group_list(Some(group), PATIENCE);
+        let is_answered = listed.as_ref().is_ok_and(|list| matches!(list.groups(), [one] if !one.state().is_empty()));
+        if is_answered || Instant::now() > deadline {
+            return Ok(listed?
+                .groups()
+                .iter()
+                .map(|g| format!("{} {} {} {}", g.state(), g.protocol_type(), g.protocol(), g.members().len()))
+                .collect());
+        }
+        std::thread::sleep(POLL);
+    }
 }
 
 async fn administration(admin: &AdminClient<DefaultClientContext>) -> Result<(), AnyError> {
