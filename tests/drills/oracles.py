@@ -46,7 +46,7 @@ def nothing_vanished(scene):
         return
     vanished = set(scene.ledger.existing)
     for _ in range(MAX_SEARCHES):
-        vanished -= stored_in(scene.files())
+        vanished -= scene.stored()
         if not vanished:
             return
     raise Broken(f"rule 1: records are on no disk and in no bucket any more: {summary(vanished)}")

@@ -133,6 +133,10 @@ class Scene:
             for parent, _, names in os.walk(folder):
                 yield from (folder / parent / name for name in names)
 
+    def stored(self):
+        """Returns the records that have a lasting copy. An object of the relay is none: no restore reads it, and it is soon deleted."""
+        return stored_in(file for file in self.files() if file.parent.name != "relay")
+
     @contextmanager
     def destroying(self, at_risk):
         """Encloses the drill's own destruction of files. Of the records `at_risk`, those that lose their last copy are given up.
@@ -141,7 +145,7 @@ class Scene:
         """
         yield
         readable = self.ledger.readable & at_risk
-        self.ledger.give_up(at_risk - stored_in(self.files()))
+        self.ledger.give_up(at_risk - self.stored())
         # The caller decides whether the manual accounts for their absence.
         self.ledger.readable |= readable
 
