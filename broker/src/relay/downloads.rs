@@ -36,8 +36,20 @@ impl Question for Load {
     type Answer = bool;
 }
 
+/// The parts of a section that this broker has, each with its position, ascending. No extent spans two of them.
+#[derive(Default)]
+pub(super) struct Content(pub(super) Vec<(u32, Bytes)>);
+
+impl Content {
+    /// The bytes from `position` to the end of its part.
+    fn at(&self, position: u32) -> Option<&[u8]> {
+        let (start, part) = self.0[..self.0.partition_point(|(start, _)| *start <= position)].last()?;
+        part.get((position - start) as usize..)
+    }
+}
+
 /// Gets the content of a section, or `None` if its download fails.
-type Download = Arc<SetOnce<Option<Bytes>>>;
+type Download = Arc<SetOnce<Option<Content>>>;
 
 /// The sections that are here or under way.
 #[derive(Default)]
@@ -104,7 +116,7 @@ impl Relay {
                 return None;
             }
         }
-        let whole = pieces::assemble(pieces, |section| downloads.get(section)?.get()?.as_deref());
+        let whole = pieces::assemble(pieces, |it| downloads.get(&it.section)?.get()?.as_ref()?.at(it.start));
         if whole.is_none() {
             self.on_failure("an object has other bytes than its sender".to_owned());
         }
@@ -133,8 +145,9 @@ impl Relay {
         matches!(timeout(self.timeout, ask).await, Ok(Some(true)))
     }
 
-    /// Keeps a section that this broker has uploaded, and of which it will read so many bytes.
-    pub(super) fn keep(&self, section: Section, content: Bytes, unread_bytes: usize) {
+    /// Keeps the parts of an uploaded section that this broker will read as a follower.
+    pub(super) fn keep(&self, section: Section, content: Content) {
+        let unread_bytes = content.0.iter().map(|(_, part)| part.len()).sum();
         let download = Arc::new(SetOnce::new_with(Some(Some(content))));
         self.cache.lock().insert(self.now_ms(), section, Cached { download, unread_bytes });
     }
@@ -154,7 +167,7 @@ impl Relay {
         let outcome = download.clone();
         self.runtime.spawn(async move {
             // Only this task sets it.
-            let _ = outcome.set(relay.get(section).await);
+            let _ = outcome.set(relay.get(section).await.map(|whole| Content(vec![(0, whole)])));
         });
         download
     }
@@ -179,6 +192,13 @@ impl RelayedRecords for Relay {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn content_is_found_only_within_its_parts() {
+        let content = Content(vec![(1, "ab".into()), (3, "c".into()), (7, "d".into())]);
+        let found = [0, 2, 3, 5, 7].map(|position| content.at(position));
+        assert_eq!(found, [None, Some("b"), Some("c"), None, Some("d")].map(|it| it.map(str::as_bytes)));
+    }
 
     #[test]
     fn a_section_goes_when_it_is_read_or_old() {

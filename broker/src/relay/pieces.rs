@@ -127,13 +127,14 @@ fn read_extent(reader: &mut Reader<'_>, section: Section) -> Option<Extent> {
     })
 }
 
-/// Joins the described bytes. `None` if `content_of` lacks a section, or has other bytes than the sender.
-pub fn assemble<'a>(pieces: &[Piece], content_of: impl Fn(&Section) -> Option<&'a [u8]>) -> Option<BytesMut> {
+/// Joins the described bytes. `content_at` gives a section's content from an extent's start on. `None` if that is missing,
+/// or has other bytes than the sender.
+pub fn assemble<'a>(pieces: &[Piece], content_at: impl Fn(&Extent) -> Option<&'a [u8]>) -> Option<BytesMut> {
     let mut whole = BytesMut::with_capacity(pieces.iter().map(Piece::size_bytes).sum());
     for piece in pieces {
         whole.extend_from_slice(&piece.literal);
         if let Some(extent) = &piece.extent {
-            let bytes = content_of(&extent.section)?.get(extent.start as usize..)?.get(..extent.length as usize);
+            let bytes = content_at(extent)?.get(..extent.length as usize);
             whole.extend_from_slice(bytes.filter(|bytes| crc32c(bytes) == extent.crc)?);
         }
     }
@@ -161,7 +162,7 @@ mod tests {
 
     #[test]
     fn only_the_senders_bytes_are_assembled() {
-        let from = |content: &'static str| assemble(&pieces(), |_| Some(content.as_bytes()));
+        let from = |content: &'static str| assemble(&pieces(), |it| content.as_bytes().get(it.start as usize..));
         assert_eq!(from("abcdef").unwrap(), "<defabc>");
         assert_eq!([from("abcdeF"), from("abcde"), assemble(&pieces(), |_| None)], [None, None, None]);
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, SetOnce};
 use tokio::time::{Instant, timeout_at};
@@ -13,6 +13,7 @@ use weir_storage::hold_point;
 
 use super::Relay;
 use super::decide::{Direct, Location, Rounds};
+use super::downloads::Content;
 use super::pieces::{Extent, Piece, Section};
 
 /// The origin of deposited batches.
@@ -43,7 +44,7 @@ struct OpenSection {
     batches: Vec<Bytes>,
     length: u32,
     is_announced: bool,
-    forwarded_bytes: usize,
+    forwarded: Content,
     fate: Arc<Fate>,
 }
 
@@ -122,7 +123,7 @@ impl Relay {
         section.length += deposit.length;
         section.is_announced |= source != Source::Log;
         if source == Source::Forwarded {
-            section.forwarded_bytes += batches.len();
+            section.forwarded.0.push((deposit.start, batches.clone()));
         }
         section.batches.push(batches);
         if open.rounds.next_deadline() != deadline {
@@ -148,14 +149,14 @@ impl Relay {
         self.uploads.open.lock().rounds.on_upload_ended(bytes);
         let Some(object) = object else { return give_up(&sections, Direct::Failed) };
         let mut start = 0;
-        for OpenSection { batches, length, is_announced, forwarded_bytes, fate } in sections {
+        for OpenSection { batches, length, is_announced, forwarded, fate } in sections {
+            // A staged request must copy its frame if that is still shared when it is appended.
+            drop(batches);
             let section = Section { object, start, length };
             start += length;
             let _ = fate.stored.set(Ok(section));
-            if forwarded_bytes > 0 {
-                let mut content = BytesMut::with_capacity(length as usize);
-                batches.iter().for_each(|batch| content.extend_from_slice(batch));
-                self.keep(section, content.freeze(), forwarded_bytes);
+            if !forwarded.0.is_empty() {
+                self.keep(section, forwarded);
             }
             if is_announced {
                 for reader in fate.loaded.keys() {

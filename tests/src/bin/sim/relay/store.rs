@@ -68,7 +68,7 @@ impl Surroundings {
                 extent.crc = crc32c(&content[extent.start as usize..][..extent.length as usize]);
             }
         }
-        let bytes = pieces::assemble(&received, |section| objects.get(&section.object).map(Vec::as_slice));
+        let bytes = pieces::assemble(&received, |it| objects.get(&it.section.object)?.get(it.start as usize..));
         self.request(bytes)
     }
 }
