@@ -143,7 +143,8 @@ def test_a_damaged_part_is_not_copied_and_its_object_stays(site):
 
 
 def test_slow_partitions_share_the_requests_of_a_replay(site):
-    cluster = site.start(settings={**OFTEN, "bucket.sweep.interval.ms": 600_000})
+    # The backup at a start reads the heads of up to 32 kept ones, and may do so during the replay.
+    cluster = site.start(settings={**NOTHING_KEPT, "bucket.sweep.interval.ms": 600_000})
     cluster.create("meters", TIERED, partitions=50)
     in_rounds(site, cluster, 15, lambda number: [("meters", partition, b"%d" % number) for partition in range(50)])
     cluster.until_uploaded("meters", off_disk=True)
