@@ -17,7 +17,8 @@ from link import (
 
 
 @pytest.mark.parametrize("common", [3, 0], ids=["tail", "all"])
-def test_a_paused_consumer_gets_the_records_that_replace_the_dropped_ones(new_cluster, here, common):
+@pytest.mark.parametrize("pauses", [True, False], ids=["paused", "fetching"])
+def test_a_consumer_gets_the_records_that_replace_the_dropped_ones(new_cluster, here, common, pauses):
     first = new_cluster()
     topic = first.topic()
     kept = write(first, topic, common) if common else []
@@ -38,10 +39,12 @@ def test_a_paused_consumer_gets_the_records_that_replace_the_dropped_ones(new_cl
 
         consumer.subscribe([topic])
         eventually(lambda: has_seen(tail[-1]))
-        consumer.pause(consumer.assignment())
+        if pauses:
+            consumer.pause(consumer.assignment())
         back.resync()
         back.has_copied(topic)
-        consumer.resume(consumer.assignment())
+        if pauses:
+            consumer.resume(consumer.assignment())
         eventually(lambda: has_seen(own[-1]))
     assert seen == kept + tail + own
     assert read(first, topic) == kept + own

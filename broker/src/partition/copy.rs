@@ -6,6 +6,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use weir_coordinator::{Marker, Producer};
@@ -119,6 +120,17 @@ impl Partition {
     /// Drops all records; the next one is copied to `at`.
     pub(crate) fn restart_copy(&self, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), PartitionError> {
         self.change_copy(leader_epoch, |log| self.local.logs.start_over(log, at).map_err(storage_error))
+    }
+
+    /// Whether the log was truncated in `epoch`. A consumer beyond its end must wait for the next epoch, in which it
+    /// finds the truncation (KIP-320). After OFFSET_OUT_OF_RANGE it would reset its position instead.
+    pub(super) fn is_cut_in(&self, epoch: LeaderEpoch) -> bool {
+        epoch != LeaderEpoch::NONE && epoch.get() == self.cut_epoch.load(Ordering::SeqCst)
+    }
+
+    /// Notes that no new leader epoch follows the last truncation.
+    pub(crate) fn forget_cut(&self) {
+        self.cut_epoch.store(LeaderEpoch::NONE.get(), Ordering::SeqCst);
     }
 
     /// Whether this is a copy that no longer continues a follower's log, which ends at `end` with `last_epoch`. A cut
@@ -240,6 +252,7 @@ impl Partition {
             self.check_copying(tenure, leader_epoch)?;
             let log = self.opened_log().ok_or(ErrorCode::NotLeaderOrFollower)?;
             tenure.forget_leader_state();
+            self.cut_epoch.store(leader_epoch.get(), Ordering::SeqCst);
             let changed = change(&log);
             self.compare_with_bucket(tenure.role(), &log);
             changed

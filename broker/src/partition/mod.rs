@@ -72,7 +72,7 @@ mod throttles;
 mod tier;
 mod traffic;
 
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
@@ -145,6 +145,8 @@ pub struct Partition {
     refusals: Refusals,
     /// The number of changes of `replication.path` that this replica has seen.
     path_switches: AtomicU32,
+    /// The leader epoch that ends because a link has truncated the log in it.
+    cut_epoch: AtomicI32,
     unconfirmed: Unconfirmed,
     traffic: Traffic,
     rates: PartitionRates,
@@ -178,6 +180,7 @@ impl Partition {
             gone: AtomicBool::new(false),
             refusals: Refusals::default(),
             path_switches: AtomicU32::new(0),
+            cut_epoch: AtomicI32::new(LeaderEpoch::NONE.get()),
             unconfirmed: Unconfirmed::default(),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::TimestampType;
 use weir_protocol::records::batch::BatchHeader;
@@ -121,8 +122,14 @@ impl Partition {
             Reader::Consumer { .. } => ReadFailure::from(error),
         };
         let log_end_offset = log.log_end_offset();
+        let out_of_range = || match reader {
+            Reader::Consumer { .. } if from > log.log_end_offset() && self.is_cut_in(believed) => {
+                ErrorCode::OffsetNotAvailable
+            }
+            _ => self.not_on_disk(log, from),
+        };
         if from < log_start_offset.max(local_start) || from > log_end_offset {
-            return Err(failure(self.not_on_disk(log, from).into()));
+            return Err(failure(out_of_range().into()));
         }
         let end = match reader {
             Reader::Consumer { isolation: Isolation::ReadCommitted, .. } => last_stable_offset,
@@ -152,7 +159,7 @@ impl Partition {
         };
         let (read, aborted_transactions) = found.map_err(|error| match error {
             // Retention has deleted the segment meanwhile.
-            ReadError::OffsetOutOfRange { .. } => failure(PartitionError::new(self.not_on_disk(log, from), error)),
+            ReadError::OffsetOutOfRange { .. } => failure(PartitionError::new(out_of_range(), error)),
             error => failure(error.into()),
         })?;
         let LogRead { slice, has_more, log_end_offset, .. } = read;

@@ -329,6 +329,7 @@ impl Cursor {
                 copy.note_cut();
                 return Err(Halt::Here("it waits for its next leader epoch".to_owned()));
             }
+            partition.forget_cut();
         }
         if taken.bytes > 0 {
             let batches = &records[..taken.bytes];

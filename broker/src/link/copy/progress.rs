@@ -200,6 +200,7 @@ impl Copy {
     /// Lets the copy continue in this leader epoch after all.
     pub(super) fn forget_cut(&self) {
         self.progress.lock().is_cut = false;
+        self.partition.forget_cut();
     }
 
     /// Notes whether a reader needs records that the source has deleted. Returns the time for which that has been so.
