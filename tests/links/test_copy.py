@@ -1,5 +1,6 @@
 """The records, topics and settings that a link copies."""
 
+import glob
 import json
 import os
 import time
@@ -168,7 +169,9 @@ def test_a_copy_keeps_the_records_that_a_delivery_needs(weir, new_cluster, tmp_p
     link.has_copied(topic)
 
     def delivered():
-        return sum(len(file.read_text().splitlines()) for file in tmp_path.rglob("*.jsonl"))
+        # Unlike Path.rglob, this tolerates the removal of the staging folder.
+        names = glob.glob("**/*.jsonl", root_dir=tmp_path, recursive=True)
+        return sum(len((tmp_path / name).read_text().splitlines()) for name in names)
 
     here.weir("delivery", "create", topic, "--files", "--to", tmp_path, "--interval", "1s")
     eventually(lambda: delivered() == 3)
