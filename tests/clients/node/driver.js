@@ -102,7 +102,7 @@ async function shapes() {
 }
 
 async function large(admin) {
-  await admin.createTopics({ waitForLeaders: true, topics: [{ topic: "kafkajs-large", numPartitions: 1, configEntries: [{ name: "max.message.bytes", value: "70000000" }] }] });
+  await retried(admin, () => admin.createTopics({ waitForLeaders: true, topics: [{ topic: "kafkajs-large", numPartitions: 1, configEntries: [{ name: "max.message.bytes", value: "70000000" }] }] }));
   const value = Buffer.alloc(32 << 20, "0123456789abcdef");
   await withProducer({}, (producer) => producer.send({ topic: "kafkajs-large", messages: [{ value }] }));
   line("large", (await read("kafkajs-large", 1))[0].value.equals(value));
@@ -163,37 +163,83 @@ async function commits() {
   await again.disconnect();
 }
 
+// Names and protocol types of the errors that a restart causes.
+const RESTART_ERRORS = new Set([
+  "KafkaJSConnectionError", "KafkaJSConnectionClosedError", "KafkaJSBrokerNotFound", "KafkaJSGroupCoordinatorNotFound",
+  "NOT_LEADER_FOR_PARTITION", "LEADER_NOT_AVAILABLE", "OFFSET_NOT_AVAILABLE",
+  "NOT_COORDINATOR_FOR_GROUP", "GROUP_COORDINATOR_NOT_AVAILABLE", "GROUP_LOAD_IN_PROGRESS",
+]);
+// kafkajs turns a lost connection into a TypeError in its metadata calls and in deleteTopicRecords.
+const LOST_CONNECTION = /^Cannot destructure property '(brokers|topicMetadata)' .* null|null \(reading 'topicMetadata'\)|undefined \(reading 'some'\)/;
+
+function isFromRestart(error) {
+  if (!error) return false;
+  if (error instanceof TypeError) return LOST_CONNECTION.test(error.message);
+  const causes = [error.cause, ...(error.partitions || []).map((each) => each.error)];
+  return RESTART_ERRORS.has(error.type || error.name) || causes.some(isFromRestart);
+}
+
+// Repeats an admin call that met a restart: kafkajs leaves that to its users.
+async function retried(admin, body) {
+  let outcome;
+  let isStale = false;
+  await until("an answer", async () => {
+    try {
+      if (isStale) {
+        // The admin keeps former leaders until it disconnects, and deleteTopicRecords needs loaded metadata.
+        await admin.disconnect();
+        await admin.connect();
+        await admin.listTopics();
+      }
+      outcome = await body();
+      return true;
+    } catch (error) {
+      if (!isFromRestart(error)) throw error;
+      console.error(`retried: ${error}`);
+      isStale = true;
+      return false;
+    }
+  });
+  return outcome;
+}
+
 async function administration(admin) {
-  await of("topics.again", () => admin.createTopics({ topics: [{ topic: TOPIC }] }));
-  await of("topics.bad-name", () => admin.createTopics({ topics: [{ topic: "bad/name" }] }));
-  await of("topics.replication", () => admin.createTopics({ topics: [{ topic: "kafkajs-bad", replicationFactor: 5 }] }));
-  await of("topics.listed", async () => (await admin.listTopics()).filter((name) => name.startsWith("kafkajs-t")).sort());
+  const ofAdmin = (name, body) => of(name, () => retried(admin, body));
+  await ofAdmin("topics.again", () => admin.createTopics({ topics: [{ topic: TOPIC }] }));
+  await ofAdmin("topics.bad-name", () => admin.createTopics({ topics: [{ topic: "bad/name" }] }));
+  await ofAdmin("topics.replication", () => admin.createTopics({ topics: [{ topic: "kafkajs-bad", replicationFactor: 5 }] }));
+  await ofAdmin("topics.listed", async () => (await admin.listTopics()).filter((name) => name.startsWith("kafkajs-t")).sort());
   // The leader and the in-sync replicas depend on timing, so only their consistency is compared.
   const told = ({ partitionId, leader, replicas, isr }) => [partitionId, replicas.sort(), isr.includes(leader) && isr.every((id) => replicas.includes(id))];
-  await of("topics.metadata", async () => (await admin.fetchTopicMetadata({ topics: [TOPIC] })).topics[0].partitions.map(told).sort());
-  await of("partitions", () => admin.createPartitions({ topicPartitions: [{ topic: TOPIC, count: 6 }] }));
-  await of("offsets", () => admin.fetchTopicOffsets("kafkajs-none"));
-  await of("offsets.by-time", () => admin.fetchTopicOffsetsByTimestamp("kafkajs-none", 1600000000100));
-  await of("group.offsets", () => admin.fetchOffsets({ groupId: "kafkajs-commits", topics: ["kafkajs-none"] }));
-  await of("group.set", () => admin.setOffsets({ groupId: "kafkajs-commits", topic: "kafkajs-none", partitions: [{ partition: 0, offset: "7" }] }));
-  await of("group.set.read", () => admin.fetchOffsets({ groupId: "kafkajs-commits", topics: ["kafkajs-none"] }));
-  await of("group.reset", () => admin.resetOffsets({ groupId: "kafkajs-commits", topic: "kafkajs-none", earliest: true }));
-  await of("group.described", async () => (await admin.describeGroups(["kafkajs-commits"])).groups.map((each) => [each.groupId, each.state, each.protocolType, each.members.length]));
-  await of("group.listed", async () => (await admin.listGroups()).groups.filter((each) => each.groupId === "kafkajs-commits"));
-  await of("configs", async () => {
+  await ofAdmin("topics.metadata", async () => (await admin.fetchTopicMetadata({ topics: [TOPIC] })).topics[0].partitions.map(told).sort());
+  await ofAdmin("partitions", () => admin.createPartitions({ topicPartitions: [{ topic: TOPIC, count: 6 }] }));
+  await ofAdmin("offsets", () => admin.fetchTopicOffsets("kafkajs-none"));
+  await ofAdmin("offsets.by-time", () => admin.fetchTopicOffsetsByTimestamp("kafkajs-none", 1600000000100));
+  await ofAdmin("group.offsets", () => admin.fetchOffsets({ groupId: "kafkajs-commits", topics: ["kafkajs-none"] }));
+  await ofAdmin("group.set", () => admin.setOffsets({ groupId: "kafkajs-commits", topic: "kafkajs-none", partitions: [{ partition: 0, offset: "7" }] }));
+  await ofAdmin("group.set.read", () => admin.fetchOffsets({ groupId: "kafkajs-commits", topics: ["kafkajs-none"] }));
+  await ofAdmin("group.reset", () => admin.resetOffsets({ groupId: "kafkajs-commits", topic: "kafkajs-none", earliest: true }));
+  await ofAdmin("group.described", async () => (await admin.describeGroups(["kafkajs-commits"])).groups.map((each) => [each.groupId, each.state, each.protocolType, each.members.length]));
+  await ofAdmin("group.listed", async () => (await admin.listGroups()).groups.filter((each) => each.groupId === "kafkajs-commits"));
+  await ofAdmin("configs", async () => {
     const described = await admin.describeConfigs({ includeSynonyms: false, resources: [{ type: ConfigResourceTypes.TOPIC, name: TOPIC, configNames: ["retention.ms", "cleanup.policy"] }] });
     return described.resources[0].configEntries.map((each) => [each.configName, each.configValue, each.isDefault]);
   });
-  await of("configs.altered", () => admin.alterConfigs({ validateOnly: false, resources: [{ type: ConfigResourceTypes.TOPIC, name: TOPIC, configEntries: [{ name: "retention.ms", value: "33333" }] }] }));
-  await of("cluster", async () => {
-    const cluster = await admin.describeCluster();
+  await ofAdmin("configs.altered", () => admin.alterConfigs({ validateOnly: false, resources: [{ type: ConfigResourceTypes.TOPIC, name: TOPIC, configEntries: [{ name: "retention.ms", value: "33333" }] }] }));
+  await ofAdmin("cluster", async () => {
+    let cluster;
+    // A broker is not listed while it restarts.
+    await until("every broker", async () => {
+      cluster = await admin.describeCluster();
+      return cluster.brokers.length >= process.env.BOOTSTRAP.split(",").length;
+    });
     return `${cluster.brokers.length} brokers, controller ${cluster.controller}, id of ${cluster.clusterId.length}`;
   });
-  await of("records.deleted", () => admin.deleteTopicRecords({ topic: "kafkajs-none", partitions: [{ partition: 0, offset: "50" }] }));
-  await of("group.deleted", () => admin.deleteGroups(["kafkajs-commits"]));
-  await of("group.deleted-again", () => admin.deleteGroups(["kafkajs-commits"]));
-  await of("topics.deleted", () => admin.deleteTopics({ topics: ["kafkajs-shapes"] }));
-  await of("topics.deleted-unknown", () => admin.deleteTopics({ topics: ["kafkajs-no-such-topic"] }));
+  await ofAdmin("records.deleted", () => admin.deleteTopicRecords({ topic: "kafkajs-none", partitions: [{ partition: 0, offset: "50" }] }));
+  await ofAdmin("group.deleted", () => admin.deleteGroups(["kafkajs-commits"]));
+  await ofAdmin("group.deleted-again", () => admin.deleteGroups(["kafkajs-commits"]));
+  await ofAdmin("topics.deleted", () => admin.deleteTopics({ topics: ["kafkajs-shapes"] }));
+  await ofAdmin("topics.deleted-unknown", () => admin.deleteTopics({ topics: ["kafkajs-no-such-topic"] }));
 }
 
 async function transactions() {

@@ -7,7 +7,7 @@ import traceback
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
-from aiokafka.errors import GroupLoadInProgressError, KafkaConnectionError, NodeNotReadyError
+from aiokafka.errors import GroupCoordinatorNotAvailableError, GroupLoadInProgressError, KafkaConnectionError, NodeNotReadyError, NotCoordinatorForGroupError
 from aiokafka.structs import OffsetAndMetadata
 
 from outcome import BOOTSTRAP, PATIENCE_S, SSL_BOOTSTRAP, SSL_CA, digest, error, line
@@ -136,25 +136,25 @@ def codes(response):
     return [entry[:2] for entry in response.topic_errors]
 
 
-async def list_groups(admin):
-    """The client asks each broker once, and fails if one restarts or is missing from its cached metadata."""
+async def retried(body, plain):
+    """Repeats an admin call: the client asks a broker once, and fails if that broker restarts or is missing from its cached metadata."""
     async with asyncio.timeout(PATIENCE_S):
         while True:
             try:
-                return await admin.list_consumer_groups()
-            except (GroupLoadInProgressError, KafkaConnectionError, NodeNotReadyError):
+                return await call(body, plain)
+            except (GroupCoordinatorNotAvailableError, GroupLoadInProgressError, KafkaConnectionError, NodeNotReadyError, NotCoordinatorForGroupError):
                 await asyncio.sleep(0.1)
 
 
 async def administration(admin):
-    await of("topics.again", call(lambda: admin.create_topics([NewTopic(TOPIC, 1, 1)]), codes))
-    await of("topics.bad-name", call(lambda: admin.create_topics([NewTopic("bad/name", 1, 1)]), codes))
-    await of("topics.replication", call(lambda: admin.create_topics([NewTopic("aiokafka-bad", 1, 5)]), codes))
-    await of("topics.partitions", call(lambda: admin.create_partitions({TOPIC: NewPartitions(4)}), codes))
-    await of("topics.listed", call(admin.list_topics, lambda names: sorted(name for name in names if name.startswith("aiokafka-t"))))
-    await of("groups.listed", call(lambda: list_groups(admin), lambda found: sorted(g[0] for g in found if g[0].startswith("aiokafka-"))))
-    await of("groups.offsets", call(lambda: admin.list_consumer_group_offsets("aiokafka-positions"), lambda found: sorted((p.topic, p.partition, o.offset) for p, o in found.items())))
-    await of("topics.deleted", call(lambda: admin.delete_topics(["aiokafka-acks-0"]), lambda r: r.topic_error_codes))
+    await of("topics.again", retried(lambda: admin.create_topics([NewTopic(TOPIC, 1, 1)]), codes))
+    await of("topics.bad-name", retried(lambda: admin.create_topics([NewTopic("bad/name", 1, 1)]), codes))
+    await of("topics.replication", retried(lambda: admin.create_topics([NewTopic("aiokafka-bad", 1, 5)]), codes))
+    await of("topics.partitions", retried(lambda: admin.create_partitions({TOPIC: NewPartitions(4)}), codes))
+    await of("topics.listed", retried(admin.list_topics, lambda names: sorted(name for name in names if name.startswith("aiokafka-t"))))
+    await of("groups.listed", retried(admin.list_consumer_groups, lambda found: sorted(g[0] for g in found if g[0].startswith("aiokafka-"))))
+    await of("groups.offsets", retried(lambda: admin.list_consumer_group_offsets("aiokafka-positions"), lambda found: sorted((p.topic, p.partition, o.offset) for p, o in found.items())))
+    await of("topics.deleted", retried(lambda: admin.delete_topics(["aiokafka-acks-0"]), lambda r: r.topic_error_codes))
 
 
 async def call(body, plain):

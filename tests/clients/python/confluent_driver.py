@@ -1,9 +1,10 @@
 """The clients suite's driver for confluent-kafka (librdkafka), which uses the client as applications do."""
 
 import sys
+from time import sleep
 
 from confluent_kafka import (
-    OFFSET_BEGINNING, OFFSET_END, Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition)
+    OFFSET_BEGINNING, OFFSET_END, OFFSET_INVALID, Consumer, ConsumerGroupTopicPartitions, KafkaError, KafkaException, Producer, TopicPartition)
 from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, OffsetSpec, ResourceType)
 
@@ -14,6 +15,9 @@ TOPIC = "confluent-topic"
 AWAY = {KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN}
 # Errors of a broker that has just become a coordinator, or is none any more.
 MOVED = {KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_LOAD_IN_PROGRESS, KafkaError.COORDINATOR_NOT_AVAILABLE}
+# Errors of a partition whose leader changes.
+NEW_LEADER = {KafkaError.NOT_LEADER_FOR_PARTITION, KafkaError.LEADER_NOT_AVAILABLE, KafkaError.FENCED_LEADER_EPOCH, KafkaError.UNKNOWN_LEADER_EPOCH,
+              KafkaError.OFFSET_NOT_AVAILABLE}
 
 
 def describe(problem):
@@ -77,12 +81,12 @@ def topics(admin):
     results(admin.create_topics([NewTopic(TOPIC, 3, -1), NewTopic("confluent-one", 1, -1), NewTopic("confluent-large", 1, -1, config={"max.message.bytes": "70000000"})]))
 
     def names():
-        return sorted(name for name in admin.list_topics(timeout=10).topics if name.startswith("confluent-"))
+        return sorted(name for name in retried(lambda: admin.list_topics(timeout=10)).topics if name.startswith("confluent-"))
     until("three topics", lambda: len(names()) >= 3)
     line("created", names())
     for name, topic in {"again": NewTopic(TOPIC, 3, 1), "name": NewTopic("bad/name", 1, 1), "replication": NewTopic("confluent-bad", 1, 7),
                         "config": NewTopic("confluent-bad", 1, 1, config={"retention.ms": "x"})}.items():
-        of(f"create.refused.{name}", lambda topic=topic: results(admin.create_topics([topic])), describe)
+        of(f"create.refused.{name}", lambda topic=topic: retried(lambda: results(admin.create_topics([topic]))), describe)
 
 
 def codecs():
@@ -125,10 +129,11 @@ def acknowledgements():
 def positions():
     client = consumer("confluent-positions")
     partition = TopicPartition("confluent-none-plain", 0)
-    line("watermarks", client.get_watermark_offsets(partition, timeout=10))
+    line("watermarks", of_leader(client, partition.topic, lambda: client.get_watermark_offsets(partition, timeout=10)))
     line("watermarks.unknown", describe_of(lambda: client.get_watermark_offsets(TopicPartition("confluent-no-such", 0), timeout=2)))
     for time in [0, 1_600_000_000_100, 1_700_000_000_000]:
-        line(f"times.{time}", client.offsets_for_times([TopicPartition(partition.topic, 0, time)], timeout=10)[0].offset)
+        wanted = [TopicPartition(partition.topic, 0, time)]
+        line(f"times.{time}", of_leader(client, partition.topic, lambda: client.offsets_for_times(wanted, timeout=10))[0].offset)
     client.assign([TopicPartition(partition.topic, 0, 150)])
     message = next_message(client)
     line("assigned.at", message.offset())
@@ -136,10 +141,10 @@ def positions():
     client.seek(TopicPartition(partition.topic, 0, 20))
     client.resume([partition])
     line("seek", next_message(client).offset())
-    line("committed.none", of_coordinator(lambda: client.committed([partition], timeout=10)[0].offset))
+    line("committed.none", retried(lambda: client.committed([partition], timeout=10)[0].offset))
     note = TopicPartition(partition.topic, 0, 21, metadata="note")
-    line("commit", of_coordinator(lambda: [p.offset for p in client.commit(offsets=[note], asynchronous=False)]))
-    committed = of_coordinator(lambda: client.committed([partition], timeout=10)[0])
+    line("commit", retried(lambda: [p.offset for p in client.commit(offsets=[note], asynchronous=False)]))
+    committed = retried(lambda: client.committed([partition], timeout=10)[0])
     line("committed", (committed.offset, committed.metadata))
     client.close()
     again = consumer("confluent-positions")
@@ -148,16 +153,26 @@ def positions():
     again.close()
 
 
-def of_coordinator(body):
-    """The answer of the group's coordinator. librdkafka returns an error where the coordinator has moved, and asks the new one at the next call."""
+def retried(body):
+    """Repeats a call that met a restart: librdkafka leaves that to its users. Never for writing or reading records."""
     def step():
         try:
             return [body()]
         except KafkaException as problem:
-            if problem.args[0].code() not in MOVED:
+            if problem.args[0].code() not in AWAY | MOVED | NEW_LEADER:
                 raise
+            print(f"retried: {problem}", file=sys.stderr)
+            sleep(0.1)
             return None
-    return until("the answer of a coordinator", step)[0]
+    return until("an answer", step)[0]
+
+
+def of_leader(client, topic, body):
+    """The answer of a partition's leader. Each attempt refreshes the metadata, which may name a former leader."""
+    def attempt():
+        client.list_topics(topic, timeout=10)
+        return body()
+    return retried(attempt)
 
 
 def describe_of(body):
@@ -211,7 +226,7 @@ def consumer_protocol(admin):
         send(writer, name, [(None, b"v", None, index % 4) for index in range(40)])
         settle(live, before + 40)
         for client in live:
-            of_coordinator(lambda client=client: client.commit(offsets=client.position(client.assignment()), asynchronous=False))
+            retried(lambda client=client: client.commit(offsets=client.position(client.assignment()), asynchronous=False))
 
     def described():
         group, = results(admin.describe_consumer_groups([name]))
@@ -221,11 +236,11 @@ def consumer_protocol(admin):
     share([first])
     second = member("b", "^confluent-kip8.8")
     share([first, second])
-    line("kip848.described", until("a stable group", lambda: of_coordinator(described)))
+    line("kip848.described", until("a stable group", lambda: retried(described)))
     first.close()
     share([second])
     line("kip848.read", f"{len(got)} records, {len(set(got))} different")
-    line("kip848.committed", of_coordinator(lambda: [p.offset for p in second.committed([TopicPartition(name, index) for index in range(4)], timeout=10)]))
+    line("kip848.committed", retried(lambda: [p.offset for p in second.committed([TopicPartition(name, index) for index in range(4)], timeout=10)]))
     second.close()
 
 
@@ -236,41 +251,68 @@ def read_a_group(topic):
     until("200 messages", lambda: got.extend(client.consume(100, 0.2)) or len(got) >= 200)
     client.close()
     again = consumer("confluent-auto")
-    line("auto-commit", [p.offset for p in again.committed([TopicPartition(topic, 0)], timeout=10)])
+    line("auto-commit", [p.offset for p in retried(lambda: again.committed([TopicPartition(topic, 0)], timeout=10))])
     again.close()
 
 
 def administration(admin):
-    of("partitions", lambda: results(admin.create_partitions([NewPartitions(TOPIC, 4)])), describe)
-    of("partitions.fewer", lambda: results(admin.create_partitions([NewPartitions(TOPIC, 2)])), describe)
-    resource = ConfigResource(ResourceType.TOPIC, TOPIC)
+    def case(name, body):
+        of(name, lambda: retried(body), describe)
+    case("partitions", lambda: results(admin.create_partitions([NewPartitions(TOPIC, 4)])))
+    case("partitions.fewer", lambda: results(admin.create_partitions([NewPartitions(TOPIC, 2)])))
 
     def altered():
+        resource = ConfigResource(ResourceType.TOPIC, TOPIC)
         resource.add_incremental_config(ConfigEntry("retention.ms", "55555", incremental_operation=AlterConfigOpType.SET))
         results(admin.incremental_alter_configs([resource]))
         read_back = ConfigResource(ResourceType.TOPIC, TOPIC)
         return until("the change", lambda: [(e.name, e.value, e.source) for r in results(admin.describe_configs([read_back])) for e in r.values()
                                             if e.name == "retention.ms" and e.value == "55555"])
-    of("configs.altered", altered, describe)
-    of("configs.names", lambda: sorted(results(admin.describe_configs([ConfigResource(ResourceType.TOPIC, TOPIC)]))[0]), describe)
+    case("configs.altered", altered)
+    case("configs.names", lambda: sorted(results(admin.describe_configs([ConfigResource(ResourceType.TOPIC, TOPIC)]))[0]))
     partition = TopicPartition("confluent-none-plain", 0)
+
+    def answered(offset):
+        # librdkafka can report a failed request as a result without an offset.
+        if offset == OFFSET_INVALID:
+            raise KafkaException(KafkaError(KafkaError._TRANSPORT, "a result without an offset"))
+        return offset
+
+    def offsets(spec):
+        return [(answered(r.offset), r.timestamp) for r in results(admin.list_offsets({partition: spec}))]
+
+    def delete_records():
+        return [answered(r.low_watermark) for r in results(admin.delete_records([TopicPartition(partition.topic, 0, 77)]))]
+
+    def whole_cluster():
+        cluster = admin.describe_cluster().result(30)
+        # A broker is not listed while it restarts.
+        if len(cluster.nodes) < len(BOOTSTRAP.split(",")):
+            sleep(0.1)
+            return None
+        return f"id of {len(cluster.cluster_id)}, {[n.id for n in cluster.nodes]}, controller {cluster.controller.id}"
+
+    def listed_groups():
+        listed = admin.list_consumer_groups().result(30)
+        if listed.errors:
+            raise KafkaException(listed.errors[0])
+        return sorted((g.group_id, g.state.name, g.is_simple_consumer_group) for g in listed.valid if g.group_id.startswith("confluent-"))
     for name, spec in {"earliest": OffsetSpec.earliest(), "latest": OffsetSpec.latest(), "max": OffsetSpec.max_timestamp(),
                        "time": OffsetSpec.for_timestamp(1_600_000_000_010)}.items():
-        of(f"offsets.{name}", lambda spec=spec: [(r.offset, r.timestamp) for r in results(admin.list_offsets({partition: spec}))], describe)
-    of("records.deleted", lambda: [r.low_watermark for r in results(admin.delete_records([TopicPartition("confluent-none-plain", 0, 77)]))], describe)
-    of("cluster", lambda: (lambda c: f"id of {len(c.cluster_id)}, {[n.id for n in c.nodes]}, controller {c.controller.id}")(admin.describe_cluster().result(30)), describe)
-    of("groups.listed", lambda: sorted((g.group_id, g.state.name, g.is_simple_consumer_group) for g in admin.list_consumer_groups().result(30).valid
-                                       if g.group_id.startswith("confluent-")), describe)
-    of("groups.described", lambda: [(g.group_id, g.state.name, g.partition_assignor, len(g.members)) for g in
-                                    results(admin.describe_consumer_groups(["confluent-positions"]))], describe)
-    of("groups.offsets", lambda: [[(p.topic, p.partition, p.offset) for p in r.topic_partitions] for r in results(
-        admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions("confluent-positions")]))], describe)
-    of("groups.altered", lambda: [[(p.partition, p.offset) for p in r.topic_partitions] for r in results(admin.alter_consumer_group_offsets(
-        [ConsumerGroupTopicPartitions("confluent-positions", [TopicPartition("confluent-none-plain", 0, 5)])]))], describe)
-    of("groups.deleted", lambda: results(admin.delete_consumer_groups(["confluent-positions"])), describe)
-    of("groups.deleted-again", lambda: results(admin.delete_consumer_groups(["confluent-positions"])), describe)
-    of("topics.deleted", lambda: results(admin.delete_topics(["confluent-acks-0"])), describe)
-    of("topics.deleted-unknown", lambda: results(admin.delete_topics(["confluent-no-such"])), describe)
+        of(f"offsets.{name}", lambda spec=spec: of_leader(admin, partition.topic, lambda: offsets(spec)), describe)
+    of("records.deleted", lambda: of_leader(admin, partition.topic, delete_records), describe)
+    case("cluster", lambda: until("every broker", whole_cluster))
+    case("groups.listed", listed_groups)
+    case("groups.described", lambda: [(g.group_id, g.state.name, g.partition_assignor, len(g.members)) for g in
+                                      results(admin.describe_consumer_groups(["confluent-positions"]))])
+    case("groups.offsets", lambda: [[(p.topic, p.partition, p.offset) for p in r.topic_partitions] for r in results(
+        admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions("confluent-positions")]))])
+    case("groups.altered", lambda: [[(p.partition, p.offset) for p in r.topic_partitions] for r in results(admin.alter_consumer_group_offsets(
+        [ConsumerGroupTopicPartitions("confluent-positions", [TopicPartition("confluent-none-plain", 0, 5)])]))])
+    case("groups.deleted", lambda: results(admin.delete_consumer_groups(["confluent-positions"])))
+    case("groups.deleted-again", lambda: results(admin.delete_consumer_groups(["confluent-positions"])))
+    case("topics.deleted", lambda: results(admin.delete_topics(["confluent-acks-0"])))
+    case("topics.deleted-unknown", lambda: results(admin.delete_topics(["confluent-no-such"])))
 
 
 def transactions(admin):
@@ -284,7 +326,7 @@ def transactions(admin):
     def started():
         client = producer(transactional_id=name, retry_backoff_ms=20)
         # Without the topic's metadata the first record waits for a scan that runs once a second.
-        client.list_topics(name, timeout=30)
+        retried(lambda: client.list_topics(name, timeout=30))
         client.init_transactions(30)
         return client
 
@@ -302,7 +344,7 @@ def transactions(admin):
     second.commit_transaction(30)
     for level, count in {"read_committed": 2, "read_uncommitted": 6}.items():
         line(f"transactions.{level}", [(m.partition(), m.offset(), m.value()) for m in read(name, count, 2, isolation_level=level, fetch_wait_max_ms=20)])
-    line("transactions.offset", of_coordinator(lambda: member.committed([TopicPartition(name, 0)], timeout=30)[0].offset))
+    line("transactions.offset", retried(lambda: member.committed([TopicPartition(name, 0)], timeout=30)[0].offset))
     member.close()
 
 

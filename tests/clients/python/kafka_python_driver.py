@@ -24,7 +24,7 @@ def consumer(*topics, **more):
 
 
 def again(body):
-    """Repeats a call that failed because a broker was restarted: this client's metadata leaves that to its users."""
+    """Repeats a call that failed because a broker was restarted: this client's metadata and admin calls leave that to its users."""
     def step():
         try:
             return body()
@@ -175,15 +175,18 @@ def result(body):
 
 
 def administration(admin):
-    of("topics.again", lambda: admin.create_topics([NewTopic(name=TOPIC, num_partitions=1, replication_factor=1)]))
-    of("topics.bad-name", lambda: admin.create_topics([NewTopic(name="bad/name", num_partitions=1, replication_factor=1)]))
-    of("topics.replication", lambda: admin.create_topics([NewTopic(name="kafka-python-bad", num_partitions=1, replication_factor=5)]))
-    of("topics.described", lambda: [(t.get("name"), len(t["partitions"])) for t in admin.describe_topics([TOPIC])])
-    of("topics.listed", lambda: sorted(name for name in admin.list_topics() if name.startswith("kafka-python-t")))
-    of("groups.offsets", lambda: result(admin.list_group_offsets("kafka-python-positions")))
-    of("groups.deleted", lambda: result(admin.delete_groups(["kafka-python-positions"])))
-    of("topics.deleted", lambda: bool(admin.delete_topics(["kafka-python-shapes"])))
-    of("topics.deleted-unknown", lambda: bool(admin.delete_topics(["kafka-python-no-such"])))
+    def case(name, body):
+        # In a list, an empty answer counts as an answer.
+        of(name, lambda: again(lambda: [body()])[0])
+    case("topics.again", lambda: admin.create_topics([NewTopic(name=TOPIC, num_partitions=1, replication_factor=1)]))
+    case("topics.bad-name", lambda: admin.create_topics([NewTopic(name="bad/name", num_partitions=1, replication_factor=1)]))
+    case("topics.replication", lambda: admin.create_topics([NewTopic(name="kafka-python-bad", num_partitions=1, replication_factor=5)]))
+    case("topics.described", lambda: [(t.get("name"), len(t["partitions"])) for t in admin.describe_topics([TOPIC])])
+    case("topics.listed", lambda: sorted(name for name in admin.list_topics() if name.startswith("kafka-python-t")))
+    case("groups.offsets", lambda: result(admin.list_group_offsets("kafka-python-positions")))
+    case("groups.deleted", lambda: result(admin.delete_groups(["kafka-python-positions"])))
+    case("topics.deleted", lambda: bool(admin.delete_topics(["kafka-python-shapes"])))
+    case("topics.deleted-unknown", lambda: bool(admin.delete_topics(["kafka-python-no-such"])))
 
 
 def transactions():

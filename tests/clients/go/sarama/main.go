@@ -193,7 +193,9 @@ func shapes() error {
 
 func large() error {
 	limit := "70000000"
-	err := admin.CreateTopic(self+"-large", &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: -1, ConfigEntries: map[string]*string{"max.message.bytes": &limit}}, false)
+	err := again(func() error {
+		return admin.CreateTopic(self+"-large", &sarama.TopicDetail{NumPartitions: 1, ReplicationFactor: -1, ConfigEntries: map[string]*string{"max.message.bytes": &limit}}, false)
+	})
 	if err != nil {
 		return err
 	}
@@ -274,14 +276,19 @@ func (h *holder) until(size int) error {
 
 var admin sarama.ClusterAdmin
 
-// again repeats a call whose connection ended with a broker that was restarted: this client's admin leaves that to its users.
+// moved holds the errors of a partition or group whose leader or coordinator changes.
+var moved = []error{sarama.ErrNotLeaderForPartition, sarama.ErrLeaderNotAvailable,
+	sarama.ErrNotCoordinatorForConsumer, sarama.ErrConsumerCoordinatorNotAvailable, sarama.ErrOffsetsLoadInProgress}
+
+// again repeats a call that met the restart of a broker: this client's admin leaves that to its users.
 // That of version 1.43 also keeps the broken connection, so the call gets a new admin.
 func again(call func() error) error {
 	deadline := time.Now().Add(outcome.Patience)
 	for {
 		err := call()
 		isAway := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
-		if !isAway || time.Now().After(deadline) {
+		hasMoved := slices.ContainsFunc(moved, func(code error) bool { return errors.Is(err, code) })
+		if !(isAway || hasMoved) || time.Now().After(deadline) {
 			return err
 		}
 		fmt.Fprintln(os.Stderr, "again:", err)

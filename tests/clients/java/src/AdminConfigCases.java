@@ -83,6 +83,12 @@ final class AdminConfigCases {
         }
     }
 
+    /** The first description that has the value. A second request could reach a broker that has not applied the change yet. */
+    private static Collection<ConfigEntry> onceDescribed(Admin admin, ConfigResource resource, String name, String value) throws Exception {
+        return Outcome.eventually(name + "=" + value, () -> describe(admin, resource),
+            entries -> entries.stream().anyMatch(entry -> entry.name().equals(name) && value.equals(entry.value())));
+    }
+
     /** The first list that is not empty. Any broker may answer, including one that has not applied the last change yet. */
     private static <T> List<T> onceListed(Callable<List<T>> ask) throws Exception {
         return Outcome.eventually("a listed change", ask, listed -> !listed.isEmpty());
@@ -104,8 +110,7 @@ final class AdminConfigCases {
             admin.incrementalAlterConfigs(Map.of(TOPIC, List.of(
                 new AlterConfigOp(new ConfigEntry("segment.bytes", "1048576"), OpType.SET),
                 new AlterConfigOp(new ConfigEntry("flush.messages", "5"), OpType.SET)))).all().get();
-            eventually(admin, TOPIC, "flush.messages", "5 ");
-            return describe(admin, TOPIC).stream().filter(entry -> entry.source() == ConfigEntry.ConfigSource.DYNAMIC_TOPIC_CONFIG)
+            return onceDescribed(admin, TOPIC, "flush.messages", "5").stream().filter(entry -> entry.source() == ConfigEntry.ConfigSource.DYNAMIC_TOPIC_CONFIG)
                 .map(entry -> entry.name() + "=" + entry.value()).sorted().toList();
         });
     }
@@ -210,10 +215,12 @@ final class AdminConfigCases {
         changed(admin, "client-metrics", subscription, "interval.ms", "60000", OpType.SET, "60000 ");
         changed(admin, "client-metrics-list", subscription, "metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer.", OpType.SET, "org.apache.kafka.producer.");
         Outcome.of("config.client-metrics.append", () -> alter(admin, subscription, "metrics", "org.apache.kafka.streams.", OpType.APPEND));
-        eventually(admin, subscription, "metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer.,org.apache.kafka.streams.");
-        Outcome.of("config.client-metrics.described", () -> describe(admin, subscription).stream().map(entry -> entry.name() + " " + plain(entry)).toList());
-        Outcome.of("config.client-metrics.listed", () -> admin.listConfigResources(java.util.Set.of(Type.CLIENT_METRICS), new ListConfigResourcesOptions()).all().get()
-            .contains(subscription));
+        String appended = "org.apache.kafka.producer.,org.apache.kafka.consumer.,org.apache.kafka.streams.";
+        Outcome.of("config.client-metrics.described", () -> onceDescribed(admin, subscription, "metrics", appended).stream()
+            .map(entry -> entry.name() + " " + plain(entry)).toList());
+        Outcome.of("config.client-metrics.listed", () -> Outcome.eventually("a listed subscription",
+            () -> admin.listConfigResources(java.util.Set.of(Type.CLIENT_METRICS), new ListConfigResourcesOptions()).all().get().contains(subscription),
+            isListed -> isListed));
         Outcome.of("config.client-metrics.refused.unknown", () -> alter(admin, subscription, "interval", "1", OpType.SET));
         Outcome.of("config.client-metrics.refused.interval", () -> alter(admin, subscription, "interval.ms", "99", OpType.SET));
         Outcome.of("config.client-metrics.refused.not-a-number", () -> alter(admin, subscription, "interval.ms", "soon", OpType.SET));
