@@ -9,6 +9,7 @@ CompressionCodecs[CompressionTypes.Snappy] = snappy;
 
 const TOPIC = "kafkajs-topic";
 const PATIENCE_MS = 60_000;
+const MAX_LOCK_WAIT_MS = 180_000;
 // A consumer that leaves waits for its fetch in flight, so fetches are short.
 const PROMPT = { maxWaitTimeInMs: 300 };
 const log = () => ({ namespace, log: entry }) => console.error(namespace, entry.message, entry.error || "");
@@ -35,6 +36,27 @@ async function until(what, condition) {
   while (!(await condition())) {
     if (Date.now() > deadline) throw new Error(`never came: ${what}`);
     await new Promise((resolve) => setTimeout(resolve, 20));
+  }
+}
+
+// Holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too.
+async function withoutRestartsIf(needed, body) {
+  const lock = process.env.RESTART_LOCK;
+  if (!needed || !lock) return body();
+  const deadline = Date.now() + MAX_LOCK_WAIT_MS;
+  for (;;) {
+    try {
+      fs.mkdirSync(lock);
+      break;
+    } catch (error) {
+      if (error.code !== "EEXIST" || Date.now() > deadline) throw error;
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+  }
+  try {
+    return await body();
+  } finally {
+    fs.rmdirSync(lock);
   }
 }
 
@@ -80,8 +102,10 @@ async function codecs() {
 async function acknowledgements() {
   for (const acks of [0, 1, -1]) {
     const topic = `kafkajs-acks${acks}`;
-    await withProducer({}, (producer) => producer.send({ topic, acks, messages: numbered(50) }));
-    line(`acks.${acks}`, digest((await read(topic, 50)).map((message) => message.value)));
+    await withoutRestartsIf(acks === 0, async () => {
+      await withProducer({}, (producer) => producer.send({ topic, acks, messages: numbered(50) }));
+      line(`acks.${acks}`, digest((await read(topic, 50)).map((message) => message.value)));
+    });
   }
   await withProducer({ idempotent: true }, async (producer) => {
     for (let index = 0; index < 3; index++) {

@@ -10,7 +10,7 @@ from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
 from aiokafka.errors import GroupCoordinatorNotAvailableError, GroupLoadInProgressError, KafkaConnectionError, NodeNotReadyError, NotCoordinatorForGroupError
 from aiokafka.structs import OffsetAndMetadata
 
-from outcome import BOOTSTRAP, PATIENCE_S, SSL_BOOTSTRAP, SSL_CA, digest, error, line
+from outcome import BOOTSTRAP, PATIENCE_S, SSL_BOOTSTRAP, SSL_CA, digest, error, line, without_restarts_if
 
 TOPIC = "aiokafka-topic"
 
@@ -70,11 +70,12 @@ async def shapes():
 
 async def acknowledgements():
     for acks in [0, 1, "all"]:
-        client = await producer(acks=acks)
-        for index in range(50):
-            await client.send_and_wait(f"aiokafka-acks-{acks}", value=b"v%d" % index)
-        await client.stop()
-        line(f"acks.{acks}", digest([r.value for r in await read(f"aiokafka-acks-{acks}", 50)]))
+        with without_restarts_if(acks == 0):
+            client = await producer(acks=acks)
+            for index in range(50):
+                await client.send_and_wait(f"aiokafka-acks-{acks}", value=b"v%d" % index)
+            await client.stop()
+            line(f"acks.{acks}", digest([r.value for r in await read(f"aiokafka-acks-{acks}", 50)]))
 
 
 async def large(admin):

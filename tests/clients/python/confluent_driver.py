@@ -8,7 +8,7 @@ from confluent_kafka import (
 from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, OffsetSpec, ResourceType)
 
-from outcome import BOOTSTRAP, SSL_BOOTSTRAP, SSL_CA, digest, line, of, until
+from outcome import BOOTSTRAP, SSL_BOOTSTRAP, SSL_CA, digest, line, of, until, without_restarts_if
 
 TOPIC = "confluent-topic"
 # Errors of librdkafka for brokers that it cannot reach at the moment.
@@ -121,9 +121,10 @@ def partitioning():
 
 def acknowledgements():
     for acks in ["0", "1", "all"]:
-        client = producer(acks=acks)
-        reports = send(client, f"confluent-acks-{acks}", [(None, b"v%d" % i, None, 0) for i in range(50)])
-        line(f"acks.{acks}", f"{reports[-1] if acks != '0' else 'sent'} {digest([m.value() for m in read(f'confluent-acks-{acks}', 50)])}")
+        with without_restarts_if(acks == "0"):
+            client = producer(acks=acks)
+            reports = send(client, f"confluent-acks-{acks}", [(None, b"v%d" % i, None, 0) for i in range(50)])
+            line(f"acks.{acks}", f"{reports[-1] if acks != '0' else 'sent'} {digest([m.value() for m in read(f'confluent-acks-{acks}', 50)])}")
 
 
 def positions():

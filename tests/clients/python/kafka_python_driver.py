@@ -10,7 +10,7 @@ from kafka.admin import NewTopic
 from kafka.errors import KafkaConnectionError
 from kafka.structs import OffsetAndMetadata
 
-from outcome import BOOTSTRAP, PATIENCE_S, SSL_BOOTSTRAP, SSL_CA, digest, line, of, until
+from outcome import BOOTSTRAP, PATIENCE_S, SSL_BOOTSTRAP, SSL_CA, digest, line, of, until, without_restarts_if
 
 TOPIC = "kafka-python-topic"
 
@@ -62,13 +62,14 @@ def codecs():
 
 def acknowledgements():
     for acks, idempotent in [(0, False), (1, False), ("all", False), ("all", True)]:
-        client = producer(acks=acks, enable_idempotence=idempotent)
-        topic = f"kafka-python-acks-{acks}-{idempotent}"
-        futures = [client.send(topic, value=b"v%d" % i) for i in range(50)]
-        client.flush()
-        last = futures[-1].get(30)
-        line(f"acks.{acks}.{idempotent}", f"offset {last.offset if acks else None} {digest([r.value for r in read(topic, 50)])}")
-        client.close()
+        with without_restarts_if(acks == 0):
+            client = producer(acks=acks, enable_idempotence=idempotent)
+            topic = f"kafka-python-acks-{acks}-{idempotent}"
+            futures = [client.send(topic, value=b"v%d" % i) for i in range(50)]
+            client.flush()
+            last = futures[-1].get(30)
+            line(f"acks.{acks}.{idempotent}", f"offset {last.offset if acks else None} {digest([r.value for r in read(topic, 50)])}")
+            client.close()
 
 
 def shapes():

@@ -6,11 +6,13 @@ import sys
 import time
 import traceback
 import zlib
+from contextlib import contextmanager
 
 BOOTSTRAP = os.environ["BOOTSTRAP"]
 SSL_BOOTSTRAP = os.environ["SSL_BOOTSTRAP"]
 SSL_CA = os.environ["SSL_CA"]
 PATIENCE_S = 60
+MAX_LOCK_WAIT_S = 180
 
 
 def plain(text):
@@ -49,6 +51,28 @@ def until(what, step):
             return result
         if time.monotonic() > deadline:
             raise TimeoutError(f"never came: {what}")
+
+
+@contextmanager
+def without_restarts_if(needed):
+    """Holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too."""
+    lock = os.environ.get("RESTART_LOCK")
+    if not needed or not lock:
+        yield
+        return
+    deadline = time.monotonic() + MAX_LOCK_WAIT_S
+    while True:
+        try:
+            os.mkdir(lock)
+            break
+        except FileExistsError:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.02)
+    try:
+        yield
+    finally:
+        os.rmdir(lock)
 
 
 def digest(values):

@@ -100,16 +100,22 @@ func acknowledgements() error {
 		"leader": {kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()},
 		"all":    {kgo.RequiredAcks(kgo.AllISRAcks())}} {
 		topic := "franz-acks-" + name
-		producer := client(append(options, kgo.AllowAutoTopicCreation())...)
-		if err := send(producer, values(50, topic)...); err != nil {
-			return err
-		}
-		producer.Close()
-		got, err := read(topic, 50)
+		err := outcome.WithoutRestartsIf(name == "none", func() error {
+			producer := client(append(options, kgo.AllowAutoTopicCreation())...)
+			if err := send(producer, values(50, topic)...); err != nil {
+				return err
+			}
+			producer.Close()
+			got, err := read(topic, 50)
+			if err != nil {
+				return err
+			}
+			outcome.Line("acks."+name, "%s", digest(got))
+			return nil
+		})
 		if err != nil {
 			return err
 		}
-		outcome.Line("acks."+name, "%s", digest(got))
 	}
 	return nil
 }

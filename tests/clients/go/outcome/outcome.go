@@ -2,6 +2,7 @@
 package outcome
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -12,6 +13,8 @@ import (
 
 // Patience is how long a condition may take to come true.
 const Patience = 60 * time.Second
+
+const maxLockWait = 180 * time.Second
 
 var address = regexp.MustCompile(`(127\.0\.0\.1|localhost):[0-9]+`)
 
@@ -35,6 +38,27 @@ func Section(name string, body func() error) {
 		Line("section."+name, "done")
 	}
 	fmt.Fprintf(os.Stderr, "%s took %s\n", name, time.Since(started))
+}
+
+// WithoutRestartsIf holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too.
+func WithoutRestartsIf(needed bool, body func() error) (result error) {
+	lock := os.Getenv("RESTART_LOCK")
+	if !needed || lock == "" {
+		return body()
+	}
+	deadline := time.Now().Add(maxLockWait)
+	for {
+		err := os.Mkdir(lock, 0o755)
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, os.ErrExist) || time.Now().After(deadline) {
+			return err
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	defer func() { result = errors.Join(result, os.Remove(lock)) }()
+	return body()
 }
 
 // Result is the outcome of an operation that returns only an error.

@@ -1,4 +1,7 @@
 import java.io.PrintStream;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Map;
@@ -13,6 +16,7 @@ import java.util.stream.Collectors;
 /** Prints outcome lines: `case = outcome`, free of ports, times and random ids. */
 final class Outcome {
     private static final long PATIENCE_MS = 60_000;
+    private static final long MAX_LOCK_WAIT_MS = 180_000;
     // The streams of the driver itself: a tool in another thread may have replaced those of System.
     private static final PrintStream OUT = System.out;
     private static final PrintStream ERR = System.err;
@@ -87,6 +91,32 @@ final class Outcome {
             answer = ask.call();
         }
         return answer;
+    }
+
+    /** Holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too. */
+    static void withoutRestartsIf(boolean needed, Body body) throws Exception {
+        String lock = System.getenv("RESTART_LOCK");
+        if (!needed || lock == null) {
+            body.run();
+            return;
+        }
+        long deadline = System.currentTimeMillis() + MAX_LOCK_WAIT_MS;
+        while (true) {
+            try {
+                Files.createDirectory(Path.of(lock));
+                break;
+            } catch (FileAlreadyExistsException held) {
+                if (System.currentTimeMillis() > deadline) {
+                    throw held;
+                }
+                Thread.sleep(20);
+            }
+        }
+        try {
+            body.run();
+        } finally {
+            Files.delete(Path.of(lock));
+        }
     }
 
     static String sorted(Collection<?> values) {

@@ -35,20 +35,24 @@ final class ProduceCases {
     private static void acks(Admin admin) throws Exception {
         for (String acks : List.of("0", "1", "all")) {
             for (String idempotent : acks.equals("all") ? List.of("false", "true") : List.of("false")) {
-                String topic = "java-acks-" + acks + "-" + idempotent;
-                Brokers.create(admin, topic, 1);
-                try (var producer = Brokers.producer("acks", acks, "enable.idempotence", idempotent)) {
-                    RecordMetadata last = null;
-                    for (int index = 0; index < 50; index++) {
-                        last = producer.send(new ProducerRecord<>(topic, Brokers.bytes("k" + index), Brokers.bytes("v" + index))).get();
-                    }
-                    Outcome.line(topic + ".last", "offset " + last.offset() + " partition " + last.partition()
-                        + " sizes " + last.serializedKeySize() + " " + last.serializedValueSize());
-                }
-                var records = Brokers.read(topic, 50);
-                Outcome.line(topic + ".read", values(records));
+                Outcome.withoutRestartsIf(acks.equals("0"), () -> sendAndRead(admin, acks, idempotent));
             }
         }
+    }
+
+    private static void sendAndRead(Admin admin, String acks, String idempotent) throws Exception {
+        String topic = "java-acks-" + acks + "-" + idempotent;
+        Brokers.create(admin, topic, 1);
+        try (var producer = Brokers.producer("acks", acks, "enable.idempotence", idempotent)) {
+            RecordMetadata last = null;
+            for (int index = 0; index < 50; index++) {
+                last = producer.send(new ProducerRecord<>(topic, Brokers.bytes("k" + index), Brokers.bytes("v" + index))).get();
+            }
+            Outcome.line(topic + ".last", "offset " + last.offset() + " partition " + last.partition()
+                + " sizes " + last.serializedKeySize() + " " + last.serializedValueSize());
+        }
+        var records = Brokers.read(topic, 50);
+        Outcome.line(topic + ".read", values(records));
     }
 
     private static String values(List<ConsumerRecord<byte[], byte[]>> records) {

@@ -2,8 +2,10 @@
 //! outcome` lines on standard output.
 
 use std::collections::BTreeMap;
-use std::env;
+use std::io::ErrorKind;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
+use std::{env, fs};
 
 use rdkafka::admin::{AdminClient, AdminOptions, NewPartitions, NewTopic, ResourceSpecifier, TopicReplication};
 use rdkafka::client::DefaultClientContext;
@@ -19,6 +21,33 @@ const TOPIC: &str = "rdkafka-topic";
 const DEFAULT_REPLICATION: i32 = -1;
 const PATIENCE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
+const MAX_LOCK_WAIT: Duration = Duration::from_secs(180);
+
+/// Holds back the suite's restarts until dropped: a change of leader loses records sent with `acks=0`, in Kafka too.
+struct RestartLock(PathBuf);
+
+impl RestartLock {
+    /// Returns `None` if the suite names no lock.
+    async fn acquire() -> Result<Option<RestartLock>, AnyError> {
+        let Some(folder) = env::var_os("RESTART_LOCK") else { return Ok(None) };
+        let deadline = Instant::now() + MAX_LOCK_WAIT;
+        while let Err(error) = fs::create_dir(&folder) {
+            if error.kind() != ErrorKind::AlreadyExists || deadline < Instant::now() {
+                return Err(format!("cannot create RESTART_LOCK: {error}").into());
+            }
+            tokio::time::sleep(POLL).await;
+        }
+        Ok(Some(RestartLock(PathBuf::from(folder))))
+    }
+}
+
+impl Drop for RestartLock {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir(&self.0) {
+            eprintln!("cannot remove RESTART_LOCK: {error}");
+        }
+    }
+}
 
 fn line(case: &str, outcome: impl std::fmt::Display) {
     let bootstrap = env::var("BOOTSTRAP").unwrap_or_default();
@@ -112,6 +141,7 @@ async fn codecs() -> Result<(), AnyError> {
 
 async fn acknowledgements() -> Result<(), AnyError> {
     for acks in ["0", "1", "all"] {
+        let _lock = if acks == "0" { RestartLock::acquire().await? } else { None };
         let topic = format!("rdkafka-acks-{acks}");
         send(&producer(&[("acks", acks)])?, &topic, 50).await?;
         line(&format!("acks.{acks}"), read(&topic, 50)?);
