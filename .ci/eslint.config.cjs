@@ -10,4 +10,5 @@ module.exports = [
     // tsc knows the names of the browser and of Node, and finds the undefined ones.
     rules: { "no-undef": "off" },
   },
+  { files: ["docs/examples/javascript/fixture/*.js"], languageOptions: { sourceType: "module" } },
 ];

@@ -1,10 +1,11 @@
-"""Compares docs/compatibility.md and docs/guides/clients.md with the broker, the pinned versions and the examples."""
+"""Compares docs/compatibility.md and the guides' code with the broker, the pinned versions and the examples."""
 
 import re
 import socket
 import struct
 import textwrap
 
+import pytest
 from harness import PATIENCE_S, ROOT
 
 COMPATIBILITY = (ROOT / "docs/compatibility.md").read_text()
@@ -78,8 +79,9 @@ def test_the_versions_of_clients_are_the_pinned_ones():
     assert set(re.findall(rf"(?:\| |, |\()([^|,(]+ {VERSION})", section("Tested clients and tools"))) == pinned
 
 
-def test_each_block_of_the_guide_is_a_part_of_the_file_that_is_linked_above_it():
-    guide = ROOT / "docs/guides/clients.md"
+@pytest.mark.parametrize("page", ["docs/guides/clients.md", "docs/guides/testing.md"])
+def test_each_block_of_the_guide_is_a_part_of_the_file_that_is_linked_above_it(page):
+    guide = ROOT / page
     blocks = re.findall(r"\]\(([^)]+)\):\n\n```\w+\n(.*?)^```", guide.read_text(), re.MULTILINE | re.DOTALL)
     assert 0 < len(blocks) == guide.read_text().count("```") / 2
     for link, block in blocks:

@@ -237,3 +237,11 @@ install_examples() {
     from_maven docs/examples/java/pom.xml examples-java && from_maven tests/examples/spring/pom.xml examples-spring &&
     compile_java examples-spring .classes tests/examples/spring/Shop.java
 }
+
+part fixtures "java javac mvn go node npm" "JUnit and the clients of the manual's test fixtures (Maven, npm, Go modules)"
+install_fixtures() {
+  from_npm docs/examples/javascript fixtures-node &&
+    go test -C docs/examples/go -buildvcs=false -c -o "$cache/fixtures-go" ./fixture &&
+    from_maven docs/examples/java/fixture/pom.xml fixtures-java &&
+    compile_java fixtures-java .classes docs/examples/java/fixture/PurchasesTest.java
+}

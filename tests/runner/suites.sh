@@ -99,7 +99,10 @@ suite manual run_manual shell "java deliveries"
 run_manual() { PATH="$cache/deliveries/duckdb_cli:$PATH" run_rust "$@"; }
 
 suite examples run_examples "examples deliveries"
-run_examples() { run_pytest examples examples "${2:-}"; }
+run_examples() { run_pytest examples examples "${2:-}" -m "not further"; }
+
+suite fixtures run_fixtures "fixtures deliveries"
+run_fixtures() { run_pytest fixtures examples "${2:-}" -m further; }
 
 # The queries need the DuckDB of the deliveries.
 suite console run_console "console deliveries" "chromium java"

@@ -10,7 +10,7 @@ use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, oneshot};
 use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
-use weir_broker::config::{BrokerConfig, serverless};
+use weir_broker::config::{BrokerConfig, Settings, SettingsWarning, serverless};
 use weir_broker::process::logging::{self, LogFormat};
 use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
@@ -21,6 +21,7 @@ use weir_protocol::ids::BrokerId;
 use weir_services::{NewConsole, Services};
 
 use crate::input::help::examples;
+use crate::node::temporary::{Folder, Temporary, TemporaryError, parent_ended};
 use crate::node::{NodeOptions, data_owner, taken_port};
 use crate::process::hangup::Hangup;
 use crate::process::{keepers, orphans};
@@ -44,6 +45,9 @@ pub(crate) struct Arguments {
     /// How log lines look; WEIR_LOG filters them.
     #[arg(long, value_enum, default_value = "text")]
     log_format: Format,
+    /// Run for a test: use free ports and a temporary folder, print the addresses as JSON, and end with the parent process.
+    #[arg(long, conflicts_with_all = ["restore", "read_only", "until_unlocked"])]
+    temporary: bool,
     /// Whether the cluster keeps its size, or adds and removes brokers by itself.
     #[arg(long, value_enum)]
     mode: Option<Mode>,
@@ -80,6 +84,19 @@ enum Mode {
 }
 
 impl Arguments {
+    /// The settings from all sources, and the warnings about them.
+    fn settings(&self, temporary: Option<&Temporary>) -> Result<(Settings, Vec<SettingsWarning>), String> {
+        let mut overrides = self.overrides();
+        let (given, warnings) = self.node.settings_with(&overrides)?;
+        let Some(temporary) = temporary else { return Ok((given, warnings)) };
+        overrides.extend(temporary.overrides(&given).map_err(|error| error.to_string())?);
+        let (settings, warnings) = self.node.settings_with(&overrides)?;
+        if given.keys().any(|key| settings.set(key).is_none()) {
+            return Err(TemporaryError::ChangedFile.to_string());
+        }
+        Ok((settings, warnings))
+    }
+
     /// The settings that the options stand for.
     fn overrides(&self) -> Vec<String> {
         let mode = self.mode.map(|mode| format!("{}={}", serverless::ENABLE, mode == Mode::Serverless));
@@ -99,13 +116,21 @@ enum Format {
     Json,
 }
 
+/// The URLs of the web listener; `None` for a part that is not served.
+#[derive(Default)]
+struct WebUrls {
+    registry: Option<String>,
+    console: Option<String>,
+}
+
 pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), String> {
+    let temporary = arguments.temporary.then(Temporary::of_this_process);
     let format = match arguments.log_format {
         Format::Text => LogFormat::Text,
         Format::Json => LogFormat::Json,
     };
     logging::init(format, terminal::shows_styles(&std::io::stderr()));
-    let (settings, warnings) = arguments.node.settings_with(&arguments.overrides())?;
+    let (settings, warnings) = arguments.settings(temporary.as_ref())?;
     if arguments.provisioner.is_some() && !settings.flag(serverless::ENABLE) {
         return Err("--provisioner needs --mode serverless".to_owned());
     }
@@ -142,11 +167,16 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
             _ = terminate.recv() => "SIGTERM",
             () = hangup.recv() => "SIGHUP",
             () = abandoned.notified() => "the end of the nodes that keep it",
+            () = parent_ended(temporary.as_ref()) => "the end of its parent",
         }
     };
+    // The folder is created after signals are watched, and dropped before `pass_on`, which runs no destructor.
+    let folder = temporary.as_ref().map(|temporary| temporary.create_folder(&config));
+    let folder = folder.transpose().map_err(|error| error.to_string())?;
     let (data, node_id) = (config.data_dirs(), config.node_id);
     let bucket = config.bucket.as_ref().map(|settings| settings.bucket.clone());
     let Some(mut server) = start(config, &runtime, &mut told_to_stop)? else {
+        drop(folder);
         hangup.pass_on();
         return Ok(());
     };
@@ -157,12 +187,14 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     if let Some(address) = server.http_address() {
         tracing::info!(target: LOG_TARGET, %address, "metrics and health are served");
     }
-    let mut services = start_services(&mut server, bucket, new_console);
+    let (mut services, urls) = start_services(&mut server, bucket, new_console).unzip();
     tracing::info!(target: LOG_TARGET, cluster_id = %server.cluster_id(), data, "weir is up");
     if std::env::var_os(DEFAULTS_VARIABLE).is_some() {
         say_ready_as_kafka(node_id, arguments.log_format);
     }
-    let name = runtime.block_on(told_to_stop());
+    let printed = folder.as_ref().map_or(Ok(()), |folder| print_addresses(&server, &urls.unwrap_or_default(), folder));
+    // A closed pipe is the only sign of a parent that ended before its id was read.
+    let name = if printed.is_ok() { runtime.block_on(told_to_stop()) } else { "a closed output" };
     tracing::info!(target: LOG_TARGET, signal = name, "stopping");
     if let Some(services) = &mut services {
         runtime.block_on(services.wind_down());
@@ -170,28 +202,36 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     server.shutdown();
     // The broker has asked them about records until its end.
     drop(services);
+    drop(folder);
     tracing::info!(target: LOG_TARGET, "stopped");
     hangup.pass_on();
-    Ok(())
+    printed.map_err(|error| format!("cannot print the addresses: {error}"))
 }
 
 /// Starts the services of a broker.
-fn start_services(node: &mut Node, bucket: Option<BucketConfig>, new_console: NewConsole) -> Option<Services> {
+fn start_services(
+    node: &mut Node,
+    bucket: Option<BucketConfig>,
+    new_console: NewConsole,
+) -> Option<(Services, WebUrls)> {
     let (host, listener) = node.host()?;
     let mut services = Services::new(host, node.delivery_host()?, bucket);
     node.install_validator(services.validator());
     node.install_schemas(services.schemas());
     node.install_deliveries(services.start_deliveries());
-    let Some((listener, console)) = listener else { return Some(services) };
+    let mut urls = WebUrls::default();
+    let Some((listener, console)) = listener else { return Some((services, urls)) };
     let (console_url, mode) = (console.url.clone(), console.mode);
     match services.listen(listener, console, new_console) {
         Ok(url) => {
             tracing::info!(target: LOG_TARGET, %url, "schemas and records over HTTP are served");
             announce_console(&console_url, mode);
+            urls.registry = Some(url.to_owned());
+            urls.console = matches!(mode, ConsoleMode::ReadWrite | ConsoleMode::ReadOnly).then_some(console_url);
         }
         Err(error) => tracing::error!(target: LOG_TARGET, %error, "the web listener cannot be served"),
     }
-    Some(services)
+    Some((services, urls))
 }
 
 fn announce_console(url: &str, mode: ConsoleMode) {
@@ -205,6 +245,20 @@ fn announce_console(url: &str, mode: ConsoleMode) {
         ),
         ConsoleMode::Off => {}
     }
+}
+
+/// Prints the line for which the parent of a temporary node waits.
+fn print_addresses(node: &Node, urls: &WebUrls, folder: &Folder) -> std::io::Result<()> {
+    let line = serde_json::json!({
+        "bootstrap": node.addresses().first().map(|(_, address)| address.to_string()),
+        "console": urls.console,
+        "folder": folder.path(),
+        "metrics": node.http_address().map(|address| format!("http://{address}/metrics")),
+        "registry": urls.registry,
+    });
+    let mut output = std::io::stdout();
+    writeln!(output, "{line}")?;
+    output.flush()
 }
 
 /// Writes the words of Kafka's log for which Testcontainers and start scripts wait. They look on the standard output, and
