@@ -151,3 +151,19 @@ def test_an_earlier_command_is_rejected_only_while_it_would_repeat_a_letter(new_
     assert "the brokers' release" in earlier().stderr and sent(cluster, topic) == ["b"]
     cluster.weir(*redrive, "--max", 1)
     assert earlier().returncode == 0 and sent(cluster, topic) == list("bac")
+
+
+@pytest.mark.upgrade
+@pytest.mark.parametrize(("action", "between"), [("retry", ["1100"]), ("discard", [])])
+def test_a_mark_ahead_of_an_earlier_command_stops_it_and_nothing_is_sent_twice(new_cluster, action, between):
+    cluster = new_cluster()
+    values = list(map(str, range(1200)))
+    with Gate(cluster.nodes[1]) as cluster.gate:
+        topic, redrive = with_letters(cluster, values)
+        current, cluster.binary = cluster.binary, os.environ["WEIR_EARLIER_BINARY"]
+        with stalled(cluster, [PRODUCE, ALTER_SHARE_OFFSETS], *redrive) as earlier:
+            cluster.binary = current
+            cluster.weir("dead-letter", action, 1100, "--topic", redrive[2])
+        assert "the brokers' release" in earlier.result().stderr
+        assert cluster.json(*redrive)["sent"] == 199
+        assert sent(cluster, topic) == values[:1000] + between + values[1000:1100] + values[1101:]

@@ -10,7 +10,7 @@ use weir_protocol::ids::Offset;
 
 use super::acquire::MAX_UNFINISHED;
 use super::ledger::{Entry, Kind, State, offsets_of};
-use super::{Sequence, SharePartition, page, stored};
+use super::{Rules, Sequence, SharePartition, page, stored};
 use crate::clock::Now;
 
 /// The number under which the shipment is stored among the pages. Earlier releases keep such a page, and do not read it.
@@ -128,6 +128,14 @@ impl SharePartition {
 }
 
 impl stored::State {
+    /// The changes that a leader would write after a purge before this offset. `None` if a page cannot be read.
+    pub(crate) fn changes_of_purge(&self, now: Now, before: Offset) -> Option<Self> {
+        let mut core =
+            SharePartition::open(self, self.progress.end, self.progress.written_in, Rules::default()).ok()?;
+        core.purge(before);
+        core.begin_write(now).map(|(_, changes)| changes)
+    }
+
     /// The finished offsets above the start.
     pub fn finished(&self) -> Result<Finished, ReadError> {
         let end = self.progress.end.get();

@@ -20,8 +20,8 @@ use crate::group::shard::{Effects, GroupCoordinatorShard, GroupError, Now};
 use crate::group::share::Share;
 use crate::share::Progress;
 
-const WOULD_ERASE_MARKS: &str = "Some of these dead letters were retried or discarded, or are being sent, and this \
-    command would have them sent again. Use the weir command of the brokers' release.";
+const WOULD_ERASE_MARKS: &str = "The dead letters before this offset are settled. Some of the others were retried or \
+    discarded, or are being sent, and this command would send them again. Use the weir command of the brokers' release.";
 
 impl GroupCoordinatorShard {
     /// Makes a group go on at the given offsets. Creates the group if there is none (KAFKA-19662). With
@@ -64,8 +64,10 @@ impl GroupCoordinatorShard {
             .any(|tag| request.unknown_tagged_fields.contains_key(tag));
         if !knows_marks
             && request.group_id.ends_with(BOOKMARK_SUFFIX)
-            && begins_blind_redrive(&offsets, &states.progress(&draft.id).into_map())
+            && let Some((partition, offset)) = blind_move(&offsets, &states.progress(&draft.id).into_map())
         {
+            // The command may have sent the letters before the offset. So the move counts, and the error ends its run.
+            effects.records.extend(states.advance(now, &draft.id, partition, offset));
             return Err(GroupError::new(ErrorCode::InvalidRequest, WOULD_ERASE_MARKS));
         }
         if request.unknown_tagged_fields.contains_key(&KEEP_STATE_TAG) {
@@ -135,14 +137,15 @@ impl GroupCoordinatorShard {
     }
 }
 
-/// Whether `offsets` may begin the redrive of an earlier release, with marks or a shipment ahead that it cannot see. Before
-/// it sends anything, such a command sets one partition of the bookmark to the first letter that retention has left.
-fn begins_blind_redrive(
+/// The move in `offsets`, if it may be that of an earlier release's redrive, with marks or a shipment ahead that it cannot
+/// see. Such a command sets one partition of the bookmark before it sends anything, and after each portion of letters.
+fn blind_move(
     offsets: &BTreeMap<TopicIdPartition, Offset>,
     bookmark: &BTreeMap<TopicIdPartition, Progress>,
-) -> bool {
-    let Some((partition, offset)) = offsets.first_key_value().filter(|_| offsets.len() == 1) else { return false };
+) -> Option<(TopicIdPartition, Offset)> {
+    let (partition, offset) = offsets.first_key_value().filter(|_| offsets.len() == 1)?;
     let has_marks = |it: &Progress| it.held > 0 || it.unfinished < it.end - it.start;
     let is_ahead = |other: &TopicIdPartition, it: &Progress| other != partition || *offset < it.end;
-    bookmark.iter().any(|(other, it)| other.topic == partition.topic && has_marks(it) && is_ahead(other, it))
+    let mut of_topic = bookmark.iter().filter(|(other, _)| other.topic == partition.topic);
+    of_topic.any(|(other, it)| has_marks(it) && is_ahead(other, it)).then_some((*partition, *offset))
 }
