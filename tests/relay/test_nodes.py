@@ -41,6 +41,17 @@ def test_the_relaying_broker_dies(region, replicas, point):
     topic.verify()
 
 
+@pytest.mark.parametrize("acks", [0, -1])
+def test_a_stand_in_that_stops_forwards_its_queue(region, topic, acks):
+    identity = Anonymous()
+    topic.expected = [list(map(identity.value, range(5)))]
+    with Connection(topic) as stand_in, region.bucket.holding_upload(lambda: stand_in.produce(identity, *range(5), acks=acks)):
+        region.nodes[2].stop()
+        assert acks == 0 or stand_in.offsets(5) == list(range(5))
+    region.heal()
+    topic.verify()
+
+
 def test_the_leader_changes_during_an_upload(region):
     topic = region.relayed(replicas=[(1, 3, 2)])
     producer = topic.producer()

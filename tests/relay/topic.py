@@ -36,7 +36,12 @@ class Topic:
             partitions = client.list_topics(self.name, PATIENCE_S).topics[self.name].partitions
             return [partitions[index].leader for index in sorted(partitions)]
 
-        eventually(lambda: all(named(node) == leaders for node in self.region.brokers if node.runs))
+        def all_agree():
+            answers = {node.id: named(node) for node in self.region.brokers if node.runs}
+            assert answers == dict.fromkeys(answers, leaders)
+            return True
+
+        eventually(all_agree)
 
     def switch(self, path):
         entry = ConfigEntry("replication.path", path, incremental_operation=AlterConfigOpType.SET)

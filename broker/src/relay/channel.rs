@@ -33,6 +33,9 @@ const MAX_QUEUED_BYTES: u64 = 256 << 20;
 const MIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time that a leader's answer may take beyond the request's timeout.
 const ANSWER_GRACE: Duration = Duration::from_secs(6);
+/// The longest time for which a broker that stops awaits the leaders' answers.
+const MAX_STOP_DELAY: Duration = Duration::from_secs(3);
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 static NEXT_ID: AtomicU64 = AtomicU64::new(0);
 
@@ -58,8 +61,13 @@ struct Job {
     request: Outgoing,
     arrived: Instant,
     answer: oneshot::Sender<Bytes>,
+    in_flight: Arc<InFlight>,
     _queued: Queued,
 }
+
+/// Shared by the relay and by each request until it is answered or has failed.
+#[derive(Default)]
+pub(super) struct InFlight;
 
 /// A job whose uploads have ended, with its encoded pieces.
 struct Described(Job, Bytes);
@@ -77,6 +85,7 @@ impl Drop for Queued {
 struct Awaited {
     answer: oneshot::Sender<Bytes>,
     deadline: Instant,
+    _in_flight: Arc<InFlight>,
 }
 
 impl Relay {
@@ -89,6 +98,21 @@ impl Relay {
     /// Whether clients must wait for their answers before they send more.
     pub(crate) fn is_congested(&self) -> bool {
         self.report.queued_bytes.load(Ordering::Relaxed) > MAX_QUEUED_BYTES
+    }
+
+    /// Has requests forwarded directly from now on. A broker that stops calls it before it leaves service, so that its
+    /// queues are empty by the time its clients move.
+    pub(crate) fn begin_stop(&self) {
+        // A second call changes nothing.
+        let _ = self.stopping.set(());
+    }
+
+    /// Blocks until the forwarded requests are answered. Their clients would send them again, or never with acks=0.
+    pub(crate) fn finish_forwarding(&self) {
+        let deadline = Instant::now() + MAX_STOP_DELAY;
+        while Arc::strong_count(&self.in_flight) > 1 && Instant::now() < deadline {
+            std::thread::sleep(STOP_POLL_INTERVAL);
+        }
     }
 }
 
@@ -112,8 +136,9 @@ impl Channel {
     pub(crate) fn send(&self, relay: &Arc<Relay>, request: Outgoing) -> oneshot::Receiver<Bytes> {
         let (answer, answered) = oneshot::channel();
         let queued = relay.queue(request.frame.len());
+        let in_flight = relay.in_flight.clone();
         // A channel that has ended drops the job, which fails the receiver.
-        let _ = self.jobs.send(Job { request, arrived: Instant::now(), answer, _queued: queued });
+        let _ = self.jobs.send(Job { request, arrived: Instant::now(), answer, in_flight, _queued: queued });
         answered
     }
 }
@@ -175,8 +200,9 @@ async fn send(next: Described, writer: &mut Writer, sent: &mpsc::UnboundedSender
     }
     let frame = framing::encode(PrivateApi::Forwarded, FORWARDED_VERSION, 0, &message);
     let frame = frame.ok_or_else(|| io::Error::other("a request is too large"))?;
+    let deadline = Instant::now() + limit + ANSWER_GRACE;
     // The receiver ends only with the sender.
-    let _ = sent.send(Awaited { answer: job.answer, deadline: Instant::now() + limit + ANSWER_GRACE });
+    let _ = sent.send(Awaited { answer: job.answer, deadline, _in_flight: job.in_flight });
     writer.write_all(&frame).await?;
     writer.flush().await
 }
@@ -187,7 +213,11 @@ async fn describe(relay: &Relay, leader: BrokerId, request: &Outgoing, deadline:
     let mut described = 0;
     for (range, way) in &request.batches {
         let extent = match way {
-            Ok(deposit) => timeout_at(deadline, deposit.loaded_by(leader)).await.unwrap_or(Err(Direct::Late)),
+            Ok(deposit) => tokio::select! {
+                biased;
+                extent = timeout_at(deadline, deposit.loaded_by(leader)) => extent.unwrap_or(Err(Direct::Late)),
+                () = relay.stopping.wait() => Err(Direct::Late),
+            },
             Err(reason) => Err(*reason),
         };
         relay.count(Hop::Producer, extent.err(), range.len());
@@ -207,7 +237,7 @@ async fn receive_all(mut reader: Reader, mut awaited: mpsc::UnboundedReceiver<Aw
             next = awaited.recv() => next,
             _ = reader.read_u8() => return Err(io::Error::other("the leader has closed the idle connection")),
         };
-        let Some(Awaited { answer, deadline }) = next else { return Ok(()) };
+        let Some(Awaited { answer, deadline, _in_flight }) = next else { return Ok(()) };
         // The client may have disconnected.
         let _ = answer.send(timeout_at(deadline, read_frame(&mut reader)).await??);
     }

@@ -59,7 +59,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, SetOnce};
 use weir_bucket::Bucket;
 use weir_controller::image::{MetadataImage, PartitionRegistration};
 use weir_protocol::ids::BrokerId;
@@ -99,6 +99,8 @@ pub(crate) struct Relay {
     /// Whether an upload has begun since the last turn of the sweep.
     has_uploaded: AtomicBool,
     uploads: uploads::Uploads,
+    in_flight: Arc<channel::InFlight>,
+    stopping: SetOnce<()>,
     cache: Mutex<downloads::Cache>,
     leaderships: leading::Leaderships,
     agreement: hand_over::Agreement,
@@ -122,6 +124,8 @@ impl Relay {
             tripped: Notify::new(),
             has_uploaded: AtomicBool::new(false),
             uploads: uploads::Uploads::new(Rounds::new(interval_ms, settings.get(key!("bucket.relay.min.bytes")))),
+            in_flight: Arc::default(),
+            stopping: SetOnce::new(),
             cache: Mutex::default(),
             leaderships: Default::default(),
             agreement: Default::default(),

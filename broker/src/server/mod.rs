@@ -202,9 +202,15 @@ impl Server {
             network.take_if(|_| is_alone).into_iter().for_each(Network::shutdown);
             backups.before_stop(is_alone);
         }
+        if let Some(relay) = broker.relay.get() {
+            relay.begin_stop();
+        }
         self.tasks.stop(Stage::InService);
         recovery::end_doubt(&broker);
         broker.lifecycle.stop();
+        if let Some(relay) = broker.relay.get() {
+            relay.finish_forwarding();
+        }
         broker.coordinators.shutdown();
         drop(self.supervisor);
         network.into_iter().for_each(Network::shutdown);
