@@ -121,7 +121,7 @@ fn log_broker_changes(records: &[MetadataRecord]) {
                     Some(true) if leaderless > 0 => {
                         tracing::warn!(%broker, moved, leaderless, "a broker is out of service, and partitions have no leader: `weir topic describe` names the brokers that can lead them");
                     }
-                    Some(true) => tracing::info!(%broker, moved, leaderless, "a broker is out of service"),
+                    Some(true) => tracing::info!(%broker, moved, "a broker is out of service"),
                     Some(false) => tracing::info!(%broker, elected = moved, "a broker is in service"),
                     None if record.in_controlled_shutdown => {
                         tracing::info!(%broker, moved, "a broker wants to stop: its leaderships move");
