@@ -11,7 +11,7 @@ use weir_tests::relay::{self, Switcher};
 use weir_tests::weir::{Weir, WeirOptions};
 
 use super::AnyError;
-use super::restarts::Restarts;
+use super::restarts::{Restarts, lock_in};
 use super::zones::{self, SPARED_TOPICS, Zones};
 use crate::drivers;
 
@@ -185,7 +185,7 @@ pub(crate) fn start_reference_cluster(
     let cluster = Cluster::of(nodes)?;
     println!("Apache Kafka's {NODES} nodes serve");
     let endpoint = cluster_endpoint(name, &dir, &cluster, ssl_bootstrap, certificates);
-    Ok((endpoint, Running::Cluster(Restarts::new(cluster))))
+    Ok((endpoint, Running::Cluster(Restarts::new(cluster, &dir))))
 }
 
 /// Three nodes of Weir.
@@ -201,7 +201,7 @@ pub(super) fn start_cluster(
     let endpoint = cluster_endpoint(name, &dir, &cluster, ssl_bootstrap, certificates);
     let switcher = Switcher::begin(&cluster, weir_tests::seed::choose(None)?, SPARED_TOPICS);
     let zones = zoned.zip(switcher).map(|(bootstrap, switcher)| Zones { bootstrap, switcher });
-    Ok((endpoint, Running::Cluster(Restarts::new(cluster)), zones))
+    Ok((endpoint, Running::Cluster(Restarts::new(cluster, &dir)), zones))
 }
 
 /// Nodes with TLS listeners, and the addresses of those listeners.
@@ -245,6 +245,6 @@ fn cluster_endpoint(
         // The first node's directory is enough: every node has a replica of every partition.
         data_dir: dir.join("node-1/data"),
         output_dir: dir.join("outputs"),
-        environment: Vec::new(),
+        environment: vec![("RESTART_LOCK".to_owned(), lock_in(dir).display().to_string())],
     }
 }

@@ -1,9 +1,13 @@
 //! A cluster whose nodes are restarted one after the other, as in an upgrade.
+//!
+//! A change of leader loses writes with `acks=0`, in Kafka too. So a driver holds the restarts back during that case. The
+//! lock is a folder, which every language can create atomically.
 
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use weir_tests::cluster::Cluster;
 use weir_wait::PATIENCE;
@@ -14,10 +18,19 @@ use super::AnyError;
 /// coordinator that has just moved does not hear that a member leaves, and each new coordinator gives the member a full
 /// session again, as Kafka's does.
 const PACE: Duration = Duration::from_secs(10);
+/// The longest time for which a driver may hold the lock.
+const MAX_HOLD: Duration = Duration::from_secs(180);
+const LOCK_POLL: Duration = Duration::from_millis(20);
+
+/// The lock of the cluster in `dir`. Drivers get it as `RESTART_LOCK`.
+pub(super) fn lock_in(dir: &Path) -> PathBuf {
+    dir.join("restart.lock")
+}
 
 /// The cluster, and the thread that restarts its nodes, where they are restarted.
 pub(crate) struct Restarts {
     cluster: Arc<Mutex<Cluster>>,
+    lock: PathBuf,
     under_way: Option<UnderWay>,
 }
 
@@ -28,20 +41,21 @@ struct UnderWay {
 
 impl Restarts {
     /// A cluster whose nodes are not restarted yet.
-    pub(crate) fn new(cluster: Cluster) -> Restarts {
-        Restarts { cluster: Arc::new(Mutex::new(cluster)), under_way: None }
+    pub(crate) fn new(cluster: Cluster, dir: &Path) -> Restarts {
+        Restarts { cluster: Arc::new(Mutex::new(cluster)), lock: lock_in(dir), under_way: None }
     }
 
     /// Restarts one node after the other from now on.
     pub(crate) fn begin(&mut self) {
         let (stop, stopped) = mpsc::channel();
         let struck = Arc::clone(&self.cluster);
+        let lock = self.lock.clone();
         let thread = thread::spawn(move || {
             let mut restarts = 0;
             while stopped.recv_timeout(PACE) == Err(RecvTimeoutError::Timeout) {
                 let mut cluster = struck.lock().unwrap_or_else(PoisonError::into_inner);
                 let index = restarts as usize % cluster.len();
-                restart(&mut cluster, index)
+                holding(&lock, || restart(&mut cluster, index))
                     .map_err(|error| format!("restart {restarts} of node {}: {error}", index + 1))?;
                 restarts += 1;
             }
@@ -68,6 +82,19 @@ impl Restarts {
             _ => Ok(()),
         }
     }
+}
+
+fn holding(lock: &Path, work: impl FnOnce() -> Result<(), AnyError>) -> Result<(), AnyError> {
+    let deadline = Instant::now() + MAX_HOLD;
+    while let Err(error) = fs::create_dir(lock) {
+        if deadline < Instant::now() {
+            return Err(format!("cannot take {}: {error}", lock.display()).into());
+        }
+        thread::sleep(LOCK_POLL);
+    }
+    let outcome = work();
+    fs::remove_dir(lock)?;
+    outcome
 }
 
 fn restart(cluster: &mut Cluster, index: usize) -> Result<(), AnyError> {
