@@ -9,6 +9,9 @@ use super::header::{Header, Sealing, clear_tag};
 use super::{BLOCK_BYTES, CONTENT_BYTES, HEADER_BYTES, RingKey, TAG_BYTES, block_of, padding};
 use crate::error::BucketError;
 
+/// Content keeps unused capacity up to its length divided by this.
+const MAX_SPARE_DIVISOR: usize = 32;
+
 /// Reads the blocks of one answer.
 pub(crate) struct Decoder<'a> {
     name: &'a str,
@@ -78,8 +81,11 @@ impl<'a> Decoder<'a> {
             None => return Err(BucketError::damaged(self.name, "its last block is missing")),
             Some(_) => return Err(BucketError::damaged(self.name, "it ends before the range that is read")),
         }
-        // A cache counts the length of what it holds.
-        self.content.shrink_to_fit();
+        // A cache counts the length of what it holds. A little room stays: glibc reuses a large buffer only for sizes that
+        // it has seen freed, so after a shrink it would map fresh pages for each download.
+        if self.content.capacity() - self.content.len() > self.content.len() / MAX_SPARE_DIVISOR {
+            self.content.shrink_to_fit();
+        }
         Ok(self.content.into())
     }
 
