@@ -65,6 +65,7 @@ fn a_refused_setting_is_told_in_the_clusters_words_with_the_name_that_was_meant(
         .weir("config get topic orders retention.mss")
         .failed(1, &["no setting retention.mss of topic orders", meant]);
     broker.weir("config get topic orders foo").failed(1, &["no setting foo of topic orders", "--all"]);
+    broker.weir("config get topic orders replication.path").failed(1, &["does not set replication.path", "direct"]);
     broker.weir("config get brokers 1").failed(1, &["`weir config get broker 1`"]);
     broker.weir("config set topic orders segment.bytes=1KiB").failed(1, &["at least 1048576", "INVALID_CONFIG"]);
     broker.weir("config set brokers log.retenton.ms=1").failed(1, &["did you mean log.retention.ms"]);

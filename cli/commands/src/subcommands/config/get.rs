@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde::Serialize;
 use weir_admin::setting::{Setting, Source, meant, settings};
+use weir_broker::config::topic_keys::{TopicKey, UNLISTED_TOPIC_KEYS};
 use weir_client::{Admin, ConfigResource};
 
 use crate::error::{CommandError, Failure};
@@ -54,6 +55,23 @@ impl Failure for UnknownSetting {
             (ConfigResource::ClusterDefault, Ok(id)) => Some(format!("`weir config get broker {id}` shows one broker")),
             _ => Some("--all shows every setting".to_owned()),
         }
+    }
+}
+
+/// One of Weir's own topic keys, which a broker lists only if it is set.
+#[derive(Debug, thiserror::Error)]
+#[error("{resource} does not set {}", .key.definition.name)]
+struct UnsetSetting {
+    resource: ConfigResource,
+    key: &'static TopicKey,
+}
+
+impl Failure for UnsetSetting {
+    fn hint(&self) -> Option<String> {
+        let definition = &self.key.definition;
+        definition.default.map(|value| {
+            format!("unless another key stands in for it, its default in Weir is {value:?}. {}", definition.doc)
+        })
     }
 }
 
@@ -127,6 +145,11 @@ impl Arguments {
         let known: Vec<&str> = found.keys().map(|setting| &*setting.name).collect();
         let unknown = self.names.iter().filter(|name| !known.contains(&&***name));
         let error = |name: &String| {
+            if matches!(resource, ConfigResource::Topic(_))
+                && let Some(key) = UNLISTED_TOPIC_KEYS.iter().find(|key| key.definition.name == name)
+            {
+                return UnsetSetting { resource: resource.clone(), key }.into();
+            }
             let error = UnknownSetting { resource: resource.clone(), name: name.clone() };
             CommandError::from(error).with_hint(meant([&**name], &known))
         };
