@@ -29,6 +29,7 @@ pub(super) enum Remedy {
     NameZone,
     SetRack,
     AddReplica,
+    CheckStandIn,
     ShrinkQueues,
 }
 
@@ -46,6 +47,7 @@ impl Remedy {
             (_, Via::Produce) if flow.is_certain => Self::ShrinkWrites,
             (_, Via::Produce) => Self::NameZone,
             (_, Via::Fetch) => Self::SetRack,
+            (_, Via::FetchWithRack) if is_relayed => Self::CheckStandIn,
             (_, Via::FetchWithRack) => Self::AddReplica,
         })
     }
@@ -75,11 +77,15 @@ impl Remedy {
             ),
             Self::SetRack => (
                 "Consumers read from leaders in any zone",
-                "Set their client.rack to their zone, spelt as in broker.rack. They then read from a replica there.",
+                "Set their client.rack to their zone, spelt as in broker.rack. They then read from a replica there, if any.",
             ),
             Self::AddReplica => (
                 "Consumers with client.rack read from other zones",
                 "Keep an in-sync replica of their topics in each zone. That pays if several groups read there.",
+            ),
+            Self::CheckStandIn => (
+                "Consumers with client.rack read relayed topics from other zones",
+                "Keep an in-sync replica in each zone, and name no other zone in their client.id or by their listener.",
             ),
             Self::ShrinkQueues => (
                 "Share consumers read from leaders, as they must",
