@@ -1,4 +1,4 @@
-"""A broker that restarts with a wrong setting. The records travel directly, and the operator learns the cause."""
+"""Wrong settings and missing replicas. The records travel directly, and the operator learns the cause."""
 
 from contextlib import contextmanager
 
@@ -51,3 +51,12 @@ def test_a_missing_zone_is_a_fallback_and_its_notes_end_with_it(region, topic):
         region.until_health('names the zone "zone-b"')
         eventually(lambda: metric(node, "relay_fallback"))
     assert '"zone-b"' not in region.weir("health", check=False).stdout
+
+
+def test_a_producer_without_a_replica_in_its_zone_is_noted_until_it_has_one(region):
+    topic = region.relayed(replicas=[(1, 3)])
+    topic.write(topic.producer())
+    region.until_health(f"A producer in zone-b writes to {topic.name}-0")
+    region.weir("topic", "alter", topic.name, "--replication-factor", 3)
+    topic.until_leaders([2])
+    eventually(lambda: f"{topic.name}-0," not in region.weir("health", check=False).stdout)

@@ -1,6 +1,7 @@
 //! The relay's counters, and its findings for `weir health`. A fallback loses nothing but money, so it is a note.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
@@ -12,6 +13,7 @@ use weir_protocol::ids::BrokerId;
 use super::Relay;
 use super::decide::Direct;
 use crate::durability::tiering::Requests;
+use crate::partition::PartitionKey;
 
 /// Findings cover the present period and the one before it.
 const PERIOD_MS: i64 = 30_000;
@@ -52,6 +54,8 @@ pub(crate) struct Report {
     unknown_zone: Mutex<Option<(String, i64)>>,
     /// The topic of the last [`ClientFault::SharesWithZone`], with its time.
     shared_topic: Mutex<Option<(String, i64)>>,
+    /// The last write from a zone without an in-sync replica: its partition, the zone and the time.
+    far_write: Mutex<Option<(PartitionKey, Arc<str>, i64)>>,
     /// The last channel that could not be opened: its leader, the cause and the time.
     channel_failure: Mutex<Option<(BrokerId, String, i64)>>,
 }
@@ -108,6 +112,13 @@ impl Relay {
             ClientFault::SharesWithZone(topic) => (&self.report.shared_topic, topic),
         };
         *last.lock() = Some((name.to_owned(), self.now_ms()));
+    }
+
+    /// Notes a producer's write if its zone has no in-sync replica of the relayed partition.
+    pub(crate) fn note_write(&self, image: &MetadataImage, partition: PartitionKey, zone: &Arc<str>) {
+        if lacks_replica(image, partition, zone) {
+            *self.report.far_write.lock() = Some((partition, zone.clone(), self.now_ms()));
+        }
     }
 
     pub(super) fn note_unreachable(&self, leader: BrokerId, error: &io::Error) {
@@ -169,6 +180,20 @@ impl Relay {
                 "spell the client's zone like the broker.rack of the brokers there",
             ));
         }
+        if let Some((partition, zone, at_ms)) = &*self.report.far_write.lock()
+            && self.now_ms() - *at_ms < 2 * PERIOD_MS
+            && lacks_replica(image, *partition, zone)
+            && let Some(topic) = image.topic(partition.0)
+        {
+            troubles.push(note(
+                format!(
+                    "A producer in {zone} writes to {}-{}, which has no in-sync replica there",
+                    topic.name, partition.1
+                ),
+                COSTS_MORE,
+                "start that zone's broker, or add a replica there with `weir topic alter --replication-factor`",
+            ));
+        }
         if let Some(topic) = recent(&self.report.shared_topic) {
             troubles.push(note(
                 format!("A share consumer of the relayed topic {topic} names a zone"),
@@ -191,6 +216,11 @@ impl Relay {
             "the bucket is not confirmed as this cluster's".to_owned()
         })
     }
+}
+
+fn lacks_replica(image: &MetadataImage, (topic, index): PartitionKey, zone: &str) -> bool {
+    let is_near = |id: &BrokerId| image.broker(*id).is_some_and(|broker| broker.rack.as_deref() == Some(zone));
+    image.partition(topic, index).is_some_and(|partition| !partition.isr.iter().any(is_near))
 }
 
 /// Whether a topic asks for the relay, and the broker has no zone.

@@ -77,6 +77,9 @@ impl Call {
         let mut brokers = BTreeMap::<BrokerId, Vec<Arc<Partition>>>::new();
         let now = Instant::now();
         for partition in partitions {
+            if partition.is_relayed() {
+                relay.note_write(&image, partition.key(), &routes.zone);
+            }
             let known = &mut inlets.by_partition;
             // Deleted topics are dropped whenever the map has doubled.
             if known.len().is_power_of_two() && !known.contains_key(&partition.key()) {

@@ -18,7 +18,7 @@ use crate::replication::crosses_zones;
 pub(in crate::api) struct Routes<'a> {
     call: &'a Call,
     image: &'a MetadataImage,
-    zone: Arc<str>,
+    pub(super) zone: Arc<str>,
 }
 
 impl Call {
