@@ -57,9 +57,12 @@ class Identity:
             # The first search for a coordinator creates its topic.
             self._ask_coordinator(FIND_COORDINATOR, bytes([TRANSACTION_KEY_TYPE]), error_at=8)
             self.fields = self._ask_coordinator(INIT_PRODUCER_ID, struct.pack(">i", timeout_ms), error_at=8)[10:]
-            self._ask_coordinator(ADD_PARTITIONS_TO_TXN, self.fields + first_partition(topic))
+            self.begin(topic)
         else:
             self.fields = struct.pack(">qh", new_producer_id(self.region.nodes[1]), 0)
+
+    def begin(self, topic):
+        self._ask_coordinator(ADD_PARTITIONS_TO_TXN, self.fields + first_partition(topic))
 
     def end(self, commits):
         self._ask_coordinator(END_TXN, self.fields + bytes([commits]))

@@ -9,6 +9,7 @@ from confluent_kafka.admin import NewPartitions
 from connection import Connection, Identity
 from harness import PATIENCE_S, eventually, unique
 from links.wire import offset
+from topic import IN_ZONE
 
 
 def verify(topic, identity, count):
@@ -133,3 +134,18 @@ def test_a_batch_that_outlasts_its_transaction_is_rejected(region, topic, times_
         assert stand_in.offsets(1) == [1]
         second.end(commits=True)
     verify(topic, second, 1)
+
+
+@pytest.mark.parametrize("node", [2, 1], ids=["stand_in", "leader"])
+def test_a_batch_of_an_aborted_transaction_does_not_join_the_next(region, topic, node):
+    identity = Identity(topic, unique("transaction"))
+    with Connection(topic, node, IN_ZONE[node]) as connection:
+        with region.bucket.holding_upload(lambda: connection.produce(identity, 0)):
+            identity.end(commits=False)
+            identity.begin(topic)
+        assert connection.produced()[:2] == (KafkaError.INVALID_TXN_STATE, -1)
+        identity.value = lambda _: b"committed"
+        connection.produce(identity, 0)
+        assert connection.offsets(1) == [1]
+        identity.end(commits=True)
+    verify(topic, identity, 1)

@@ -15,6 +15,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, TopicPartition};
 use weir_storage::log::Log;
 use weir_storage::manager::LogManager;
 
+use super::recent_markers::RecentMarkers;
 use super::{Partition, PartitionKey, Throttles};
 use crate::partition::decide::{RoleHolder, RollCall};
 use crate::partition::presence::Presence;
@@ -39,6 +40,7 @@ pub struct LocalBroker {
     committed: Arc<Purgatory<PartitionKey>>,
     appended: Arc<Purgatory<PartitionKey>>,
     transaction_news: Notify,
+    pub(crate) recent_markers: RecentMarkers,
     roll_calls: AtomicU64,
     isr_requests: mpsc::UnboundedSender<Arc<Partition>>,
     isr_request_queue: Mutex<Option<mpsc::UnboundedReceiver<Arc<Partition>>>>,
@@ -70,6 +72,7 @@ impl LocalBroker {
             committed: Arc::default(),
             appended: Arc::default(),
             transaction_news: Notify::new(),
+            recent_markers: RecentMarkers::default(),
             roll_calls: AtomicU64::new(RollCall::NONE.0),
             isr_requests,
             isr_request_queue: Mutex::new(Some(isr_request_queue)),

@@ -59,6 +59,7 @@ mod preferred;
 pub(crate) mod presence;
 pub mod purgatory;
 mod read;
+mod recent_markers;
 mod refusals;
 mod relayed;
 mod replica;

@@ -26,6 +26,9 @@ impl Partition {
             self.expect_retries();
         }
         let change = self.replica.change_tenure(patience, |tenure| {
+            if tenure.registration().leader_epoch < registration.leader_epoch {
+                self.local.recent_markers.on_leader_change(self.key());
+            }
             let change = tenure.take(registration, self.local.role_holder(image, self.is_gone()));
             if let Some(log) = self.opened_log().filter(|_| change != RoleChange::None) {
                 self.compare_with_bucket(tenure.role(), &log);

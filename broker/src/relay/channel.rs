@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -25,7 +25,8 @@ use super::{Deposit, Hop, Relay, RelayParts};
 use crate::net::{InProcessClient, User};
 use crate::peers::Purpose;
 
-/// The version of [`PrivateApi::Forwarded`], whose body is the pieces of a request's frame.
+/// The version of [`PrivateApi::Forwarded`], whose body is the pieces of a request's frame, and then its age
+/// in milliseconds as a u32.
 pub(crate) const FORWARDED_VERSION: i16 = 0;
 /// The size of all queued requests from which each client connection adds only one at a time.
 const MAX_QUEUED_BYTES: u64 = 256 << 20;
@@ -46,6 +47,8 @@ pub(crate) struct Outgoing {
     /// Its batches as ascending ranges of the frame, each with its way.
     pub(crate) batches: Vec<(Range<usize>, Result<Deposit, Direct>)>,
     pub(crate) timeout: Duration,
+    /// The time that it has already spent in this broker.
+    pub(crate) age: Duration,
     /// Whether it is sent even if its client has disconnected, as with acks=0. Any other client sends it again elsewhere.
     pub(crate) outlives_client: bool,
 }
@@ -198,6 +201,8 @@ async fn send(next: Described, writer: &mut Writer, sent: &mpsc::UnboundedSender
     if job.arrived.elapsed() > limit || (job.answer.is_closed() && !job.request.outlives_client) {
         return Err(io::Error::other("the client has given a request up"));
     }
+    let mut message = BytesMut::from(message);
+    message.put_u32((job.request.age + job.arrived.elapsed()).as_millis().try_into().unwrap_or(u32::MAX));
     let frame = framing::encode(PrivateApi::Forwarded, FORWARDED_VERSION, 0, &message);
     let frame = frame.ok_or_else(|| io::Error::other("a request is too large"))?;
     let deadline = Instant::now() + limit + ANSWER_GRACE;

@@ -40,6 +40,7 @@
 //! - No record depends on an object. The sender keeps the bytes, and sends them directly after any failure.
 //! - Downloaded bytes are used only if they have the checksum of the sender's bytes.
 //! - A request's place in the order is fixed on arrival, whichever way its bytes take. A stand-in sends it at most once.
+//! - A batch joins no transaction that began after its request was read (`partition/recent_markers.rs`).
 //! - A broker writes and deletes objects only while the bucket is its cluster's.
 
 mod channel;
@@ -110,6 +111,7 @@ pub(crate) struct Relay {
 impl Relay {
     /// Starts the tasks on the present runtime. They end with it.
     pub(crate) fn start(parts: RelayParts) -> Arc<Self> {
+        parts.local.recent_markers.enable();
         let settings = &parts.node.settings;
         let interval_ms = settings.number(key!("bucket.relay.interval.ms"));
         // A slow store must not cost a follower its place in the ISR.

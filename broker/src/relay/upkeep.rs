@@ -87,6 +87,7 @@ pub(super) async fn expire(relay: Arc<Relay>) {
         let before_ms = relay.now_ms() - 2 * relay.patience_ms();
         relay.cache.lock().expire(before_ms);
         relay.leaderships.expire(before_ms);
+        relay.parts.local.recent_markers.expire();
         if relay.report.recent_bytes(relay.now_ms()).all == 0 {
             relay.parts.bucket.buffers().release();
         }

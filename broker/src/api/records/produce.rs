@@ -88,8 +88,9 @@ pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, frame: Fra
     let partitions = topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.partition.as_ref().ok());
     let old_routes = call.node.relay.get().and_then(|relay| call.note_batches(relay, partitions));
     call.connection.state.activity.borrow_mut().acks = Some(acks);
+    let arrived = call.node.relay.get().map(|_| relayed::arrival(&call));
     let (response, pending, forwarded) = Default::default();
-    let appends = Appends { call, topics, frame, acks, timeout_ms, response, pending, forwarded, turn: None };
+    let appends = Appends { call, topics, frame, acks, timeout_ms, arrived, response, pending, forwarded, turn: None };
     match old_routes {
         Some(old_routes) => appends.begin_after(old_routes, transactional_id),
         None => appends.begin(transactional_id),
@@ -103,6 +104,8 @@ struct Appends {
     frame: Frame,
     acks: i16,
     timeout_ms: i32,
+    /// The time at which it has reached its first broker. Set while the relay runs, which can delay it.
+    arrived: Option<Instant>,
     response: ProduceResponse,
     pending: Vec<Pending>,
     forwarded: Vec<relayed::Forwarded>,
@@ -121,12 +124,13 @@ enum Obstacle {
 
 impl Appends {
     fn begin(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
-        let Self { call, topics, frame, acks, timeout_ms, forwarded, .. } = &mut self;
+        let Self { call, topics, frame, acks, timeout_ms, arrived, forwarded, .. } = &mut self;
         if let Some(relay) = call.node.relay.get() {
             let id = transactional_id.clone().map(TransactionalId);
             let terms =
                 ProduceRequest::default().with_transactional_id(id).with_acks(*acks).with_timeout_ms(*timeout_ms);
-            *forwarded = relayed::forward(call, relay, &terms, topics, frame);
+            let age = arrived.map(|time| time.elapsed()).unwrap_or_default();
+            *forwarded = relayed::forward(call, relay, &terms, age, topics, frame);
             if let Some(staged) = self.stage() {
                 return self.append_after(staged, transactional_id);
             }
@@ -175,6 +179,9 @@ impl Appends {
             }
             let TopicProduceResponse { name, partition_responses: answers, .. } = &mut answers[at_topic];
             for (at_part, part) in topic.parts.iter_mut().enumerate().skip(answers.len()) {
+                if let Some(arrived) = self.arrived {
+                    produce_in_transaction::reject_if_late(call, arrived, part, bytes);
+                }
                 let appended = append(call, part, bytes, acks, verdict.take());
                 match (&appended, &part.partition) {
                     (Ok(appended), Ok(partition)) => {

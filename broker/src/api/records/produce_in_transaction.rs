@@ -1,5 +1,6 @@
 //! The part of Produce that transactions add: the coordinator must know of a partition before records lie in it.
 
+use tokio::time::Instant;
 use weir_coordinator::Producer;
 use weir_coordinator::transaction::TransactionVersion;
 use weir_protocol::error_code::ErrorCode;
@@ -23,7 +24,9 @@ pub(super) fn admit(call: &Call, id: &StrBytes, topics: &mut [Topic], frame: &Fr
     let version = TransactionVersion::of_request(call.version(), FIRST_OF_VERSION_2);
     let mut enlistment: Option<Enlistment> = None;
     for part in topics.iter_mut().flat_map(|topic| &mut topic.parts) {
-        let (Ok(partition), Some(producer)) = (&part.partition, transactional_producer(part, frame)) else { continue };
+        let (Ok(partition), Some(producer)) = (&part.partition, transactional_producer(part, frame.as_slice())) else {
+            continue;
+        };
         let enlistment = enlistment.get_or_insert_with(|| Enlistment::new(id.clone(), producer, version));
         let admission = if enlistment.producer() == producer {
             enlistment.admit(partition)
@@ -41,12 +44,24 @@ pub(super) fn admit(call: &Call, id: &StrBytes, topics: &mut [Topic], frame: &Fr
     enlistment.filter(Enlistment::is_needed)
 }
 
-fn transactional_producer(part: &Part, frame: &Frame) -> Option<Producer> {
+/// Refuses the partition of a batch that the relay has delayed beyond its transaction. Comes just before the append.
+#[inline(never)]
+pub(super) fn reject_if_late(call: &Call, arrived: Instant, part: &mut Part, frame: &[u8]) {
+    // A client of version 2 may write before the previous marker is appended. Its epoch tells the transactions apart.
+    if call.version() < FIRST_OF_VERSION_2
+        && let (Ok(partition), Some(producer)) = (&part.partition, transactional_producer(part, frame))
+        && let Err(error) = partition.local().recent_markers.check(arrived, partition.key(), producer)
+    {
+        part.partition = Err(partition.refuse(error));
+    }
+}
+
+fn transactional_producer(part: &Part, frame: &[u8]) -> Option<Producer> {
     header(part, frame).filter(BatchHeader::is_transactional).map(|it| Producer::new(it.producer_id, it.producer_epoch))
 }
 
-fn header(part: &Part, frame: &Frame) -> Option<BatchHeader> {
-    BatchHeader::parse(frame.as_slice().get(part.records.clone()?)?).ok()
+fn header(part: &Part, frame: &[u8]) -> Option<BatchHeader> {
+    BatchHeader::parse(frame.get(part.records.clone()?)?).ok()
 }
 
 /// Asks the coordinator, and refuses the partitions that it does not confirm.
@@ -57,7 +72,7 @@ pub(super) async fn confirm(call: &Call, enlistment: Enlistment, topics: &mut [T
             && refused.contains(&partition.topic().name, partition.index())
         {
             let error = refusal(call.version(), code);
-            if let Some(header) = header(part, frame).filter(|_| error.code.is_retriable()) {
+            if let Some(header) = header(part, frame.as_slice()).filter(|_| error.code.is_retriable()) {
                 partition.note_unconfirmed(&header);
             }
             part.partition = Err(error);

@@ -194,7 +194,13 @@ where
         parts.entry(broker).or_insert_with(|| {
             let mut part = request.clone();
             part.retain(|topic, index| broker_of(topic, index) == broker);
-            let outgoing = |frame| Outgoing { frame, batches: Vec::new(), timeout: TIMEOUT, outlives_client: false };
+            let outgoing = |frame| Outgoing {
+                frame,
+                batches: Vec::new(),
+                timeout: TIMEOUT,
+                age: Duration::ZERO,
+                outlives_client: false,
+            };
             (call.frame_of(&part).map(|frame| call.channel(relay, broker).send(relay, outgoing(frame))), part)
         });
     }

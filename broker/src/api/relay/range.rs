@@ -54,7 +54,8 @@ impl Call {
             .with_partitions(vec![wanted]);
         let frame = self.frame_of(&FetchRequest::default().with_topics(vec![topic]))?;
         // A fetch that is given up must not end the channel, which may carry batches too.
-        let request = Outgoing { frame, batches: Vec::new(), timeout: TIMEOUT, outlives_client: true };
+        let request =
+            Outgoing { frame, batches: Vec::new(), timeout: TIMEOUT, age: Duration::ZERO, outlives_client: true };
         let response = self.channel(relay, leader).send(relay, request);
         let version = self.version();
         let (answer, answered) = oneshot::channel();

@@ -4,7 +4,9 @@
 
 use std::cell::{Cell, RefCell};
 use std::ops::Range;
+use std::time::Duration;
 
+use tokio::time::Instant;
 use weir_private::{Question, Refused, framing};
 use weir_protocol::error_code::ErrorCode;
 
@@ -22,6 +24,8 @@ use crate::security::Operation;
 pub(in crate::api) struct Receiving {
     /// The extents of the request that is in its ordered stage, each with its end in the frame.
     origins: RefCell<Vec<(usize, Extent)>>,
+    /// The latest time at which that request can have reached the stand-in.
+    pub(in crate::api) arrived: Cell<Option<Instant>>,
     /// Set once a request could not be assembled. No later one may overtake it.
     is_broken: Cell<bool>,
 }
@@ -95,7 +99,11 @@ pub(in crate::api) fn forwarded(call: PrivateCall) -> Dispatch {
     Dispatch::Waiting(Box::pin(async move {
         let receiving = connection.state.receiving.get_or_init(Box::default);
         let assembled = async {
-            let pieces = pieces::decode(&request.body).filter(|_| !receiving.is_broken.get())?;
+            let (message, age_ms) = request.body.split_last_chunk()?;
+            receiving
+                .arrived
+                .set(Instant::now().checked_sub(Duration::from_millis(u32::from_be_bytes(*age_ms).into())));
+            let pieces = pieces::decode(&request.body.slice_ref(message)).filter(|_| !receiving.is_broken.get())?;
             receiving.note_origins(&pieces);
             broker.relay.get()?.assemble(Hop::Producer, &pieces).await.filter(|frame| !framing::is_private(frame))
         };

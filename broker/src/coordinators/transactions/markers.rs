@@ -65,6 +65,7 @@ pub(crate) fn append_admitted_marker(
     let append = Append::new(&mut batch, ProduceOrigin::Coordinator, now_ms);
     let appended = partition.append(Append { admission, ..append });
     let appended = appended.map_err(|error| error.code)?;
+    partition.local().recent_markers.note(partition.key(), marker.producer);
     if appended.info.needs_fsync {
         // The high watermark follows the flush.
         partition.flush_then(appended.required_offset, |_| {});

@@ -56,6 +56,7 @@ pub(super) fn forward(
     call: &Call,
     relay: &Arc<Relay>,
     terms: &ProduceRequest,
+    age: Duration,
     topics: &mut [Topic],
     frame: &mut Frame,
 ) -> Vec<Forwarded> {
@@ -103,7 +104,7 @@ pub(super) fn forward(
         });
     }
     let send = |Draft { channel, topics, batches }| {
-        let request = outgoing(call, relay, terms.clone().with_topic_data(topics), &batches);
+        let request = outgoing(call, relay, terms.clone().with_topic_data(topics), age, &batches);
         Forwarded { answered: request.map(|request| channel.send(relay, request)), batches }
     };
     drafts.into_values().filter(|draft| !draft.batches.is_empty()).map(send).collect()
@@ -124,7 +125,13 @@ fn admit(call: &Call, partition: &Partition, channel: u64, sequence: Option<Sequ
 }
 
 /// Encodes a request, and deposits the batches of topics that are still relayed.
-fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batches: &[Batch]) -> Option<Outgoing> {
+fn outgoing(
+    call: &Call,
+    relay: &Arc<Relay>,
+    mut request: ProduceRequest,
+    age: Duration,
+    batches: &[Batch],
+) -> Option<Outgoing> {
     // A channel needs an answer to each request.
     let outlives_client = request.acks == 0;
     if outlives_client {
@@ -150,7 +157,8 @@ fn outgoing(call: &Call, relay: &Arc<Relay>, mut request: ProduceRequest, batche
         Some((range, relay.deposit(Source::Forwarded, relay.readers(&image, registration), records)))
     });
     let batches = deposits.collect();
-    Some(Outgoing { frame, batches, timeout: Duration::from_millis(request.timeout_ms.max(0) as u64), outlives_client })
+    let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
+    Some(Outgoing { frame, batches, timeout, age, outlives_client })
 }
 
 impl Forwarded {
@@ -218,6 +226,11 @@ pub(super) fn answer(
         name_leaders(&call, &mut response);
         call.reply(&response)
     }))
+}
+
+/// The time at which a request that begins its ordered stage has reached its first broker.
+pub(super) fn arrival(call: &Call) -> Instant {
+    call.connection.state.receiving.get().and_then(|it| it.arrived.get()).unwrap_or_else(Instant::now)
 }
 
 /// The extent from which a forwarded part has come to the leader.
