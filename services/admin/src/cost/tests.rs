@@ -83,8 +83,10 @@ fn a_client_has_one_row_for_all_kinds_of_its_requests() {
 #[test]
 fn a_consumer_with_a_rack_is_told_of_its_client_id_only_for_a_relayed_topic() {
     let mut answer = broker(1, 1, Cause::Consumers, true);
-    answer.flows[0].0.client =
-        Some(Party { client_id: "copy".into(), user: "admin".into(), zone: Some("b".into()), via: Via::FetchWithRack });
+    answer.flows[0].0.client = Some(
+        Party { client_id: "copy".into(), user: "admin".into(), zone: Some("b".into()), via: Via::FetchWithRack }
+            .into(),
+    );
     let names_client_id = |answer: &Measurement| report(vec![answer.clone()]).advice[0].remedy.contains("client.id");
     assert!(!names_client_id(&answer));
     answer.relayed_topics.insert(Cause::Consumers.name().into());
