@@ -36,12 +36,15 @@ func settings() *sarama.Config {
 }
 
 func send(config *sarama.Config, addresses []string, messages []*sarama.ProducerMessage) error {
-	producer, err := sarama.NewSyncProducer(addresses, config)
-	if err != nil {
-		return err
-	}
-	defer producer.Close()
-	return producer.SendMessages(messages)
+	// Without idempotence, the retry after a change of leader can double a record, in Kafka too.
+	return outcome.WithoutRestartsIf(!config.Producer.Idempotent, func() error {
+		producer, err := sarama.NewSyncProducer(addresses, config)
+		if err != nil {
+			return err
+		}
+		defer producer.Close()
+		return producer.SendMessages(messages)
+	})
 }
 
 func plaintext() []string { return outcome.Bootstrap() }

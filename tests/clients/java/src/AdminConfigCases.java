@@ -215,8 +215,9 @@ final class AdminConfigCases {
         changed(admin, "client-metrics", subscription, "interval.ms", "60000", OpType.SET, "60000 ");
         changed(admin, "client-metrics-list", subscription, "metrics", "org.apache.kafka.producer.,org.apache.kafka.consumer.", OpType.SET, "org.apache.kafka.producer.");
         Outcome.of("config.client-metrics.append", () -> alter(admin, subscription, "metrics", "org.apache.kafka.streams.", OpType.APPEND));
-        String appended = "org.apache.kafka.producer.,org.apache.kafka.consumer.,org.apache.kafka.streams.";
-        Outcome.of("config.client-metrics.described", () -> onceDescribed(admin, subscription, "metrics", appended).stream()
+        // Kafka rejects the append.
+        String metrics = "org.apache.kafka.producer.,org.apache.kafka.consumer.";
+        Outcome.of("config.client-metrics.described", () -> onceDescribed(admin, subscription, "metrics", metrics).stream()
             .map(entry -> entry.name() + " " + plain(entry)).toList());
         Outcome.of("config.client-metrics.listed", () -> Outcome.eventually("a listed subscription",
             () -> admin.listConfigResources(java.util.Set.of(Type.CLIENT_METRICS), new ListConfigResourcesOptions()).all().get().contains(subscription),

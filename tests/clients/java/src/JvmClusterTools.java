@@ -4,6 +4,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.AlterConfigOp.OpType;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.config.ConfigResource;
@@ -61,6 +64,22 @@ public final class JvmClusterTools extends ToolCalls {
         }
     }
 
+    /** Waits until every broker has applied the changes so far, by a later change that each reports itself. */
+    private static void awaitMetadata() throws Exception {
+        try (Admin admin = Brokers.admin()) {
+            for (String id : List.of("1", "2", "3")) {
+                var broker = new ConfigResource(ConfigResource.Type.BROKER, id);
+                var entry = new ConfigEntry("log.cleaner.backoff.ms", "14999");
+                for (OpType type : List.of(OpType.SET, OpType.DELETE)) {
+                    admin.incrementalAlterConfigs(Map.of(broker, List.of(new AlterConfigOp(entry, type)))).all().get();
+                    Outcome.eventually("the metadata of broker " + id,
+                        () -> admin.describeConfigs(List.of(broker)).all().get().get(broker).get(entry.name()).value(),
+                        value -> entry.value().equals(value) == (type == OpType.SET));
+                }
+            }
+        }
+    }
+
     private static String plan(String name, String partitions) throws Exception {
         Path file = SCRATCH.resolve(name + ".json");
         Files.writeString(file, "{\"version\":1,\"partitions\":[" + partitions + "]}");
@@ -97,6 +116,7 @@ public final class JvmClusterTools extends ToolCalls {
         String back = plan("back", move(0, List.of(1, 2, 3)) + "," + move(1, List.of(3, 1)));
         tool("reassign.back", JvmClusterTools::plain, main, with("--execute", "--reassignment-json-file", back, "--throttle", "50000000"));
         verified("reassign.back.verified", back);
+        awaitMetadata();
         described("reassign.back.then");
         tool("reassign.throttles", JvmClusterTools::plain, org.apache.kafka.tools.TopicCommand::main, with("--describe", "--topics-with-overrides", "--topic", TOPIC));
         tool("reassign.throttles.broker", line -> line.contains("throttled") ? line : null, org.apache.kafka.tools.ConfigCommand::main, with("--describe", "--entity-type", "brokers", "--entity-name", "1"));

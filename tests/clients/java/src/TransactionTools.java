@@ -10,7 +10,7 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 /** `kafka-transactions.sh` at an open transaction, and the dump tool at the records which transactions leave. */
 final class TransactionTools extends ToolCalls {
     private static final String NAME = "txn-tools";
-    private static final String COMPLETE_ABORT = "\"transactionStatus\":5";
+    private static final String COMPLETE_ABORT = "CompleteAbort";
     private static final Path DATA = Path.of(System.getenv("DATA_DIR"));
 
     private TransactionTools() {
