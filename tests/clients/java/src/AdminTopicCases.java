@@ -26,7 +26,8 @@ final class AdminTopicCases {
         try (Admin admin = Brokers.admin()) {
             Outcome.section("topics.create", () -> create(admin));
             Outcome.section("topics.refused", () -> refused(admin));
-            Outcome.section("topics.describe", () -> describe(admin));
+            // The topic has one replica, and so no leader during a restart.
+            Outcome.section("topics.describe", () -> Outcome.withoutRestartsIf(true, () -> describe(admin)));
             Outcome.section("topics.partitions", () -> partitions(admin));
             Outcome.section("topics.offsets", () -> offsets(admin));
             Outcome.section("topics.delete-records", () -> deleteRecords(admin));
