@@ -149,3 +149,13 @@ def test_a_batch_of_an_aborted_transaction_does_not_join_the_next(region, topic,
         assert connection.offsets(1) == [1]
         identity.end(commits=True)
     verify(topic, identity, 1)
+
+
+@pytest.mark.xfail(strict=True, reason="the leader remembers five batches, and two routes carry ten")
+def test_a_retry_is_recognised_behind_the_batches_of_another_route(topic):
+    identity = Identity(topic)
+    with Connection(topic) as stand_in, Connection(topic, 1) as leader:
+        leader.produce(identity, *range(5))
+        assert leader.offsets(5) == list(range(5))
+        stand_in.produce(identity, *range(5, 10), 0)
+        assert stand_in.offsets(6) == [*range(5, 10), 0]
