@@ -151,11 +151,14 @@ def test_a_batch_of_an_aborted_transaction_does_not_join_the_next(region, topic,
     verify(topic, identity, 1)
 
 
-@pytest.mark.xfail(strict=True, reason="the leader remembers five batches, and two routes carry ten")
 def test_a_retry_is_recognised_behind_the_batches_of_another_route(topic):
     identity = Identity(topic)
     with Connection(topic) as stand_in, Connection(topic, 1) as leader:
         leader.produce(identity, *range(5))
         assert leader.offsets(5) == list(range(5))
-        stand_in.produce(identity, *range(5, 10), 0)
-        assert stand_in.offsets(6) == [*range(5, 10), 0]
+        stand_in.produce(identity, *range(5, 10))
+        assert stand_in.offsets(5) == list(range(5, 10))
+        for connection in (stand_in, leader):
+            connection.produce(identity, *range(6))
+            assert [connection.produced().error for _ in range(6)] == [KafkaError.DUPLICATE_SEQUENCE_NUMBER] * 5 + [0]
+    verify(topic, identity, 10)

@@ -47,6 +47,21 @@ impl Partition {
         self.refuse(ErrorCode::NotLeaderOrFollower.into());
     }
 
+    /// Fails if `batch` was appended before its producer's last five, whose offsets the log retains. Java's producer limits
+    /// its requests for each broker, so it has more in flight on two routes. After OUT_OF_ORDER_SEQUENCE_NUMBER it would
+    /// write them again in a new epoch. DUPLICATE_SEQUENCE_NUMBER is an acknowledgement without an offset.
+    #[cold]
+    pub(crate) fn check_older_retry(&self, batch: &[u8]) -> Result<(), PartitionError> {
+        let Some(header) = BatchHeader::parse(batch).ok().filter(BatchHeader::has_producer_id) else { return Ok(()) };
+        let leader_epoch = self.check_leadership(LeaderEpoch::NONE)?;
+        let Some(end) = self.log()?.end_of_older_batch(&header)? else { return Ok(()) };
+        Err(if self.is_committed(end, leader_epoch)? {
+            ErrorCode::DuplicateSequenceNumber.into()
+        } else {
+            PartitionError::new(ErrorCode::NotEnoughReplicasAfterAppend, "the first attempt is not replicated yet")
+        })
+    }
+
     /// Delays the answer to acks=1 until the followers have the records. Otherwise a lost leader would take a whole round
     /// of acknowledged records with it. Missing followers fail no such write.
     pub(crate) async fn replicated_if_possible(

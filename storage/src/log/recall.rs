@@ -8,10 +8,11 @@ use std::path::Path;
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::NO_TIMESTAMP;
+use weir_protocol::records::batch::BatchHeader;
 
 use super::append::{is_copied, producer_batch};
 use super::state::State;
-use super::{Log, SegmentLoadError};
+use super::{AppendError, Log, SegmentLoadError};
 use crate::offset_index::{self, ActiveLookup, OffsetIndexEntry, Surroundings};
 use crate::producer_state::{ProducerState, Recall};
 use crate::segment::Segment;
@@ -29,6 +30,14 @@ struct Stretch {
 }
 
 impl Log {
+    /// An offset above the batch with this header, if its producer has appended it before its last five.
+    pub fn end_of_older_batch(&self, header: &BatchHeader) -> Result<Option<Offset>, AppendError> {
+        let batch = producer_batch(header, NO_TIMESTAMP);
+        let mut state = self.lock_answering()?;
+        self.recall_batches(&mut state);
+        Ok(state.producers.entry(batch.producer_id).and_then(|entry| entry.end_of_older(&batch)))
+    }
+
     /// Adds earlier batches from the log to the known producers. Returns whether there was anything to search for.
     #[cold]
     pub(super) fn recall_batches(&self, state: &mut State) -> bool {

@@ -12,6 +12,8 @@ use super::append::ProducerBatch;
 
 /// Number of batches that are kept to recognise a repeated one: the most that a client may have in flight (KIP-98).
 pub const BATCHES_TO_RETAIN: usize = 5;
+/// Sequences wrap, so one that seems to lie further back than this may lie ahead.
+const MAX_UNBROKEN: i32 = i32::MAX / 2;
 
 /// Sequence, offsets and timestamp of a retained batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +70,8 @@ pub struct ProducerStateEntry {
     /// The first offset of the ongoing transaction, -1 if there is none.
     transaction_first_offset: Offset,
     batches: [BatchMetadata; BATCHES_TO_RETAIN],
+    /// The number of sequences, up to the last, that are known to be appended without a gap. In memory only.
+    unbroken: i32,
     /// The highest attempt among the markers of `coordinator_epoch`. In memory only.
     marker_attempt: AttemptNumber,
     coordinator_epoch: i32,
@@ -83,6 +87,7 @@ impl ProducerStateEntry {
             last_timestamp: -1,
             transaction_first_offset: Offset::NONE,
             batches: [BatchMetadata::EMPTY; BATCHES_TO_RETAIN],
+            unbroken: 0,
             marker_attempt: AttemptNumber::NONE,
             coordinator_epoch: -1,
             producer_epoch: ProducerEpoch::NONE,
@@ -167,6 +172,20 @@ impl ProducerStateEntry {
         self.batches().iter().find(|batch| batch.first_sequence() == first && batch.last_sequence == last).copied()
     }
 
+    /// An offset above `batch`, if it was appended before the retained ones. A low sequence alone does not prove that: an
+    /// unknown producer may begin anywhere.
+    pub(crate) fn end_of_older(&self, batch: &ProducerBatch) -> Option<Offset> {
+        let oldest = self.batches().first().filter(|_| batch.producer_epoch == self.producer_epoch)?;
+        let older = self.distance_to(oldest.first_sequence()).saturating_add(1)..self.unbroken;
+        let (first, last) = (self.distance_to(batch.first_sequence), self.distance_to(batch.last_sequence));
+        (older.contains(&first) && older.contains(&last)).then(|| oldest.first_offset())
+    }
+
+    /// The number of sequences that have followed `sequence`.
+    fn distance_to(&self, sequence: i32) -> i32 {
+        decrement_sequence(self.last_sequence(), sequence)
+    }
+
     pub(super) fn is_expired(&self, now_ms: i64, expiration_ms: i64) -> bool {
         self.transaction_first_offset.0 < 0 && now_ms.saturating_sub(self.last_timestamp) >= expiration_ms
     }
@@ -204,14 +223,18 @@ impl ProducerStateEntry {
     fn set_epoch(&mut self, epoch: ProducerEpoch) {
         if self.producer_epoch != epoch {
             self.producer_epoch = epoch;
-            self.batch_count = 0;
+            (self.batch_count, self.unbroken) = (0, 0);
         }
     }
 
-    /// Adds `earlier` batches, oldest first, before the known ones. Adds only as many as there is room for, and only
-    /// while the sequences follow each other without a gap.
-    pub(super) fn prepend(&mut self, earlier: &[BatchMetadata]) {
-        for batch in earlier.iter().rev() {
+    /// Adds the batches of `earlier` before the known ones. Adds only as many as there is room for, and only while the
+    /// sequences follow each other without a gap.
+    pub(super) fn prepend(&mut self, earlier: &Self) {
+        let since = self.distance_to(earlier.last_sequence());
+        if since <= self.unbroken {
+            self.unbroken = (since + earlier.unbroken).clamp(self.unbroken, MAX_UNBROKEN);
+        }
+        for batch in earlier.batches().iter().rev() {
             let count = usize::from(self.batch_count);
             let Some(oldest) = self.batches().first() else { return };
             if count == BATCHES_TO_RETAIN || increment_sequence(batch.last_sequence, 1) != oldest.first_sequence() {
@@ -224,6 +247,9 @@ impl ProducerStateEntry {
     }
 
     fn push(&mut self, batch: BatchMetadata) {
+        let follows = decrement_sequence(batch.first_sequence(), 1) == self.last_sequence();
+        let before = if follows { self.unbroken } else { 0 };
+        self.unbroken = batch.offset_delta.saturating_add(before + 1).min(MAX_UNBROKEN);
         let count = usize::from(self.batch_count);
         if count == BATCHES_TO_RETAIN {
             self.batches.rotate_left(1);

@@ -11,14 +11,13 @@ use weir_protocol::ids::{Offset, ProducerId};
 
 use super::ProducerState;
 use super::append::ProducerBatch;
-use super::entry::{BATCHES_TO_RETAIN, BatchMetadata};
+use super::entry::{BatchMetadata, ProducerStateEntry};
 
 /// The batches found below the snapshot from which the producers were loaded.
 #[derive(Debug)]
 pub(crate) struct Recall {
     before: Offset,
-    /// The batches of each producer, oldest first, at most [`BATCHES_TO_RETAIN`].
-    found: HashMap<ProducerId, Vec<BatchMetadata>>,
+    found: HashMap<ProducerId, ProducerStateEntry>,
 }
 
 impl Recall {
@@ -32,17 +31,10 @@ impl Recall {
     pub(crate) fn take_in(&mut self, state: &ProducerState, batch: &ProducerBatch) {
         let Some(entry) = state.entry(batch.producer_id) else { return };
         let Some(oldest) = entry.batches().first() else { return };
-        let wanted = entry.batches().len() < BATCHES_TO_RETAIN
-            && entry.producer_epoch() == batch.producer_epoch
-            && batch.last_offset < oldest.first_offset();
-        if !wanted {
-            return;
+        if entry.producer_epoch() == batch.producer_epoch && batch.last_offset < oldest.first_offset() {
+            let found = self.found.entry(batch.producer_id).or_insert_with_key(|id| ProducerStateEntry::empty(*id));
+            found.add_batch(batch.producer_epoch, BatchMetadata::of(batch));
         }
-        let found = self.found.entry(batch.producer_id).or_default();
-        if found.len() == BATCHES_TO_RETAIN {
-            found.remove(0);
-        }
-        found.push(BatchMetadata::of(batch));
     }
 }
 

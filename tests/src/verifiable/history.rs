@@ -60,6 +60,8 @@ struct Committed {
 #[derive(Debug, Default)]
 pub(super) struct History {
     acknowledged: BTreeMap<Place, String>,
+    /// Values that DUPLICATE_SEQUENCE_NUMBER has acknowledged, without an offset.
+    repeated: Vec<String>,
     read: BTreeMap<Place, String>,
     /// The lowest offset of a partition that may be read next.
     next: BTreeMap<i32, i64>,
@@ -82,6 +84,7 @@ impl History {
 
     fn apply(&mut self, event: Event) {
         match event {
+            Event::ProducerSendSuccess { offset: -1, value, .. } => self.repeated.push(value),
             Event::ProducerSendSuccess { partition, offset, value } => {
                 if let Some(other) = self.acknowledged.insert((partition, offset), value.clone()) {
                     let both = format!("{other} and {value} were both acknowledged at {partition}/{offset}");
@@ -121,7 +124,7 @@ impl History {
 
     /// The number of acknowledged records.
     pub(super) fn acknowledged(&self) -> usize {
-        self.acknowledged.len()
+        self.acknowledged.len() + self.repeated.len()
     }
 
     /// The number of records that were read.
@@ -139,9 +142,13 @@ impl History {
         self.acknowledged.iter().filter(|(place, value)| self.read.get(place) != Some(value))
     }
 
+    fn unread_repeated(&self) -> impl Iterator<Item = &String> {
+        self.repeated.iter().filter(|value| !self.read.values().any(|read| read == *value))
+    }
+
     /// Whether every acknowledged record has been read.
     pub(super) fn is_complete(&self) -> bool {
-        self.unread().next().is_none()
+        self.unread().next().is_none() && self.unread_repeated().next().is_none()
     }
 
     /// Every violation, once both clients have ended.
@@ -151,6 +158,7 @@ impl History {
             let there = self.read.get(&(*partition, *offset));
             format!("{value} was acknowledged at {partition}/{offset}, where {there:?} is read")
         }));
+        found.extend(self.unread_repeated().map(|value| format!("{value} was acknowledged, and is not read")));
         let mut places: BTreeMap<&String, Place> = BTreeMap::new();
         for (place, value) in &self.read {
             if let Some(other) = places.insert(value, *place) {
@@ -204,6 +212,7 @@ mod tests {
     fn an_acknowledged_value_that_is_not_read_or_is_another_is_lost() {
         assert_eq!(violations(&[sent(1, 0)]), 1);
         assert_eq!(violations(&[sent(1, 0), read(2, 0)]), 1);
+        assert_eq!(violations(&[sent(1, -1), sent(2, -1), read(2, 0)]), 1);
     }
 
     #[test]

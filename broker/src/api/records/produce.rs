@@ -88,7 +88,7 @@ pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, frame: Fra
     let partitions = topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.partition.as_ref().ok());
     let old_routes = call.node.relay.get().and_then(|relay| call.note_batches(relay, partitions));
     call.connection.state.activity.borrow_mut().acks = Some(acks);
-    let arrived = call.node.relay.get().map(|_| relayed::arrival(&call));
+    let arrived = call.node.relay.get().filter(|_| transactional_id.is_some()).map(|_| relayed::arrival(&call));
     let (response, pending, forwarded) = Default::default();
     let appends = Appends { call, topics, frame, acks, timeout_ms, arrived, response, pending, forwarded, turn: None };
     match old_routes {
@@ -104,7 +104,7 @@ struct Appends {
     frame: Frame,
     acks: i16,
     timeout_ms: i32,
-    /// The time at which it has reached its first broker. Set while the relay runs, which can delay it.
+    /// The time at which it has reached its first broker. Set in a transaction while the relay runs, which can delay it.
     arrived: Option<Instant>,
     response: ProduceResponse,
     pending: Vec<Pending>,
@@ -438,7 +438,16 @@ fn append(
     } else {
         call.node.validation.append(partition, rules, verdict, records, append)
     };
-    appended.map_err(|error| Refused::by(partition, error))
+    appended.map_err(|error| {
+        // Soon after a rejection, the second code replaces the first. A new schema rule can cause the third.
+        let may_be_retry = matches!(
+            error.code,
+            ErrorCode::OutOfOrderSequenceNumber | ErrorCode::NotLeaderOrFollower | ErrorCode::InvalidRecord
+        );
+        let is_checked = may_be_retry && call.node.relay.get().is_some();
+        let as_retry = if is_checked { partition.check_older_retry(records).err() } else { None };
+        Refused::by(partition, as_retry.unwrap_or(error))
+    })
 }
 
 /// Flushes the records if the topic asks for it. The receiver gets the outcome.

@@ -53,6 +53,26 @@ fn a_batch_that_is_repeated_to_the_next_leader_is_known_there() {
 }
 
 #[test]
+fn an_older_retry_is_acknowledged_once_it_is_committed_and_by_the_next_leader() {
+    let mut world = World::new();
+    let answer =
+        |world: &World, broker| world.partition(broker).check_older_retry(&batch(1, Some(0))).unwrap_err().code;
+    for sequence in 0..6 {
+        world.append(1, batch(1, Some(sequence)), true).unwrap();
+    }
+    assert_eq!(answer(&world, 1), ErrorCode::NotEnoughReplicasAfterAppend);
+    for follower in [2, 3, 2, 3, 2, 3, 2, 3] {
+        world.fetch(follower);
+    }
+    assert_eq!(
+        [1, 2].map(|it| answer(&world, it)),
+        [ErrorCode::DuplicateSequenceNumber, ErrorCode::NotLeaderOrFollower]
+    );
+    world.elect(2, &[2, 3]);
+    assert_eq!(answer(&world, 2), ErrorCode::DuplicateSequenceNumber);
+}
+
+#[test]
 fn a_batch_that_overtakes_one_that_was_refused_is_asked_for_again_and_not_called_out_of_order() {
     let mut world = World::new();
     world.append(1, batch(1, Some(0)), true).unwrap();

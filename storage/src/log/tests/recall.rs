@@ -86,6 +86,50 @@ fn a_batch_of_an_earlier_epoch_or_older_than_five_is_refused_as_ever() {
     assert!(matches!(ahead, AppendError::Producer(ProducerStateError::OutOfOrderSequence { .. })));
 }
 
+fn end_of_older(log: &TestLog, batch: &[u8]) -> Option<i64> {
+    let header = weir_protocol::records::batch::BatchHeader::parse(batch).unwrap();
+    log.end_of_older_batch(&header).unwrap().map(Offset::get)
+}
+
+#[test]
+fn an_older_batch_is_known_exactly_if_it_was_appended() {
+    for first in [10, i32::MAX - 6] {
+        let batch = |epoch, n: i32| sequenced(7, epoch, first.wrapping_add(2 * n) & i32::MAX, 2, false);
+        for snapshot_after in 0..=12 {
+            let mut log = new_log(keep_all());
+            for n in 0..12 {
+                log.append(batch(0, n));
+                if n == snapshot_after {
+                    log.roll(NOW).unwrap();
+                }
+            }
+            log.reopen(Shutdown::SameBoot);
+            for n in -2..15 {
+                let expected = (0..7).contains(&n).then_some(14);
+                assert_eq!(end_of_older(&log, &batch(0, n)), expected, "{first}, {snapshot_after}, {n}");
+                assert_eq!(end_of_older(&log, &batch(1, n)), None);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_batch_that_an_expired_producer_has_skipped_is_not_known() {
+    for rolls in [false, true] {
+        let mut log = new_log(keep_all());
+        log.append(sequenced(7, 0, 0, 1, false));
+        assert_eq!(log.remove_expired_producers(i64::MAX), 1);
+        for sequence in 2..8 {
+            log.append(sequenced(7, 0, sequence, 1, false));
+        }
+        if rolls {
+            log.roll(NOW).unwrap();
+        }
+        log.reopen(Shutdown::SameBoot);
+        assert_eq!([1, 2].map(|it| end_of_older(&log, &sequenced(7, 0, it, 1, false))), [None, Some(2)]);
+    }
+}
+
 #[test]
 fn no_more_than_a_stretch_of_the_log_is_walked() {
     let large = |sequence| {

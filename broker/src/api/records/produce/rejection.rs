@@ -16,6 +16,8 @@ pub(super) fn note(call: &Call, name: &str, id: uuid::Uuid, part: &Part, error: 
     let reason = match error.code {
         // A correct client gets these: after an election, between two transactions, or for a conditional append.
         ErrorCode::NotLeaderOrFollower | ErrorCode::ConcurrentTransactions | ErrorCode::OffsetOutOfRange => return,
+        // An earlier attempt was appended.
+        ErrorCode::DuplicateSequenceNumber | ErrorCode::NotEnoughReplicasAfterAppend => return,
         // These are already noted, with their ACL or their subject.
         ErrorCode::TopicAuthorizationFailed => return,
         ErrorCode::TransactionalIdAuthorizationFailed if part.partition.is_err() => return,
