@@ -342,7 +342,8 @@ impl PartitionView {
             true if image.is_active(registration.leader) => ErrorCode::ListenerNotFound,
             _ => ErrorCode::LeaderNotAvailable,
         };
-        let leader = BrokerId(if is_unsure { NO_LEADER } else { registration.leader.get() });
+        let leader =
+            BrokerId(if error == ErrorCode::LeaderNotAvailable { NO_LEADER } else { registration.leader.get() });
         Self { leader, error, offline: offline.map(|id| BrokerId(id.get())).collect() }
     }
 }
