@@ -167,3 +167,17 @@ def test_a_mark_ahead_of_an_earlier_command_stops_it_and_nothing_is_sent_twice(n
         assert "the brokers' release" in earlier.result().stderr
         assert cluster.json(*redrive)["sent"] == 199
         assert sent(cluster, topic) == values[:1000] + between + values[1000:1100] + values[1101:]
+
+
+@pytest.mark.upgrade
+def test_an_earlier_command_does_not_rewind_the_bookmark(new_cluster):
+    cluster = new_cluster()
+    with Gate(cluster.nodes[1]) as cluster.gate:
+        topic, redrive = with_letters(cluster, "abc")
+        current, cluster.binary = cluster.binary, os.environ["WEIR_EARLIER_BINARY"]
+        with stalled(cluster, [ALTER_SHARE_OFFSETS], *redrive) as earlier:
+            cluster.binary = current
+            cluster.weir("dead-letter", "retry", 0, "--topic", redrive[2])
+        told = earlier.result().stderr
+        cluster.weir(*redrive)
+        assert sent(cluster, topic) == list("abc") and "the brokers' release" in told

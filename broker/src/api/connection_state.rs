@@ -73,6 +73,11 @@ pub struct ClientSoftware {
 }
 
 impl ClientSoftware {
+    /// Whether it is Weir's own client, of any release.
+    pub(super) fn is_weir(&self) -> bool {
+        self.name == "weir"
+    }
+
     /// Whether it is librdkafka, or a binding that gives its own name: `rdkafka-ruby`, `confluent-kafka-python`.
     pub(super) fn is_librdkafka(&self) -> bool {
         const BINDINGS: [&str; 4] = ["python", "go", "dotnet", "javascript"];

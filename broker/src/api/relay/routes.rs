@@ -7,6 +7,7 @@ use weir_controller::image::{MetadataImage, PartitionRegistration};
 use weir_protocol::ids::{BrokerId, Offset, PartitionIndex, TopicId};
 
 use crate::api::call::Call;
+use crate::api::connection_state::ClientSoftware;
 use crate::api::limiting::is_client_id_of_broker;
 use crate::metering::zones::ClientZone;
 use crate::partition::Partition;
@@ -95,7 +96,7 @@ impl Call {
     fn zone_for_routes(&self, image: &MetadataImage) -> ClientZone {
         let state = &self.connection.state;
         let client_id = self.header.client_id.as_deref().unwrap_or_default();
-        let is_weir = state.client_software.get().is_some_and(|software| software.name == "weir");
+        let is_weir = state.client_software.get().is_some_and(ClientSoftware::is_weir);
         if is_weir || state.session.is_node() || state.session.acts_for_user() || is_client_id_of_broker(client_id) {
             ClientZone::Unnamed
         } else {

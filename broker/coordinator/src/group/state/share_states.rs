@@ -151,13 +151,20 @@ impl ShareStates {
         partition: TopicIdPartition,
         offset: Offset,
     ) -> Vec<CoordinatorRecord> {
-        let (stored, head) = match self.get(group, partition).and_then(|(_, stored)| Some((stored, stored.head?))) {
-            Some((_, head)) if offset <= head.progress.start => return Vec::new(),
-            Some((stored, head)) if offset < head.progress.end => (stored, head),
-            _ => return self.set(group, partition, offset),
+        let Some((stored, head)) = self.get(group, partition).and_then(|(_, stored)| Some((stored, stored.head?)))
+        else {
+            return self.set(group, partition, offset);
         };
-        let whole = State { base: head.sequence, progress: head.progress, pages: stored.pages().collect() };
-        let Some(State { progress, pages, .. }) = whole.changes_of_purge(now, offset) else { return Vec::new() };
+        let (progress, mut records) = if offset <= head.progress.start {
+            return Vec::new();
+        } else if offset < head.progress.end {
+            // It keeps `written_in`. If an unclean election has replaced letters, nobody may have sent the new ones.
+            let whole = State { base: head.sequence, progress: head.progress, pages: stored.pages().collect() };
+            let Some(State { progress, pages, .. }) = whole.changes_of_purge(now, offset) else { return Vec::new() };
+            (progress, stored.page_records(&pages))
+        } else {
+            (Progress::at(offset), stored.page_tombstones().collect())
+        };
         // By the leader epoch, a standby tells its own marks from those that a link may replace.
         let head = ShareHead {
             leader_epoch: head.leader_epoch,
@@ -165,8 +172,8 @@ impl ShareStates {
             progress,
             ..ShareHead::at(offset)
         };
-        let records = stored.page_records(&pages).into_iter().chain([ShareStateRecord::Head(Some(head))]);
-        records.map(|record| record_of(group, partition, record)).collect()
+        records.push(ShareStateRecord::Head(Some(head)));
+        records.into_iter().map(|record| record_of(group, partition, record)).collect()
     }
 
     /// The records that replace a state by one that a link has copied, and fence the owner. The head comes last, as in a

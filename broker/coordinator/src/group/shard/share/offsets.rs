@@ -6,7 +6,7 @@ use uuid::Uuid;
 use weir_private::groups::BOOKMARK_SUFFIX;
 use weir_private::numbers::{ERASE_MARKS_TAG, KEEP_STATE_TAG, PURGE_TAG};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::Offset;
+use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition as AlteredPartition, AlterShareGroupOffsetsResponseTopic as AlteredTopic,
 };
@@ -64,11 +64,23 @@ impl GroupCoordinatorShard {
             .any(|tag| request.unknown_tagged_fields.contains_key(tag));
         if !knows_marks
             && request.group_id.ends_with(BOOKMARK_SUFFIX)
-            && let Some((partition, offset)) = blind_move(&offsets, &states.progress(&draft.id).into_map())
+            && let Some((&partition, &offset)) = offsets.first_key_value().filter(|_| offsets.len() == 1)
         {
-            // The command may have sent the letters before the offset. So the move counts, and the error ends its run.
-            effects.records.extend(states.advance(now, &draft.id, partition, offset));
-            return Err(GroupError::new(ErrorCode::InvalidRequest, WOULD_ERASE_MARKS));
+            // The redrive of an earlier release sets one partition before it sends anything, and after each portion. It may
+            // have sent the letters before the offset. So the move counts, even if an error ends its run.
+            let head = states.get(&draft.id, partition).and_then(|(_, stored)| stored.head);
+            // Only the commands that make marks have a leader open the state.
+            let marked = head.filter(|head| head.leader_epoch.max(head.progress.written_in) != LeaderEpoch::NONE);
+            let must_stop = marked.is_some_and(|head| offset < head.progress.start)
+                || has_marks_ahead(&states.progress(&draft.id).into_map(), partition, offset);
+            if must_stop || marked.is_some() {
+                effects.records.extend(states.advance(now, &draft.id, partition, offset));
+                return if must_stop {
+                    Err(GroupError::new(ErrorCode::InvalidRequest, WOULD_ERASE_MARKS))
+                } else {
+                    Ok(answers)
+                };
+            }
         }
         if request.unknown_tagged_fields.contains_key(&KEEP_STATE_TAG) {
             for (partition, _) in states.progress(&draft.id).filter(|(_, progress)| progress.end != Offset::NONE) {
@@ -137,15 +149,13 @@ impl GroupCoordinatorShard {
     }
 }
 
-/// The move in `offsets`, if it may be that of an earlier release's redrive, with marks or a shipment ahead that it cannot
-/// see. Such a command sets one partition of the bookmark before it sends anything, and after each portion of letters.
-fn blind_move(
-    offsets: &BTreeMap<TopicIdPartition, Offset>,
+/// Whether a redrive that is at `offset` of `partition` has yet to reach a mark or a shipment.
+fn has_marks_ahead(
     bookmark: &BTreeMap<TopicIdPartition, Progress>,
-) -> Option<(TopicIdPartition, Offset)> {
-    let (partition, offset) = offsets.first_key_value().filter(|_| offsets.len() == 1)?;
+    partition: TopicIdPartition,
+    offset: Offset,
+) -> bool {
     let has_marks = |it: &Progress| it.held > 0 || it.unfinished < it.end - it.start;
-    let is_ahead = |other: &TopicIdPartition, it: &Progress| other != partition || *offset < it.end;
     let mut of_topic = bookmark.iter().filter(|(other, _)| other.topic == partition.topic);
-    of_topic.any(|(other, it)| has_marks(it) && is_ahead(other, it)).then_some((*partition, *offset))
+    of_topic.any(|(other, it)| has_marks(it) && (*other != partition || offset < it.end))
 }
