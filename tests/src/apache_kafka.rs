@@ -167,7 +167,8 @@ pub fn java_from(folder: &str, flags: &[String]) -> Command {
     let cache = paths::cache_dir().join(folder);
     let logging = paths::tests_dir().join("clients/java/log4j2.properties");
     let mut command = Command::new("java");
-    command.args(flags);
+    // JVMs that start together can collide on these counters' files, and warn of it on stdout.
+    command.arg("-XX:-UsePerfData").args(flags);
     command.arg(format!("-Dlog4j2.configurationFile={}", logging.display()));
     command.arg("-cp").arg(format!("{}:{}", cache.join("classes").display(), cache.join("lib/*").display()));
     command

@@ -3,11 +3,12 @@
 import sys
 import threading
 from collections.abc import Iterable
+from contextlib import suppress
 from time import sleep
 
 from kafka import ConsumerRebalanceListener, KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import NewTopic
-from kafka.errors import KafkaConnectionError
+from kafka.errors import KafkaConnectionError, NodeNotReadyError, TopicAlreadyExistsError
 from kafka.structs import OffsetAndMetadata
 
 from outcome import BOOTSTRAP, PATIENCE_S, SSL_BOOTSTRAP, SSL_CA, digest, line, of, until, without_restarts_if
@@ -28,10 +29,16 @@ def again(body):
     def step():
         try:
             return body()
-        except KafkaConnectionError as problem:
+        except (KafkaConnectionError, NodeNotReadyError) as problem:
             print(f"again: {problem}", file=sys.stderr)
             return None
     return until("an answer", step)
+
+
+def create(admin, name, partitions=1, **more):
+    # An attempt without an answer may have created it.
+    with suppress(TopicAlreadyExistsError):
+        again(lambda: [admin.create_topics([NewTopic(name=name, num_partitions=partitions, replication_factor=-1, **more)])])
 
 
 def read(topic, count, **more):
@@ -83,7 +90,7 @@ def shapes():
 
 
 def large(admin):
-    admin.create_topics([NewTopic(name="kafka-python-large", num_partitions=1, replication_factor=-1, topic_configs={"max.message.bytes": "70000000"})])
+    create(admin, "kafka-python-large", topic_configs={"max.message.bytes": "70000000"})
     value = bytes(range(256)) * (16 * 4096)
     client = producer(max_request_size=70_000_000)
     line("large.sent", client.send("kafka-python-large", value=value).get(60).offset)
@@ -214,10 +221,10 @@ def tls():
 
 
 def main():
-    admin = KafkaAdminClient(bootstrap_servers=BOOTSTRAP)
-    admin.create_topics([NewTopic(name=TOPIC, num_partitions=3, replication_factor=-1)])
+    admin = again(lambda: KafkaAdminClient(bootstrap_servers=BOOTSTRAP))
+    create(admin, TOPIC, 3)
     for name in ["None", "gzip", "snappy", "lz4", "zstd", "acks-0-False", "acks-1-False", "acks-all-False", "acks-all-True", "shapes", "in-transaction", "tls"]:
-        admin.create_topics([NewTopic(name=f"kafka-python-{name}", num_partitions=1, replication_factor=-1)])
+        create(admin, f"kafka-python-{name}")
     for name, step in {"codecs": codecs, "acknowledgements": acknowledgements, "shapes": shapes, "large": lambda: large(admin), "partitioning": partitioning,
                        "positions": positions, "groups": groups, "administration": lambda: administration(admin), "transactions": transactions, "tls": tls}.items():
         of(f"section.{name}", lambda step=step: step() or "done")
