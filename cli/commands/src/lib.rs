@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `kafka_tools` | Kafka's scripts, such as `kafka-topics.sh` |
 //! | `subcommands` | one module for each command of `weir` |
+//! | `declarative` | a cluster as YAML files: plans, their execution, and exports |
 //! | `admin` | what several commands ask of a cluster or do to it |
 //! | `registry` | the client of a schema registry |
 //! | `connection` | which cluster a command talks to, and how |
@@ -25,6 +26,7 @@
 
 mod admin;
 mod connection;
+mod declarative;
 mod error;
 mod input;
 mod kafka_tools;
@@ -48,7 +50,8 @@ use terminal::secrets;
 
 /// Reads the command line and runs the command. A broker gets its console from `new_console`.
 ///
-/// The exit codes are 0 for success, 1 for failure and 2 for wrong usage; `weir schema check` says no with 3.
+/// The exit codes are 0 for success, 1 for failure and 2 for wrong usage; `weir schema check` and `weir apply --check`
+/// say no with 3.
 pub fn run(new_console: NewConsole) -> ExitCode {
     weir_services::threads::abort_at_other_panics();
     if let Some(status) = kafka_tools::run_by_name(new_console) {

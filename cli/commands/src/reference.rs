@@ -14,7 +14,8 @@ const HEAD: &str = "\
 # Commands
 
 This page has the `--help` text of every `weir` command. [The command line](../guides/command-line.md) is the guide, and maps Kafka's scripts to
-these commands. The exit status is 0 for success, 1 for failure and 2 for wrong usage. `weir schema check` exits with 3 for an incompatible schema.
+these commands. The exit status is 0 for success, 1 for failure and 2 for wrong usage. `weir schema check` exits with 3 for an incompatible schema,
+and `weir apply --check` for a cluster that differs from the files.
 
 | command | purpose | subcommands |
 |---|---|---|

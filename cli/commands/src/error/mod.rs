@@ -180,13 +180,21 @@ impl CommandError {
 
     fn print(&self) {
         use io::Write;
-        let hint = self.hint().map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let text = terminal::escaped_lines(&secrets::hidden(&format!("{self}{hint}")));
+        let text = terminal::escaped_lines(&secrets::hidden(&self.explained()));
         // A closed standard error is no failure.
         let _ = writeln!(io::stderr(), "{} {text}", terminal::error_word("weir:"));
     }
 
-    fn hint(&self) -> Option<String> {
+    /// The text of each failure, with its hint on the next line.
+    pub(crate) fn explained(&self) -> String {
+        match (self, self.hint()) {
+            (Self::Several(failures), _) => Vec::from_iter(failures.iter().map(Self::explained)).join("\n"),
+            (_, Some(hint)) => format!("{self}\n  {hint}"),
+            (_, None) => self.to_string(),
+        }
+    }
+
+    pub(crate) fn hint(&self) -> Option<String> {
         match self {
             Self::Failed(failure) => failure.hint(),
             Self::Client { source, .. } => client_hint(source),

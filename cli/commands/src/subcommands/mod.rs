@@ -4,6 +4,7 @@
 //! cluster speak the Kafka protocol and Confluent's API for schemas, so they work against any Kafka cluster.
 
 mod acl;
+mod apply;
 mod backup;
 mod bench;
 mod bucket;
@@ -16,6 +17,7 @@ pub(crate) mod consume;
 mod context;
 mod dead_letter;
 mod delivery;
+mod export;
 pub(crate) mod group;
 mod health;
 mod link;
@@ -114,6 +116,10 @@ pub(crate) enum Command {
     /// Limit the bytes, time, topic changes and connections of clients.
     #[command(alias = "quotas")]
     Quota(quota::Arguments),
+    /// Give the cluster the topics, settings, users, ACLs and quotas of YAML files.
+    Apply(apply::Arguments),
+    /// Print the topics, settings, users, ACLs and quotas as YAML for `weir apply`.
+    Export(export::Arguments),
     /// Check the cluster's health, and show how to fix each problem.
     Health(health::Arguments),
     /// Show the cluster, its brokers and its quorum, and change its members.
@@ -166,6 +172,8 @@ pub(crate) fn carry_out(command: Command, new_console: NewConsole) -> Result<(),
         Command::User(arguments) => run(user::run(arguments)),
         Command::Acl(arguments) => run(acl::run(arguments)),
         Command::Quota(arguments) => run(quota::run(arguments)),
+        Command::Apply(arguments) => run(apply::run(arguments)),
+        Command::Export(arguments) => run(export::run(arguments)),
         Command::Health(arguments) => run(health::run(arguments)),
         Command::Cluster(arguments) => run(cluster::run(arguments)),
         Command::Partition(arguments) => run(partition::run(arguments)),

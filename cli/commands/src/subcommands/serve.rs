@@ -16,10 +16,12 @@ use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
 use weir_bucket::BucketConfig;
 use weir_client::host::ConsoleMode;
-use weir_client::one_thread_runtime;
+use weir_client::{ClientConfig, one_thread_runtime};
 use weir_protocol::ids::BrokerId;
 use weir_services::{NewConsole, Services};
 
+use crate::declarative::at_start;
+use crate::declarative::files::{self, Declaration};
 use crate::input::help::examples;
 use crate::node::temporary::{Folder, Temporary, TemporaryError, parent_ended};
 use crate::node::{NodeOptions, data_owner, taken_port};
@@ -48,6 +50,9 @@ pub(crate) struct Arguments {
     /// Run for a test: use free ports and a temporary folder, print the addresses as JSON, and end with the parent process.
     #[arg(long, conflicts_with_all = ["restore", "read_only", "until_unlocked"])]
     temporary: bool,
+    /// Apply this file or folder once the broker is up, as `weir apply` does. Give it to one broker of a cluster.
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["restore", "read_only"])]
+    apply: Option<PathBuf>,
     /// Whether the cluster keeps its size, or adds and removes brokers by itself.
     #[arg(long, value_enum)]
     mode: Option<Mode>,
@@ -144,6 +149,7 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     let config = config.map_err(|error| error.to_string())?;
+    let declaration = arguments.apply.as_deref().map(files::read).transpose().map_err(|error| error.explained())?;
     let runtime = one_thread_runtime();
     let unwatched = |error: std::io::Error| format!("cannot wait for signals: {error}");
     let runtime = runtime.map_err(unwatched)?;
@@ -192,9 +198,21 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     if std::env::var_os(DEFAULTS_VARIABLE).is_some() {
         say_ready_as_kafka(node_id, arguments.log_format);
     }
-    let printed = folder.as_ref().map_or(Ok(()), |folder| print_addresses(&server, &urls.unwrap_or_default(), folder));
-    // A closed pipe is the only sign of a parent that ended before its id was read.
-    let name = if printed.is_ok() { runtime.block_on(told_to_stop()) } else { "a closed output" };
+    let own_client = server.host().map(|(host, _)| host.own_client());
+    let urls = urls.unwrap_or_default();
+    let stopped = runtime.block_on(async {
+        let finish_start = async {
+            apply_files(declaration, own_client, arguments.temporary).await?;
+            let printed = folder.as_ref().map_or(Ok(()), |folder| print_addresses(&server, &urls, folder));
+            // A closed pipe is the only sign of a parent that ended before its id was read.
+            printed.map_err(|error| format!("cannot print the addresses: {error}"))
+        };
+        tokio::select! {
+            signal = told_to_stop() => Ok(signal),
+            Err(error) = finish_start => Err(error),
+        }
+    });
+    let name = stopped.as_ref().map_or("a failed start", |signal| *signal);
     tracing::info!(target: LOG_TARGET, signal = name, "stopping");
     if let Some(services) = &mut services {
         runtime.block_on(services.wind_down());
@@ -205,7 +223,22 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     drop(folder);
     tracing::info!(target: LOG_TARGET, "stopped");
     hangup.pass_on();
-    printed.map_err(|error| format!("cannot print the addresses: {error}"))
+    stopped.map(drop)
+}
+
+/// Applies the files of `--apply`. Their failure ends only a temporary broker, whose test needs them.
+async fn apply_files(
+    declaration: Option<Declaration>,
+    client: Option<ClientConfig>,
+    is_temporary: bool,
+) -> Result<(), String> {
+    let Some(declaration) = declaration else { return Ok(()) };
+    let client = client.ok_or("--apply needs a broker, and this node is only a controller")?;
+    if is_temporary {
+        return at_start::once(&client, &declaration).await.map_err(|error| error.explained());
+    }
+    at_start::with_retries(&client, &declaration).await;
+    Ok(())
 }
 
 /// Starts the services of a broker.

@@ -3,7 +3,7 @@
 use indicatif::ProgressBar;
 use weir_admin::failure::Failed;
 use weir_admin::moves::execution::{self, Event};
-use weir_admin::moves::replication::ReplicationChange;
+use weir_admin::moves::replication::{Rejected, ReplicationChange, ReplicationError};
 use weir_client::Admin;
 use weir_controller::balance::{PlannedMove, Resource};
 use weir_controller::moves::{MoveRun, Progress};
@@ -47,6 +47,21 @@ pub(crate) struct CalledOff {
 }
 
 impl Failure for CalledOff {}
+
+impl Failure for Rejected {
+    fn hint(&self) -> Option<String> {
+        Some(self.remedy())
+    }
+}
+
+impl From<ReplicationError> for CommandError {
+    fn from(error: ReplicationError) -> Self {
+        match error {
+            ReplicationError::Failed(failed) => failed.into(),
+            ReplicationError::Rejected(rejected) => rejected.into(),
+        }
+    }
+}
 
 impl<'a> Mover<'a> {
     pub(crate) fn new(admin: &'a Admin, options: MoveOptions) -> Self {

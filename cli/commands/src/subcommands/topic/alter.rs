@@ -4,7 +4,7 @@
 use clap::Args;
 use serde::Serialize;
 use weir_admin::moves::assignment;
-use weir_admin::moves::replication::{Rejected, ReplicationChange, ReplicationError};
+use weir_admin::moves::replication::ReplicationChange;
 use weir_admin::setting::{meant, settings, until_applied};
 use weir_admin::topics::min_insync;
 use weir_client::{Admin, ConfigChange, ConfigResource};
@@ -13,7 +13,7 @@ use weir_protocol::error_code::ErrorCode;
 use crate::admin::moving::{MoveOptions, Mover};
 use crate::admin::topic_lookup::find;
 use crate::connection::candidates;
-use crate::error::{CommandError, Failure};
+use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::{self, Format};
@@ -69,12 +69,6 @@ struct Altered<'a> {
     /// The names of the configs that were to change.
     configs: Vec<&'a str>,
     validate_only: bool,
-}
-
-impl Failure for Rejected {
-    fn hint(&self) -> Option<String> {
-        Some(self.remedy())
-    }
 }
 
 impl Arguments {
@@ -169,11 +163,7 @@ async fn plan_replication(
             return Err(CommandError::client(format!("give topic {name} {count} partitions"), error));
         }
     }
-    match ReplicationChange::plan(admin, name, factor.into(), changes).await {
-        Ok(change) => Ok(Some(change)),
-        Err(ReplicationError::Failed(failed)) => Err(failed.into()),
-        Err(ReplicationError::Rejected(rejected)) => Err(rejected.into()),
-    }
+    Ok(Some(ReplicationChange::plan(admin, name, factor.into(), changes).await?))
 }
 
 impl Altered<'_> {

@@ -1,0 +1,65 @@
+//! A claim: the record that a set of files declares an item, and whether that set has created it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use weir_protocol::ids::TopicId;
+
+use super::item::Item;
+
+/// The version of the stored claims.
+pub(super) const VERSION: u32 = 1;
+
+/// Its JSON is a stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Claim {
+    pub(super) version: u32,
+    pub(super) origin: Origin,
+    /// For a topic and its settings. The claim does not hold for a later topic of the same name.
+    pub(super) topic_id: Option<TopicId>,
+    /// Whether a folder has declared the item. A single file is only a part of that set, and cannot prune the item.
+    pub(super) of_folder: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Origin {
+    /// The request that creates the item is about to be sent, or its answer is lost.
+    Pending,
+    Created,
+    /// The item existed before the set declared it. The claim only keeps other sets from pruning it.
+    Adopted,
+}
+
+/// The claims in a cluster, as one set sees them.
+#[derive(Debug, Default)]
+pub(super) struct Claims {
+    pub(super) own: BTreeMap<Item, Claim>,
+    /// The names of the other sets that claim each item.
+    pub(super) others: BTreeMap<Item, BTreeSet<String>>,
+}
+
+/// An item's new claim, or `None` to remove its claim.
+pub(super) type ClaimUpdate = (Item, Option<Claim>);
+
+impl Claim {
+    pub(super) fn new(origin: Origin, topic_id: Option<TopicId>, of_folder: bool) -> Self {
+        Self { version: VERSION, origin, topic_id, of_folder }
+    }
+}
+
+impl Claims {
+    /// Applies a record of the set `writer`, for the set `reader`.
+    pub(super) fn replay(&mut self, reader: &str, writer: String, (item, claim): ClaimUpdate) {
+        if writer == reader {
+            match claim {
+                Some(claim) => self.own.insert(item, claim),
+                None => self.own.remove(&item),
+            };
+        } else if claim.is_some() {
+            self.others.entry(item).or_default().insert(writer);
+        } else if let Some(sets) = self.others.get_mut(&item) {
+            sets.remove(&writer);
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! Sends the requests of a step, or has the cluster validate them. An error names the place of its item in the files.
+
+use std::collections::BTreeMap;
+
+use weir_admin::moves::replication::ReplicationChange;
+use weir_client::{Admin, ClientError, ConfigChange, NewTopic, TopicSelector};
+use weir_protocol::acl::Acl;
+use weir_protocol::ids::TopicId;
+use weir_protocol::sasl::{ScramMechanism, Secret};
+
+use super::files::Declaration;
+use super::item::{Actual, Cluster, Item, PasswordSource, Scope, Wanted};
+use super::plan::Change;
+use super::steps::{Request, Step};
+use crate::admin::moving::{MoveOptions, Mover};
+use crate::connection::variable;
+use crate::error::{CommandError, Failure};
+use crate::input::password;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// Changes nothing, and finds as many errors as the protocol allows.
+    Validate,
+    Change,
+}
+
+pub(super) struct Executor<'a> {
+    pub(super) admin: &'a Admin,
+    pub(super) declaration: &'a Declaration,
+    pub(super) cluster: &'a Cluster,
+    pub(super) changes: &'a [Change],
+    /// `None` forbids moves of replicas.
+    pub(super) moving: Option<MoveOptions>,
+    /// By user. Each is read once, because its file may be a pipe.
+    pub(super) passwords: BTreeMap<String, Secret>,
+}
+
+/// The result of a step. Only the creation of topics can succeed in part.
+#[derive(Debug, Default)]
+pub(super) struct Outcome {
+    pub(super) failures: Vec<CommandError>,
+    /// Whether a failed request may have had its effect.
+    pub(super) is_in_doubt: bool,
+    /// An id is missing if the client had to repeat the request, or the cluster has no ids.
+    pub(super) created_topics: BTreeMap<String, Option<TopicId>>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum StepError {
+    #[error("the variable {0} is not set, or empty")]
+    NoVariable(String),
+    #[error("a starting broker does not change the replication factor of topic {0}")]
+    NoMoves(String),
+    #[error("{place}: {error}")]
+    Placed { place: String, error: CommandError },
+}
+
+impl Failure for StepError {
+    fn hint(&self) -> Option<String> {
+        match self {
+            Self::NoVariable(_) => Some("set it to the user's password".to_owned()),
+            Self::NoMoves(_) => Some("run `weir apply` with these files, and with --throttle if needed".to_owned()),
+            Self::Placed { error, .. } => error.hint(),
+        }
+    }
+}
+
+impl Executor<'_> {
+    pub(super) async fn take(&mut self, step: &Step<'_>, mode: Mode) -> Outcome {
+        let mut outcome = Outcome::default();
+        if let Err(error) = self.send(step, mode, &mut outcome).await {
+            self.fail(&mut outcome, &step.changes, error);
+        }
+        outcome
+    }
+
+    async fn send(&mut self, step: &Step<'_>, mode: Mode, outcome: &mut Outcome) -> Result<(), CommandError> {
+        let admin = self.admin;
+        let changes = &step.changes[..];
+        let Some(first) = changes.first() else { return Ok(()) };
+        let configure = async |scope: &Scope| {
+            admin.alter_configs(&scope.resource(), &config_changes(changes), mode == Mode::Validate).await
+        };
+        let answer = match step.request {
+            Request::ConfigureCluster => configure(&Scope::Cluster).await,
+            Request::Configure(scope) => configure(scope).await,
+            Request::CreateTopics => self.create_topics(changes, mode, outcome).await,
+            Request::Reshape(name) => return self.reshape(name, first, mode).await,
+            Request::SetPassword(user, mechanism) => return self.set_password(user, mechanism, first, mode).await,
+            _ if mode == Mode::Validate => Ok(()),
+            Request::AlterQuotas(entity) => admin.alter_quotas(entity, &quota_changes(changes)).await,
+            Request::CreateDenials | Request::CreateGrants => admin.create_acls(&acls(changes)).await,
+            Request::DeleteGrants | Request::DeleteDenials => admin.delete_acls(&acls(changes)).await,
+            Request::DeletePassword(user, mechanism) => admin.delete_password(user, mechanism).await,
+            Request::DeleteTopics => {
+                let ids = changes.iter().filter_map(|change| self.cluster.topic_id_of(&change.item));
+                let answers = admin.delete_topics(&Vec::from_iter(ids.map(TopicSelector::Id))).await;
+                answers.and_then(|answers| answers.into_iter().try_for_each(|(_, answer)| answer))
+            }
+        };
+        let others = if changes.len() > 1 { format!(" and {} more", changes.len() - 1) } else { String::new() };
+        answer.map_err(|error| CommandError::client(format!("{} {}{others}", first.verb(), first.item), error))
+    }
+
+    async fn create_topics(&self, changes: &[&Change], mode: Mode, outcome: &mut Outcome) -> Result<(), ClientError> {
+        let topics = Vec::from_iter(changes.chunk_by(|a, b| a.item.topic() == b.item.topic()).filter_map(new_topic));
+        for (name, answer) in self.admin.create_topics(&topics, mode == Mode::Validate).await? {
+            match answer {
+                Ok(created) => {
+                    outcome.created_topics.insert(name, Some(created.topic_id).filter(|id| !id.is_nil()));
+                }
+                Err(error) => {
+                    let own = Vec::from_iter(changes.iter().copied().filter(|it| it.item.topic() == Some(&name)));
+                    self.fail(outcome, &own, CommandError::client(format!("create topic {name}"), error));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The replication factor comes first, because new partitions get the factor of the present ones.
+    async fn reshape(&self, name: &str, change: &Change, mode: Mode) -> Result<(), CommandError> {
+        let Some(Wanted::Topic(shape)) = change.wanted() else { return Ok(()) };
+        if let Some(factor) = shape.replication_factor {
+            let moving = self.moving.ok_or_else(|| StepError::NoMoves(name.to_owned()))?;
+            let configs =
+                config_changes(&Vec::from_iter(self.changes.iter().filter(|it| it.item.topic() == Some(name))));
+            let planned = ReplicationChange::plan(self.admin, name, factor.unsigned_abs().into(), &configs).await?;
+            if mode == Mode::Change {
+                Mover::new(self.admin, moving).change_replication(&planned).await?;
+            }
+        }
+        let Some(count) = shape.partitions else { return Ok(()) };
+        let answer = self.admin.create_partitions(name, count, mode == Mode::Validate).await;
+        answer.map_err(|error| CommandError::client(format!("give topic {name} {count} partitions"), error))
+    }
+
+    async fn set_password(
+        &mut self,
+        user: &str,
+        mechanism: ScramMechanism,
+        change: &Change,
+        mode: Mode,
+    ) -> Result<(), CommandError> {
+        let Some(Wanted::Credential(source)) = change.wanted() else { return Ok(()) };
+        let password = self.passwords.get(user).cloned().map_or_else(|| read_password(source), Ok)?;
+        if mode == Mode::Validate {
+            self.passwords.insert(user.to_owned(), password);
+            return Ok(());
+        }
+        let iterations = match change.before {
+            Some(Actual::Credential { iterations }) => iterations,
+            _ => ScramMechanism::MIN_ITERATIONS,
+        };
+        let answer = self.admin.set_password(user, mechanism, &password, iterations).await;
+        answer.map_err(|error| CommandError::client(format!("set the password of {}", change.item), error))
+    }
+
+    /// Adds an error, at the place of the setting that the cluster's message mentions, or else of the first change.
+    fn fail(&self, outcome: &mut Outcome, changes: &[&Change], error: CommandError) {
+        let mut message = String::new();
+        if let CommandError::Client { source, .. } = &error {
+            outcome.is_in_doubt |= source.is_outcome_unknown();
+            message = source.to_string();
+        }
+        let mentioned = changes.iter().find(|it| it.setting().is_some_and(|(key, _)| message.contains(&key)));
+        outcome.failures.push(
+            match mentioned.or(changes.first()).and_then(|it| self.declaration.items.get(&it.item)) {
+                Some(declared) => StepError::Placed { place: declared.place.to_string(), error }.into(),
+                None => error,
+            },
+        );
+    }
+}
+
+fn read_password(source: &PasswordSource) -> Result<Secret, CommandError> {
+    match source {
+        PasswordSource::File(path) => password::read(path),
+        PasswordSource::Variable(name) => {
+            variable(name).map(Secret::new).ok_or_else(|| StepError::NoVariable(name.clone()).into())
+        }
+    }
+}
+
+/// `changes` are the creation of a topic, and those of its settings.
+fn new_topic(changes: &[&Change]) -> Option<NewTopic> {
+    let (topic, settings) = changes.split_first()?;
+    let Wanted::Topic(shape) = topic.wanted()? else { return None };
+    Some(NewTopic {
+        name: topic.item.topic()?.to_owned(),
+        partitions: shape.partitions,
+        replication_factor: shape.replication_factor,
+        configs: settings.iter().filter_map(|it| it.setting()).filter_map(|(key, value)| Some((key, value?))).collect(),
+        assignments: Vec::new(),
+    })
+}
+
+fn config_changes(changes: &[&Change]) -> Vec<(String, ConfigChange)> {
+    let settings = changes.iter().filter_map(|change| change.setting());
+    settings.map(|(key, value)| (key, value.map_or(ConfigChange::Delete, ConfigChange::Set))).collect()
+}
+
+fn quota_changes<'a>(changes: &[&'a Change]) -> Vec<(&'a str, Option<f64>)> {
+    Vec::from_iter(changes.iter().filter_map(|change| match (&change.item, change.wanted()) {
+        (Item::Quota(_, key), Some(Wanted::Quota(value))) => Some((key.as_str(), Some(*value))),
+        (Item::Quota(_, key), None) => Some((key.as_str(), None)),
+        _ => None,
+    }))
+}
+
+fn acls(changes: &[&Change]) -> Vec<Acl> {
+    Vec::from_iter(changes.iter().filter_map(|change| match &change.item {
+        Item::Acl(acl) => Some(acl.clone()),
+        _ => None,
+    }))
+}

@@ -1,0 +1,130 @@
+//! Writes a cluster's items in the form that `files/native.rs` reads. Pure: equal items give equal text.
+
+use std::collections::BTreeMap;
+
+use weir_admin::access::quotas::DEFAULT;
+use weir_admin::text::acl_words::operation_word;
+use weir_protocol::acl::{Acl, PatternType, ResourceType, WILDCARD};
+use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
+
+use super::files::native::resource_key;
+use super::item::{Actual, Cluster, Item, Scope, password_variable};
+
+/// Words that some YAML reader takes for a boolean or for null.
+const RESERVED_WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
+
+pub(crate) struct Export {
+    pub(crate) yaml: String,
+    /// A sentence for each item that a file cannot declare.
+    pub(crate) omissions: Vec<String>,
+}
+
+/// The entries of a list: their first lines, and the values of their last key.
+type Entries = BTreeMap<Vec<String>, Vec<String>>;
+
+pub(crate) fn export(cluster: &Cluster) -> Export {
+    let mut omissions = Vec::new();
+    let mut settings = Vec::new();
+    let [mut topics, mut groups, mut users, mut acls, mut quotas]: [Entries; 5] = Default::default();
+    for (item, actual) in &cluster.items {
+        match (item, actual) {
+            (Item::Topic(_), _) => {
+                topics.entry(topic_lines(item, cluster)).or_default();
+            }
+            (Item::Setting(scope, key), Actual::Setting(Some(value))) => {
+                let values = match scope {
+                    Scope::Cluster => &mut settings,
+                    Scope::Topic(_) => topics.entry(topic_lines(item, cluster)).or_default(),
+                    Scope::Group(name) => groups.entry(vec![pair("name", name)]).or_default(),
+                };
+                values.push(setting(key, value));
+            }
+            (Item::Credential(name, mechanism), _) => {
+                let password = format!("password: {{env: {}}}", password_variable(name));
+                let lines = vec![pair("name", name), password, "mechanisms:".to_owned()];
+                users.entry(lines).or_default().push(mechanism.name().to_owned());
+            }
+            (Item::Acl(acl), _) => acls.entry(acl_lines(acl)).or_default().push(operation_word(acl.operation)),
+            (Item::Quota(entity, _), _) if entity.parts().any(|(_, name)| name == Some(DEFAULT)) => {
+                omissions.push(format!("{item} is left out: in a file, {DEFAULT} stands for the default"));
+            }
+            (Item::Quota(entity, key), Actual::Quota(value)) => {
+                quotas.entry(owner_lines(entity)).or_default().push(format!("{key}: {value}"));
+            }
+            _ => omissions.push(format!("{item} is left out: its value is secret")),
+        }
+    }
+    let in_line = |values: &[String]| format!(" [{}]", values.join(", "));
+    let sections = [
+        block("", "settings", &settings),
+        list("topics", &topics, &|values| block("    ", "settings", values)),
+        list("groups", &groups, &|values| block("    ", "settings", values)),
+        list("users", &users, &in_line),
+        list("acls", &acls, &in_line),
+        list("quotas", &quotas, &|values| block("    ", "limits", values)),
+    ];
+    Export { yaml: sections.concat().trim_start().to_owned(), omissions }
+}
+
+/// A key with these lines below it, each after a line break. Empty without lines.
+fn block(indent: &str, key: &str, lines: &[String]) -> String {
+    let separator = format!("\n{indent}  ");
+    if lines.is_empty() { String::new() } else { format!("\n{indent}{key}:{separator}{}", lines.join(&separator)) }
+}
+
+fn list(key: &str, entries: &Entries, ending: &dyn Fn(&[String]) -> String) -> String {
+    let entries = entries.iter().map(|(lines, values)| format!("- {}{}", lines.join("\n    "), ending(values)));
+    block("", key, &Vec::from_iter(entries))
+}
+
+fn topic_lines(item: &Item, cluster: &Cluster) -> Vec<String> {
+    let mut lines = Vec::from_iter(item.topic().map(|name| pair("name", name)));
+    if let Some(topic) = cluster.topic_of(item) {
+        lines.push(format!("partitions: {}", topic.partitions));
+        lines.push(format!("replicationFactor: {}", topic.replication_factor));
+    }
+    lines
+}
+
+fn acl_lines(acl: &Acl) -> Vec<String> {
+    let resource = match acl.resource_type {
+        ResourceType::Cluster => "cluster: true".to_owned(),
+        other => pair(resource_key(other), &acl.name),
+    };
+    let mut lines = vec![pair("principal", &acl.principal), resource];
+    lines.extend((acl.pattern_type == PatternType::Prefixed).then(|| "prefix: true".to_owned()));
+    lines.extend((*acl.host != *WILDCARD).then(|| pair("host", &acl.host)));
+    lines.push(format!("{}:", acl.permission.name().to_ascii_lowercase()));
+    lines
+}
+
+fn owner_lines(entity: &QuotaEntity) -> Vec<String> {
+    let keys = [(USER, "user"), (CLIENT_ID, "clientId"), (IP, "ip")].into_iter();
+    keys.filter_map(|(entity_type, key)| Some(pair(key, entity.name_of(entity_type)?.unwrap_or(DEFAULT)))).collect()
+}
+
+fn setting(key: &str, value: &str) -> String {
+    let is_typed = value.parse::<bool>().is_ok() || value.parse::<i64>().is_ok_and(|it| it.to_string() == value);
+    format!("{}: {}", scalar(key), if is_typed { value.to_owned() } else { scalar(value) })
+}
+
+fn pair(key: &str, text: &str) -> String {
+    format!("{key}: {}", scalar(text))
+}
+
+/// A text in a form that every YAML reader takes for that text.
+fn scalar(text: &str) -> String {
+    let is_plain = text.starts_with(|it: char| it.is_ascii_alphabetic())
+        && text.chars().all(|it| it.is_ascii_alphanumeric() || "._-:=".contains(it))
+        && !text.ends_with(':')
+        && !RESERVED_WORDS.iter().any(|word| word.eq_ignore_ascii_case(text));
+    if is_plain {
+        return text.to_owned();
+    }
+    let escaped = text.chars().map(|letter| match letter {
+        '"' | '\\' => format!("\\{letter}"),
+        _ if letter == ' ' || letter.is_ascii_graphic() || letter.is_alphanumeric() => letter.to_string(),
+        _ => format!("\\U{:08x}", u32::from(letter)),
+    });
+    format!("\"{}\"", String::from_iter(escaped))
+}

@@ -1,0 +1,139 @@
+//! The items that a set of files declares, and the checks that do not depend on the form of a document.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use weir_admin::access::acls::{self, Fault, Selection};
+use weir_admin::access::quotas::{self, OwnerFault};
+use weir_admin::text::quantity;
+use weir_broker::config::broker_keys;
+use weir_protocol::acl::Acl;
+use weir_protocol::quota::{QuotaEntity, QuotaKey};
+
+use super::mistake::{Mistake, Place};
+use super::node::{Content, Node};
+use crate::declarative::item::{Item, Scope, Shape, Wanted, is_internal};
+
+#[derive(Debug, Default)]
+pub(crate) struct Declaration {
+    /// The name under which the cluster stores what these files have created.
+    pub(crate) set: Option<String>,
+    /// `None` if a single file was read.
+    pub(crate) folder: Option<PathBuf>,
+    pub(crate) items: BTreeMap<Item, Declared>,
+    /// Sentences about input that has no effect.
+    pub(crate) warnings: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Declared {
+    pub(crate) wanted: Wanted,
+    pub(crate) place: Place,
+}
+
+impl Declaration {
+    pub(super) fn name_set(&mut self, node: &Node) -> Result<(), Mistake> {
+        let name = node.name()?;
+        // Otherwise the subfolder alone would pass for the whole set, and prune the rest.
+        if self.folder.as_deref().is_some_and(|folder| node.place.file.parent() != Some(folder)) {
+            return Err(node.place.mistake("a subfolder names a set", "apply that folder, or name the set at the top"));
+        }
+        match self.set.replace(name.to_owned()) {
+            Some(other) if other != name => {
+                Err(node.place.mistake(&format!("the set is already named {other}"), "give each set its own folder"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Only an ACL may be repeated, because it has no value that could differ.
+    pub(super) fn add(&mut self, item: Item, wanted: Wanted, node: &Node) -> Result<(), Mistake> {
+        if let Some(first) = self.items.get(&item).filter(|_| wanted != Wanted::Acl) {
+            let problem = format!("{item} is also declared at {}", first.place.file_and_line());
+            return Err(node.place.mistake(&problem, "remove one of the two"));
+        }
+        self.items.insert(item, Declared { wanted, place: node.place.clone() });
+        Ok(())
+    }
+
+    pub(super) fn warn(&mut self, node: &Node, warning: &str) {
+        self.warnings.push(format!("{}: {warning}", node.place));
+    }
+
+    pub(super) fn add_topic(&mut self, node: &Node, shape: Shape, settings: Option<&Node>) -> Result<(), Mistake> {
+        let name = node.name()?;
+        if !acls::is_topic_name(name) {
+            return Err(node.place.mistake("invalid topic name", "use ASCII letters, digits, '.', '_' and '-'"));
+        }
+        if is_internal(name) {
+            return Err(node.place.mistake(&format!("{name} is the name of an internal topic"), "remove the entry"));
+        }
+        self.add(Item::Topic(name.to_owned()), Wanted::Topic(shape), node)?;
+        self.add_settings(&Scope::Topic(name.to_owned()), settings)
+    }
+
+    pub(super) fn add_settings(&mut self, scope: &Scope, settings: Option<&Node>) -> Result<(), Mistake> {
+        for setting in settings.map(Node::entries).transpose()?.unwrap_or_default() {
+            let key = setting.key();
+            if is_secret(key) {
+                return Err(setting.place.mistake("a secret setting cannot be declared", "use `weir config set`"));
+            }
+            let value = match &setting.content {
+                Content::List(elements) => elements.iter().map(Node::text).collect::<Result<Vec<_>, _>>()?.join(","),
+                _ => quantity::value_of_setting(key, setting.text()?),
+            };
+            self.add(Item::Setting(scope.clone(), key.to_owned()), Wanted::Setting(value), setting)?;
+        }
+        Ok(())
+    }
+
+    /// Adds `acl` with each of the operations. An ACL that matches nothing is no error, because an export may have one.
+    pub(super) fn add_acls(&mut self, acl: &Acl, operations: &Node) -> Result<(), Mistake> {
+        for node in operations.one_or_many() {
+            let operation =
+                acls::operation(node.text()?).map_err(|all| node.place.mistake("unknown operation", &all))?;
+            let acl = Acl { operation, ..acl.clone() };
+            let doubt = doubt_about(&acl);
+            let item = Item::Acl(acl);
+            if let Some(doubt) = doubt {
+                self.warnings.push(format!("{}: {item} may match nothing: {doubt}", node.place.file_and_line()));
+            }
+            self.add(item, Wanted::Acl, node)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn add_quota(&mut self, entity: &QuotaEntity, key: QuotaKey, node: &Node) -> Result<(), Mistake> {
+        quotas::check_owner(entity, [key]).map_err(|fault| {
+            let owner = match fault {
+                OwnerFault::Missing => "user, clientId or ip",
+                OwnerFault::NeedsAddress(_) => "ip",
+                OwnerFault::NeedsUserAlone(_) => "user alone",
+                OwnerFault::NeedsClient(_) => "user or clientId",
+            };
+            node.place.mistake("the quota does not fit its owner", &format!("name the owner with {owner}"))
+        })?;
+        let value = quotas::value(key, node.text()?).map_err(|remedy| node.place.mistake("invalid quota", &remedy))?;
+        self.add(Item::Quota(entity.clone(), key.name().to_owned()), Wanted::Quota(value), node)
+    }
+}
+
+/// The cluster never tells the value of such a setting, so no plan could compare it.
+fn is_secret(key: &str) -> bool {
+    // The key of one listener has a prefix.
+    broker_keys::BROKER_KEYS.iter().any(|it| it.is_sensitive() && key.ends_with(it.name))
+}
+
+fn doubt_about(acl: &Acl) -> Option<String> {
+    if let Ok(usual) = acls::principal(&acl.principal)
+        && *usual != *acl.principal
+    {
+        return Some(format!("write the principal as {usual}"));
+    }
+    Some(match Selection::of(acl).acls(&[], acl.permission).err()? {
+        Fault::Host(host, reason) => format!("{host} {reason}"),
+        Fault::TrailingStar(..) | Fault::WildcardAsPrefix(_) => "a star matches only alone, and not as a prefix".into(),
+        Fault::TopicName(_) => "no topic can have this name".into(),
+        _ => "the resource has no such operation".into(),
+    })
+}

@@ -1,0 +1,81 @@
+//! Adds to a plan the records that its changes would delete.
+
+use std::collections::BTreeMap;
+
+use weir_admin::dependents;
+use weir_admin::failure::Failed;
+use weir_admin::finding::counted;
+use weir_admin::topics::losses::losses;
+use weir_client::{Admin, Isolation, OffsetSpec};
+use weir_protocol::ids::{PartitionIndex, TopicPartition};
+
+use super::item::{Actual, Cluster, Item, Scope};
+use super::plan::{Action, Change, Plan};
+use super::survey::topic_settings;
+
+/// The beginnings of the brokers' keys from which topics inherit their retention.
+const RETENTION_KEYS: [&str; 2] = ["log.retention.", "log.cleanup.policy"];
+
+pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Result<(), Failed> {
+    let mut deleted = BTreeMap::new();
+    let mut configured: BTreeMap<String, Vec<&mut Change>> = BTreeMap::new();
+    for change in &mut plan.changes {
+        match &change.item {
+            Item::Topic(name) if change.action == Action::Delete => {
+                deleted.insert(name.clone(), change);
+            }
+            Item::Setting(Scope::Topic(name), _) if cluster.topic_of(&change.item).is_some() => {
+                configured.entry(name.clone()).or_default().push(change);
+            }
+            Item::Setting(Scope::Cluster, key) if RETENTION_KEYS.iter().any(|it| key.starts_with(it)) => {
+                change.losses.push("Topics that inherit this setting may lose records.".to_owned());
+            }
+            _ => {}
+        }
+    }
+    if !deleted.is_empty() {
+        plan.notes.extend(dependents::warnings(admin, &Vec::from_iter(deleted.keys().cloned()), |_| true).await);
+        add_of_topics(admin, deleted).await?;
+    }
+    add_of_settings(admin, configured).await
+}
+
+async fn add_of_topics(admin: &Admin, deleted: BTreeMap<String, &mut Change>) -> Result<(), Failed> {
+    let partitions = |name: &str, change: &Change| {
+        let Some(Actual::Topic(topic)) = &change.before else { return Vec::new() };
+        Vec::from_iter((0..topic.partitions).map(|index| TopicPartition::new(name, PartitionIndex(index))))
+    };
+    let all = Vec::from_iter(deleted.iter().flat_map(|(name, change)| partitions(name, change)));
+    let offsets = async |spec: OffsetSpec| {
+        let wanted = Vec::from_iter(all.iter().map(|partition| (partition.clone(), spec)));
+        let listed = admin.client().list_offsets(&wanted, Isolation::ReadUncommitted).await;
+        listed.map_err(|error| Failed::new("count the records of the topics to delete", error))
+    };
+    let starts = offsets(OffsetSpec::Earliest).await?;
+    let ends = offsets(OffsetSpec::Latest).await?;
+    let span = |it: &TopicPartition| usize::try_from(ends.get(it)?.offset? - starts.get(it)?.offset?).ok();
+    for (name, change) in deleted {
+        // Compaction and transaction markers leave offsets without a record.
+        let records = match partitions(&name, change).iter().map(span).sum::<Option<usize>>() {
+            Some(0) => continue,
+            Some(count) => format!("Up to {}", counted(count, "record")),
+            None => "An unknown number of records".to_owned(),
+        };
+        change.losses.push(format!("{records} will be deleted."));
+    }
+    Ok(())
+}
+
+/// The changes of one topic are judged together. Their losses are shown at the last deletion, or else at the last change.
+async fn add_of_settings(admin: &Admin, configured: BTreeMap<String, Vec<&mut Change>>) -> Result<(), Failed> {
+    let asked = Vec::from_iter(configured.keys().map(|name| (&**name, None)));
+    let mut described = topic_settings(admin, &asked).await?;
+    for (name, changes) in configured {
+        let values = changes.iter().filter_map(|change| change.setting()).collect();
+        let found = losses(&described.remove(&name).unwrap_or_default(), &values);
+        if let Some(change) = changes.into_iter().max_by_key(|change| change.action == Action::Delete) {
+            change.losses.extend(found.into_iter().map(str::to_owned));
+        }
+    }
+    Ok(())
+}

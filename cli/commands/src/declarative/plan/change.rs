@@ -1,0 +1,96 @@
+//! One change of a plan, and its text.
+
+use std::fmt;
+
+use weir_admin::access::quotas;
+use weir_admin::text::quantity::readable_value_of_setting;
+
+use crate::declarative::item::{Actual, Item, Shape, Wanted};
+
+#[derive(Debug)]
+pub(crate) struct Change {
+    pub(crate) item: Item,
+    pub(crate) action: Action,
+    pub(crate) before: Option<Actual>,
+    /// Sentences about the records that the change deletes.
+    pub(crate) losses: Vec<String>,
+}
+
+#[derive(Debug, PartialEq)]
+pub(crate) enum Action {
+    Create(Wanted),
+    /// The shape of a topic has only the numbers that change.
+    Update(Wanted),
+    Delete,
+}
+
+impl Change {
+    pub(super) fn new(item: &Item, action: Action, before: Option<&Actual>) -> Self {
+        Self { item: item.clone(), action, before: before.cloned(), losses: Vec::new() }
+    }
+
+    pub(crate) fn verb(&self) -> &'static str {
+        match self.action {
+            Action::Create(_) => "create",
+            Action::Update(_) => "update",
+            Action::Delete => "delete",
+        }
+    }
+
+    pub(crate) fn wanted(&self) -> Option<&Wanted> {
+        match &self.action {
+            Action::Create(wanted) | Action::Update(wanted) => Some(wanted),
+            Action::Delete => None,
+        }
+    }
+
+    /// The key and the new value, if the item is a setting.
+    pub(crate) fn setting(&self) -> Option<(String, Option<String>)> {
+        match (&self.item, self.wanted()) {
+            (Item::Setting(_, key), Some(Wanted::Setting(value))) => Some((key.clone(), Some(value.clone()))),
+            (Item::Setting(_, key), _) => Some((key.clone(), None)),
+            _ => None,
+        }
+    }
+
+    /// The former and the new values in words; empty if there are none to show.
+    pub(crate) fn detail(&self) -> String {
+        let key = match &self.item {
+            Item::Setting(_, key) | Item::Quota(_, key) => key.as_str(),
+            _ => "",
+        };
+        let before = match &self.before {
+            Some(Actual::Setting(Some(value))) => Some(readable_value_of_setting(key, value)),
+            Some(Actual::Quota(value)) => Some(quotas::readable(key, *value)),
+            _ => None,
+        };
+        let after = match self.wanted() {
+            Some(Wanted::Topic(shape)) => Some(self.shape_in_words(*shape)),
+            Some(Wanted::Setting(value)) => Some(readable_value_of_setting(key, value)),
+            Some(Wanted::Quota(value)) => Some(quotas::readable(key, *value)),
+            _ => None,
+        };
+        Vec::from_iter(before.into_iter().chain(after)).join(" -> ")
+    }
+
+    fn shape_in_words(&self, shape: Shape) -> String {
+        let partitions = shape.partitions.map(|count| match &self.before {
+            Some(Actual::Topic(topic)) => format!("partitions {} -> {count}", topic.partitions),
+            _ => format!("partitions {count}"),
+        });
+        let factor = shape.replication_factor.map(|factor| match &self.before {
+            Some(Actual::Topic(topic)) if topic.is_changing => format!("finish replication factor {factor}"),
+            Some(Actual::Topic(topic)) => format!("replication factor {} -> {factor}", topic.replication_factor),
+            _ => format!("replication factor {factor}"),
+        });
+        Vec::from_iter(partitions.into_iter().chain(factor)).join(", ")
+    }
+}
+
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let detail = self.detail();
+        write!(f, "{} {}{}{detail}", self.verb(), self.item, if detail.is_empty() { "" } else { ": " })?;
+        self.losses.iter().try_for_each(|loss| write!(f, "\n  {loss}"))
+    }
+}

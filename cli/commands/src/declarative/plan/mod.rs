@@ -1,0 +1,95 @@
+//! Decides the changes that give a cluster the declared items. Pure.
+//!
+//! `difference` compares one item, `ownership` decides about claims and deletions, and `change` is a line of the plan.
+
+mod change;
+mod difference;
+mod ownership;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use change::{Action, Change};
+use ownership::Fate;
+use weir_admin::finding::{counted, some};
+
+use super::claim::{ClaimUpdate, Claims};
+use super::files::{Declaration, Mistake};
+use super::item::{Cluster, Item};
+
+/// The changes that are made only on request.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Options {
+    pub(crate) prune: bool,
+    pub(crate) reset_passwords: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Plan {
+    pub(crate) changes: Vec<Change>,
+    /// Sentences about what stays as it is.
+    pub(crate) notes: Vec<String>,
+    /// The updates of claims that need no change of their items.
+    pub(super) claims: Vec<ClaimUpdate>,
+}
+
+/// Fails with the declarations that no change can fulfil.
+pub(super) fn plan(
+    declaration: &Declaration,
+    cluster: &Cluster,
+    claims: &Claims,
+    options: Options,
+) -> Result<Plan, Vec<Mistake>> {
+    let mut plan = Plan::default();
+    let mut mistakes = Vec::new();
+    let mut keeps_passwords = false;
+    for (item, declared) in &declaration.items {
+        let Some(actual) = cluster.items.get(item) else {
+            plan.changes.push(Change::new(item, Action::Create(declared.wanted.clone()), None));
+            continue;
+        };
+        let difference = difference::between(declared, actual, options).unwrap_or_else(|mistake| {
+            mistakes.push(mistake);
+            None
+        });
+        let stored = claims.own.get(item);
+        let claim = ownership::of_declared(stored, cluster.topic_id_of(item), difference.is_none(), declaration);
+        if stored != Some(&claim) {
+            plan.claims.push((item.clone(), Some(claim)));
+        }
+        keeps_passwords |= matches!(item, Item::Credential(..)) && difference.is_none();
+        plan.changes.extend(difference.map(|wanted| Change::new(item, Action::Update(wanted), Some(actual))));
+    }
+    if keeps_passwords {
+        plan.notes.push("existing passwords are not compared; --reset-passwords sets them again".to_owned());
+    }
+    plan.add_undeclared(declaration, cluster, claims, options);
+    if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }
+}
+
+impl Plan {
+    fn add_undeclared(&mut self, declaration: &Declaration, cluster: &Cluster, claims: &Claims, options: Options) {
+        let mut prunable = Vec::new();
+        let mut of_folder = 0;
+        for (item, claim) in claims.own.iter().filter(|(item, _)| !declaration.items.contains_key(item)) {
+            match ownership::of_undeclared(item, claim, declaration, cluster, claims) {
+                Fate::Prune if options.prune => {
+                    self.changes.push(Change::new(item, Action::Delete, cluster.items.get(item)));
+                }
+                Fate::Prune => prunable.push(item),
+                Fate::OfFolder => of_folder += 1,
+                Fate::WithTopic => {}
+                Fate::Forget => self.claims.push((item.clone(), None)),
+                Fate::Release(reason) => {
+                    self.notes.push(format!("{item} is no longer declared, and stays: {reason}"));
+                    self.claims.push((item.clone(), None));
+                }
+            }
+        }
+        if !prunable.is_empty() {
+            self.notes.push(format!("no longer declared, and deleted only with --prune: {}", some(&prunable)));
+        }
+        if of_folder > 0 && options.prune {
+            self.notes.push(format!("only the set's folder can prune its {}", counted(of_folder, "other item")));
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! One application of a set of files: plan, validate, and take each step between two writes of its claims.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use weir_client::Admin;
+
+use super::claim::{Claim, ClaimUpdate, Claims, Origin};
+use super::execute::{Executor, Mode, Outcome};
+use super::files::Declaration;
+use super::item::Cluster;
+use super::ledger::Ledger;
+use super::plan::{Action, Change, Options, Plan, plan};
+use super::steps::{Request, Step, steps};
+use super::{losses, survey};
+use crate::admin::moving::MoveOptions;
+use crate::error::CommandError;
+
+/// The longest wait until a broker shows the changes. They are made either way.
+const VISIBLE_WITHIN: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_millis(50);
+/// Validation reports no more errors than this: one cause often fails every topic.
+const MAX_FAILURES: usize = 20;
+
+pub(crate) struct Run<'a> {
+    pub(crate) plan: Plan,
+    admin: &'a Admin,
+    declaration: &'a Declaration,
+    cluster: Cluster,
+    ledger: Ledger<'a>,
+}
+
+impl<'a> Run<'a> {
+    /// Makes the plan. Changes nothing.
+    pub(crate) async fn prepare(
+        admin: &'a Admin,
+        declaration: &'a Declaration,
+        options: Options,
+    ) -> Result<Self, CommandError> {
+        let mut ledger = Ledger::new(admin, declaration.set.as_deref());
+        let claims = ledger.read().await?;
+        let undeclared = claims.own.keys().filter(|item| !declaration.items.contains_key(item));
+        let cluster = survey::of(admin, &Vec::from_iter(declaration.items.keys().chain(undeclared))).await?;
+        let mut plan = plan(declaration, &cluster, &claims, options)
+            .map_err(|mistakes| CommandError::Several(mistakes.into_iter().map(CommandError::from).collect()))?;
+        losses::add(admin, &cluster, &mut plan).await?;
+        Ok(Self { plan, admin, declaration, cluster, ledger })
+    }
+
+    /// Validates all steps, and then takes them until one fails. Without `moving`, a move of replicas is an error.
+    pub(crate) async fn carry_out(&mut self, moving: Option<MoveOptions>) -> Result<(), CommandError> {
+        let steps = steps(&self.plan.changes, &self.cluster);
+        let mut executor = Executor {
+            admin: self.admin,
+            declaration: self.declaration,
+            cluster: &self.cluster,
+            changes: &self.plan.changes,
+            moving,
+            passwords: BTreeMap::new(),
+        };
+        let mut failures = Vec::new();
+        for step in &steps {
+            failures.extend(executor.take(step, Mode::Validate).await.failures);
+        }
+        failures.dedup_by_key(|failure| failure.to_string());
+        failures.truncate(MAX_FAILURES);
+        CommandError::all(failures)?;
+
+        self.ledger.write(&self.plan.claims).await?;
+        for step in &steps {
+            let pending = self.claims_before(step);
+            self.ledger.write(&pending).await?;
+            let outcome = executor.take(step, Mode::Change).await;
+            let settled = Vec::from_iter(step.changes.iter().filter_map(|it| self.claim_after(step, it, &outcome)));
+            CommandError::both(CommandError::all(outcome.failures), self.ledger.write(&settled).await)?;
+        }
+        let deadline = Instant::now() + VISIBLE_WITHIN;
+        while !steps.is_empty() && self.shows_former_state().await && Instant::now() < deadline {
+            sleep(PAUSE).await;
+        }
+        Ok(())
+    }
+
+    fn claim(&self, origin: Origin, change: &Change) -> Claim {
+        Claim::new(origin, self.cluster.topic_id_of(&change.item), self.declaration.folder.is_some())
+    }
+
+    fn claims_before(&self, step: &Step<'_>) -> Vec<ClaimUpdate> {
+        let creations = step.changes.iter().filter(|change| matches!(change.action, Action::Create(_)));
+        creations.map(|change| (change.item.clone(), Some(self.claim(Origin::Pending, change)))).collect()
+    }
+
+    /// `None` if the claim stays. The next run decides about a claim that stays pending.
+    fn claim_after(&self, step: &Step<'_>, change: &Change, outcome: &Outcome) -> Option<ClaimUpdate> {
+        let created = self.claim(Origin::Created, change);
+        let new_topic = change.item.topic().and_then(|name| outcome.created_topics.get(name));
+        let is_done = outcome.failures.is_empty() && step.request != Request::CreateTopics;
+        let claim = match (&change.action, new_topic) {
+            (Action::Create(_), Some(id)) => Some(Claim { topic_id: Some((*id)?), ..created }),
+            (Action::Create(_), None) if is_done => Some(created),
+            (Action::Create(_), None) if !outcome.is_in_doubt => None,
+            (Action::Delete, _) if is_done => None,
+            _ => return None,
+        };
+        Some((change.item.clone(), claim))
+    }
+
+    /// A broker applies a change a moment after the controller has answered. The next command must not see drift.
+    async fn shows_former_state(&self) -> bool {
+        let deleted = self.plan.changes.iter().filter(|it| it.action == Action::Delete).map(|it| &it.item);
+        let items = Vec::from_iter(self.declaration.items.keys().chain(deleted.clone()));
+        let Ok(cluster) = survey::of(self.admin, &items).await else { return false };
+        let rest = plan(self.declaration, &cluster, &Claims::default(), Options::default());
+        rest.is_ok_and(|it| !it.changes.is_empty()) || deleted.into_iter().any(|it| cluster.items.contains_key(it))
+    }
+}

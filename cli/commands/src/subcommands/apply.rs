@@ -1,0 +1,116 @@
+//! `weir apply`: prints the plan for a set of files, and carries it out.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use serde_json::json;
+use weir_admin::finding::counted;
+use weir_client::Admin;
+
+use crate::admin::moving::MoveOptions;
+use crate::connection::ClusterOptions;
+use crate::declarative::files;
+use crate::declarative::plan::{Action, Options, Plan};
+use crate::declarative::run::Run;
+use crate::error::{CommandError, Failure};
+use crate::input::confirm::Confirmation;
+use crate::input::help::examples;
+use crate::output::{self, Format};
+
+/// Give the cluster the topics, settings, users, ACLs and quotas of YAML files.
+#[derive(Debug, Args)]
+#[command(after_help = examples![
+    "weir apply shop.yaml",
+    "weir apply shop.yaml --check",
+    "weir apply shop.yaml --prune",
+])]
+pub(crate) struct Arguments {
+    /// A file, or a folder with .yaml and .yml files. Strimzi's KafkaTopic and KafkaUser are read too.
+    path: PathBuf,
+    /// Print the plan and change nothing. The exit status is 3 if the plan has changes.
+    #[arg(long)]
+    check: bool,
+    /// Delete what this set of files has created and no longer declares. If records would be lost, a script needs --yes.
+    #[arg(long)]
+    prune: bool,
+    /// Set the passwords of existing users too. A cluster does not tell whether they differ.
+    #[arg(long)]
+    reset_passwords: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
+    #[command(flatten)]
+    moving: MoveOptions,
+    #[command(flatten)]
+    cluster: ClusterOptions,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum PruneError {
+    #[error("--prune needs files that name their set")]
+    Unnamed,
+    #[error("the files declare nothing, so --prune would delete the whole set")]
+    Empty,
+}
+
+impl Failure for PruneError {
+    fn hint(&self) -> Option<String> {
+        Some(match self {
+            Self::Unnamed => "check the path, or add `set: NAME`; the set owns what it creates from then on".to_owned(),
+            Self::Empty => "check the path; delete the last item with its own command".to_owned(),
+        })
+    }
+}
+
+pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
+    let declaration = files::read(&arguments.path)?;
+    declaration.warnings.iter().for_each(|warning| output::remark(warning));
+    if arguments.prune && declaration.set.is_none() {
+        return Err(PruneError::Unnamed.into());
+    }
+    if declaration.items.is_empty() {
+        if arguments.prune {
+            return Err(PruneError::Empty.into());
+        }
+        output::remark("the files declare nothing");
+    }
+    let admin = Admin::new(arguments.cluster.connect().await?);
+    let options = Options { prune: arguments.prune, reset_passwords: arguments.reset_passwords };
+    let mut run = Run::prepare(&admin, &declaration, options).await?;
+    print(&run.plan, arguments.cluster.output)?;
+    let changes = run.plan.changes.len();
+    if arguments.check {
+        return if changes == 0 { Ok(()) } else { Err(CommandError::AnswerIsNo) };
+    }
+    confirm(&run.plan, arguments.confirmation)?;
+    run.carry_out(Some(arguments.moving)).await?;
+    if changes > 0 && arguments.cluster.output == Format::Table {
+        output::print(&format!("applied {}", counted(changes, "change")))?;
+    }
+    Ok(())
+}
+
+fn print(plan: &Plan, format: Format) -> Result<(), CommandError> {
+    if format == Format::Json {
+        let changes = plan
+            .changes
+            .iter()
+            .map(|it| json!({ "action": it.verb(), "item": it.item, "detail": it.detail(), "losses": it.losses }));
+        return output::print_json(&json!({ "changes": Vec::from_iter(changes), "notes": plan.notes }));
+    }
+    plan.notes.iter().for_each(|note| output::remark(note));
+    if plan.changes.is_empty() {
+        return output::print("no changes");
+    }
+    output::print(&Vec::from_iter(plan.changes.iter().map(ToString::to_string)).join("\n"))
+}
+
+/// A loss that follows from an omission in the files stops a script too.
+fn confirm(plan: &Plan, confirmation: Confirmation) -> Result<(), CommandError> {
+    if plan.changes.iter().any(|it| it.action == Action::Delete && !it.losses.is_empty()) {
+        confirmation.insist("apply this plan and lose these records?")
+    } else if plan.changes.iter().any(|it| it.action == Action::Delete || !it.losses.is_empty()) {
+        confirmation.ask("apply this plan?")
+    } else {
+        Ok(())
+    }
+}
