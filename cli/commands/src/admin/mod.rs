@@ -7,5 +7,6 @@ pub(crate) mod ends;
 pub(crate) mod lost;
 pub(crate) mod moving;
 pub(crate) mod queue_lookup;
+pub(crate) mod queue_start;
 pub(crate) mod redriving;
 pub(crate) mod topic_lookup;

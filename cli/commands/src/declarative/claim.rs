@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::ids::TopicId;
 
-use super::item::Item;
+use super::item::{Instance, Item};
 
 /// The version of the stored claims.
 pub(super) const VERSION: u32 = 1;
@@ -15,8 +14,8 @@ pub(super) const VERSION: u32 = 1;
 pub(super) struct Claim {
     pub(super) version: u32,
     pub(super) origin: Origin,
-    /// For a topic and its settings. The claim does not hold for a later topic of the same name.
-    pub(super) topic_id: Option<TopicId>,
+    /// The claim holds for no other instance. `None` for the kinds of item that have none.
+    pub(super) instance: Option<Instance>,
     /// Whether a folder has declared the item. A single file is only a part of that set, and cannot prune the item.
     pub(super) of_folder: bool,
 }
@@ -43,8 +42,8 @@ pub(super) struct Claims {
 pub(super) type ClaimUpdate = (Item, Option<Claim>);
 
 impl Claim {
-    pub(super) fn new(origin: Origin, topic_id: Option<TopicId>, of_folder: bool) -> Self {
-        Self { version: VERSION, origin, topic_id, of_folder }
+    pub(super) fn new(origin: Origin, instance: Option<Instance>, of_folder: bool) -> Self {
+        Self { version: VERSION, origin, instance, of_folder }
     }
 }
 

@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use weir_admin::access::quotas::DEFAULT;
 use weir_admin::text::acl_words::operation_word;
+use weir_delivery::settings::{Takes, flag};
 use weir_protocol::acl::{Acl, PatternType, ResourceType, WILDCARD};
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
 
 use super::files::native::resource_key;
-use super::item::{Actual, Cluster, Item, Scope, password_variable};
+use super::item::{Actual, Cluster, Item, Scope, topics_of_queue};
+use super::secret::default_variable;
 
 /// Words that some YAML reader takes for a boolean or for null.
 const RESERVED_WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
@@ -25,7 +27,8 @@ type Entries = BTreeMap<Vec<String>, Vec<String>>;
 pub(crate) fn export(cluster: &Cluster) -> Export {
     let mut omissions = Vec::new();
     let mut settings = Vec::new();
-    let [mut topics, mut groups, mut users, mut acls, mut quotas]: [Entries; 5] = Default::default();
+    let [mut topics, mut groups, mut users, mut acls, mut quotas, mut queues, mut deliveries]: [Entries; 7] =
+        Default::default();
     for (item, actual) in &cluster.items {
         match (item, actual) {
             (Item::Topic(_), _) => {
@@ -35,12 +38,15 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
                 let values = match scope {
                     Scope::Cluster => &mut settings,
                     Scope::Topic(_) => topics.entry(topic_lines(item, cluster)).or_default(),
+                    Scope::Group(name) if !topics_of_queue(&cluster.items, name).is_empty() => {
+                        queues.entry(queue_lines(name, cluster)).or_default()
+                    }
                     Scope::Group(name) => groups.entry(vec![pair("name", name)]).or_default(),
                 };
                 values.push(setting(key, value));
             }
             (Item::Credential(name, mechanism), _) => {
-                let password = format!("password: {{env: {}}}", password_variable(name));
+                let password = secret("password", name);
                 let lines = vec![pair("name", name), password, "mechanisms:".to_owned()];
                 users.entry(lines).or_default().push(mechanism.name().to_owned());
             }
@@ -50,6 +56,14 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
             }
             (Item::Quota(entity, key), Actual::Quota(value)) => {
                 quotas.entry(owner_lines(entity)).or_default().push(format!("{key}: {value}"));
+            }
+            (Item::Queue(name, _), _) => {
+                queues.entry(queue_lines(name, cluster)).or_default();
+            }
+            (Item::Delivery(name), Actual::Delivery(delivery)) => {
+                let mut lines = vec![pair("name", name)];
+                lines.extend(delivery.topic.as_ref().map(|topic| pair("topic", topic)));
+                deliveries.insert(lines, delivery.options.0.iter().map(|(key, all)| option(name, key, all)).collect());
             }
             _ => omissions.push(format!("{item} is left out: its value is secret")),
         }
@@ -62,6 +76,8 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
         list("users", &users, &in_line),
         list("acls", &acls, &in_line),
         list("quotas", &quotas, &|values| block("    ", "limits", values)),
+        list("queues", &queues, &|values| block("    ", "settings", values)),
+        list("deliveries", &deliveries, &|values| block("    ", "options", values)),
     ];
     Export { yaml: sections.concat().trim_start().to_owned(), omissions }
 }
@@ -103,6 +119,26 @@ fn owner_lines(entity: &QuotaEntity) -> Vec<String> {
     keys.filter_map(|(entity_type, key)| Some(pair(key, entity.name_of(entity_type)?.unwrap_or(DEFAULT)))).collect()
 }
 
+fn queue_lines(name: &str, cluster: &Cluster) -> Vec<String> {
+    let topics = Vec::from_iter(topics_of_queue(&cluster.items, name).into_iter().map(scalar));
+    vec![pair("name", name), format!("topics: [{}]", topics.join(", "))]
+}
+
+fn option(delivery: &str, key: &str, values: &[String]) -> String {
+    match (flag(key).map(|flag| flag.takes), values) {
+        (Some(Takes::Secret), _) => secret(key, delivery),
+        // The cluster hides the parts of a URL that may be a token.
+        (Some(Takes::Address), [url]) if url.contains("***") => secret(key, delivery),
+        (_, []) => format!("{key}: true"),
+        (_, [value]) => setting(key, value),
+        _ => format!("{key}: [{}]", Vec::from_iter(values.iter().map(|value| scalar(value))).join(", ")),
+    }
+}
+
+fn secret(key: &str, owner: &str) -> String {
+    format!("{key}: {{env: {}}}", default_variable(key, owner))
+}
+
 fn setting(key: &str, value: &str) -> String {
     let is_typed = value.parse::<bool>().is_ok() || value.parse::<i64>().is_ok_and(|it| it.to_string() == value);
     format!("{}: {}", scalar(key), if is_typed { value.to_owned() } else { scalar(value) })
@@ -123,6 +159,7 @@ fn scalar(text: &str) -> String {
     }
     let escaped = text.chars().map(|letter| match letter {
         '"' | '\\' => format!("\\{letter}"),
+        '\n' => "\\n".to_owned(),
         _ if letter == ' ' || letter.is_ascii_graphic() || letter.is_alphanumeric() => letter.to_string(),
         _ => format!("\\U{:08x}", u32::from(letter)),
     });

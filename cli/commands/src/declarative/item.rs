@@ -2,17 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use weir_admin::access::quotas;
 use weir_admin::text::acl_words;
 use weir_client::ConfigResource;
 use weir_client::host::SCHEMAS_TOPIC;
+use weir_delivery::settings::Options;
 use weir_protocol::acl::Acl;
 use weir_protocol::ids::TopicId;
 use weir_protocol::quota::QuotaEntity;
 use weir_protocol::sasl::ScramMechanism;
+
+use super::secret::SecretSource;
 
 /// The name of an item. Its JSON is a stored format: it is a part of a claim's key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -23,6 +25,9 @@ pub(crate) enum Item {
     Credential(String, ScramMechanism),
     Acl(Acl),
     Quota(QuotaEntity, String),
+    /// A share group, and one topic that it reads.
+    Queue(String, String),
+    Delivery(String),
 }
 
 /// The resource that a setting is on.
@@ -39,9 +44,20 @@ pub(crate) enum Scope {
 pub(crate) enum Wanted {
     Topic(Shape),
     Setting(String),
-    Credential(PasswordSource),
+    Credential(SecretSource),
     Acl,
     Quota(f64),
+    Queue,
+    Delivery(WantedDelivery),
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct WantedDelivery {
+    /// `None` for a pattern of topics.
+    pub(super) topic: Option<String>,
+    pub(super) options: Options,
+    /// The further options, whose values are not in the files.
+    pub(super) secrets: BTreeMap<String, SecretSource>,
 }
 
 /// The numbers of a topic. `None` leaves a number to the cluster.
@@ -49,12 +65,6 @@ pub(crate) enum Wanted {
 pub(crate) struct Shape {
     pub(super) partitions: Option<i32>,
     pub(super) replication_factor: Option<i16>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum PasswordSource {
-    File(PathBuf),
-    Variable(String),
 }
 
 /// The state of an item in the cluster.
@@ -68,6 +78,27 @@ pub(crate) enum Actual {
     },
     Acl,
     Quota(f64),
+    Queue,
+    Delivery(ActualDelivery),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ActualDelivery {
+    /// `None` for a pattern of topics.
+    pub(super) topic: Option<String>,
+    /// With their secrets hidden.
+    pub(super) options: Options,
+    pub(super) created_ms: i64,
+}
+
+/// Tells an item from a later item of the same name. Its JSON is a stored format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Instance {
+    /// Of a topic and its settings.
+    TopicId(TopicId),
+    /// Of a delivery.
+    CreatedMs(i64),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,8 +127,11 @@ impl Cluster {
         }
     }
 
-    pub(super) fn topic_id_of(&self, item: &Item) -> Option<TopicId> {
-        self.topic_of(item)?.id
+    pub(super) fn instance_of(&self, item: &Item) -> Option<Instance> {
+        match self.items.get(item) {
+            Some(Actual::Delivery(delivery)) => Some(Instance::CreatedMs(delivery.created_ms)),
+            _ => self.topic_of(item)?.id.map(Instance::TopicId),
+        }
     }
 }
 
@@ -117,8 +151,41 @@ impl fmt::Display for Item {
             Self::Topic(name) => write!(f, "topic {name}"),
             Self::Setting(scope, key) => write!(f, "setting {key} of {}", scope.resource()),
             Self::Credential(name, mechanism) => write!(f, "user {name} ({})", mechanism.name()),
+            Self::Queue(name, topic) => write!(f, "queue {name} on topic {topic}"),
+            Self::Delivery(name) => write!(f, "delivery {name}"),
             Self::Acl(acl) => write!(f, "ACL {}", acl_words::sentence(acl)),
             Self::Quota(entity, key) => write!(f, "quota {key} of {}", quotas::in_words(entity)),
+        }
+    }
+}
+
+impl WantedDelivery {
+    /// The names of the options that differ from those `present`. Of a secret, only its presence is compared.
+    pub(super) fn differences<'a>(&'a self, present: &'a Options) -> Vec<&'a str> {
+        let shown = self.options.shown();
+        let changed = self.options.0.keys().filter(|name| shown.0.get(*name) != present.0.get(*name));
+        let added = self.secrets.keys().filter(|name| !present.has(name));
+        let removed = present.0.keys().filter(|name| !shown.has(name) && !self.secrets.contains_key(*name));
+        changed.chain(added).chain(removed).map(String::as_str).collect()
+    }
+}
+
+impl Wanted {
+    /// The topic that `item` reads, if it is a queue or a delivery, and the topic is an item.
+    pub(super) fn source_topic<'a>(&'a self, item: &'a Item) -> Option<&'a str> {
+        let topic = match (item, self) {
+            (Item::Queue(_, topic), _) => Some(topic.as_str()),
+            (_, Self::Delivery(delivery)) => delivery.topic.as_deref(),
+            _ => None,
+        };
+        topic.filter(|topic| !is_internal(topic))
+    }
+
+    pub(super) fn has_secret(&self) -> bool {
+        match self {
+            Self::Credential(_) => true,
+            Self::Delivery(delivery) => !delivery.secrets.is_empty() || !delivery.options.secrets().0.is_empty(),
+            _ => false,
         }
     }
 }
@@ -138,15 +205,11 @@ pub(super) fn is_internal(topic: &str) -> bool {
     topic.starts_with("__") || topic == SCHEMAS_TOPIC
 }
 
-/// The default variable for a user's password: `PASSWORD_ORDER_SERVICE` for `order-service`. No two users share a variable.
-pub(super) fn password_variable(user: &str) -> String {
-    let mut name = "PASSWORD_".to_owned();
-    for byte in user.bytes() {
-        match byte {
-            b'a'..=b'z' | b'0'..=b'9' => name.push(char::from(byte.to_ascii_uppercase())),
-            b'-' => name.push('_'),
-            _ => name.push_str(&format!("x{byte:02X}")),
-        }
-    }
-    name
+/// The topics that a group reads as a queue, among `items`.
+pub(super) fn topics_of_queue<'a, T>(items: &'a BTreeMap<Item, T>, group: &str) -> Vec<&'a str> {
+    let from_first = items.range(Item::Queue(group.to_owned(), String::new())..);
+    Vec::from_iter(from_first.map_while(|(item, _)| match item {
+        Item::Queue(name, topic) if name == group => Some(topic.as_str()),
+        _ => None,
+    }))
 }

@@ -7,9 +7,10 @@ use weir_admin::failure::Failed;
 use weir_admin::finding::counted;
 use weir_admin::topics::losses::losses;
 use weir_client::{Admin, Isolation, OffsetSpec};
+use weir_delivery::api;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
-use super::item::{Actual, Cluster, Item, Scope};
+use super::item::{Actual, Cluster, Item, Scope, Wanted};
 use super::plan::{Action, Change, Plan};
 use super::survey::topic_settings;
 
@@ -20,6 +21,10 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
     let mut deleted = BTreeMap::new();
     let mut configured: BTreeMap<String, Vec<&mut Change>> = BTreeMap::new();
     for change in &mut plan.changes {
+        if let Some(Wanted::Delivery(delivery)) = change.wanted() {
+            let loss = delivery.options.row_loss(&change.former_options());
+            change.losses.extend(loss);
+        }
         match &change.item {
             Item::Topic(name) if change.action == Action::Delete => {
                 deleted.insert(name.clone(), change);
@@ -35,6 +40,9 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
     }
     if !deleted.is_empty() {
         plan.notes.extend(dependents::warnings(admin, &Vec::from_iter(deleted.keys().cloned()), |_| true).await);
+        for delivery in api::list_unless_kafka(admin.client()).await.unwrap_or_default() {
+            plan.notes.extend(deleted.keys().filter_map(|topic| delivery.use_of(topic)));
+        }
         add_of_topics(admin, deleted).await?;
     }
     add_of_settings(admin, configured).await

@@ -14,6 +14,7 @@
 //! | `steps` | the order of the changes, and their batches | |
 //! | `export` | a cluster as YAML | |
 //! | `files` | YAML in Weir's form and in Strimzi's | files |
+//! | `secret` | the sources of passwords and tokens | files |
 //! | `survey`, `losses` | the cluster's items; the records that a plan would delete | reads |
 //! | `ledger` | the topic of the claims | reads, writes |
 //! | `execute` | the requests of a step | writes |
@@ -24,8 +25,8 @@
 //!
 //! - An item is deleted only with a confirmed claim of its creation, and a topic only by the id in that claim.
 //! - A claim is stored before its item is created, and removed after its item is deleted.
-//! - A password is read only to be set. No plan, claim, error or export holds it, or a hash of it.
-//! - Only Kafka's own APIs are used.
+//! - A secret is read only to be set. No plan, claim, error or export holds it, or a hash of it.
+//! - Only deliveries need an API that Kafka lacks.
 
 pub(crate) mod at_start;
 mod claim;
@@ -37,5 +38,6 @@ mod ledger;
 mod losses;
 pub(crate) mod plan;
 pub(crate) mod run;
+mod secret;
 mod steps;
 pub(crate) mod survey;

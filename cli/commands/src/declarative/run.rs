@@ -41,7 +41,7 @@ impl<'a> Run<'a> {
         let mut ledger = Ledger::new(admin, declaration.set.as_deref());
         let claims = ledger.read().await?;
         let undeclared = claims.own.keys().filter(|item| !declaration.items.contains_key(item));
-        let cluster = survey::of(admin, &Vec::from_iter(declaration.items.keys().chain(undeclared))).await?;
+        let cluster = survey::of(admin, declaration, &Vec::from_iter(undeclared)).await?;
         let mut plan = plan(declaration, &cluster, &claims, options)
             .map_err(|mistakes| CommandError::Several(mistakes.into_iter().map(CommandError::from).collect()))?;
         losses::add(admin, &cluster, &mut plan).await?;
@@ -57,7 +57,7 @@ impl<'a> Run<'a> {
             cluster: &self.cluster,
             changes: &self.plan.changes,
             moving,
-            passwords: BTreeMap::new(),
+            secrets: BTreeMap::new(),
         };
         let mut failures = Vec::new();
         for step in &steps {
@@ -83,7 +83,7 @@ impl<'a> Run<'a> {
     }
 
     fn claim(&self, origin: Origin, change: &Change) -> Claim {
-        Claim::new(origin, self.cluster.topic_id_of(&change.item), self.declaration.folder.is_some())
+        Claim::new(origin, self.cluster.instance_of(&change.item), self.declaration.folder.is_some())
     }
 
     fn claims_before(&self, step: &Step<'_>) -> Vec<ClaimUpdate> {
@@ -94,10 +94,14 @@ impl<'a> Run<'a> {
     /// `None` if the claim stays. The next run decides about a claim that stays pending.
     fn claim_after(&self, step: &Step<'_>, change: &Change, outcome: &Outcome) -> Option<ClaimUpdate> {
         let created = self.claim(Origin::Created, change);
-        let new_topic = change.item.topic().and_then(|name| outcome.created_topics.get(name));
-        let is_done = outcome.failures.is_empty() && step.request != Request::CreateTopics;
-        let claim = match (&change.action, new_topic) {
-            (Action::Create(_), Some(id)) => Some(Claim { topic_id: Some((*id)?), ..created }),
+        let name = match step.request {
+            Request::CreateTopics => change.item.topic(),
+            Request::ChangeDelivery(name) => Some(name),
+            _ => None,
+        };
+        let is_done = outcome.failures.is_empty() && name.is_none();
+        let claim = match (&change.action, name.and_then(|name| outcome.created.get(name))) {
+            (Action::Create(_), Some(instance)) => Some(Claim { instance: Some((*instance)?), ..created }),
             (Action::Create(_), None) if is_done => Some(created),
             (Action::Create(_), None) if !outcome.is_in_doubt => None,
             (Action::Delete, _) if is_done => None,
@@ -109,8 +113,8 @@ impl<'a> Run<'a> {
     /// A broker applies a change a moment after the controller has answered. The next command must not see drift.
     async fn shows_former_state(&self) -> bool {
         let deleted = self.plan.changes.iter().filter(|it| it.action == Action::Delete).map(|it| &it.item);
-        let items = Vec::from_iter(self.declaration.items.keys().chain(deleted.clone()));
-        let Ok(cluster) = survey::of(self.admin, &items).await else { return false };
+        let deleted = Vec::from_iter(deleted);
+        let Ok(cluster) = survey::of(self.admin, self.declaration, &deleted).await else { return false };
         let rest = plan(self.declaration, &cluster, &Claims::default(), Options::default());
         rest.is_ok_and(|it| !it.changes.is_empty()) || deleted.into_iter().any(|it| cluster.items.contains_key(it))
     }

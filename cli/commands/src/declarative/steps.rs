@@ -28,7 +28,10 @@ pub(super) enum Request<'a> {
     CreateDenials,
     CreateGrants,
     SetPassword(&'a str, ScramMechanism),
+    CreateQueue(&'a str, &'a str),
+    ChangeDelivery(&'a str),
     Reshape(&'a str),
+    DeleteDelivery(&'a str),
     DeleteTopics,
     DeletePassword(&'a str, ScramMechanism),
     DeleteGrants,
@@ -80,6 +83,9 @@ fn request<'a>(change: &'a Change, cluster: &Cluster) -> Request<'a> {
         (Item::Acl(_), Action::Delete) => Request::DeleteGrants,
         (Item::Acl(acl), _) if acl.permission == Permission::Deny => Request::CreateDenials,
         (Item::Acl(_), _) => Request::CreateGrants,
+        (Item::Queue(name, topic), _) => Request::CreateQueue(name, topic),
+        (Item::Delivery(name), Action::Delete) => Request::DeleteDelivery(name),
+        (Item::Delivery(name), _) => Request::ChangeDelivery(name),
         (Item::Quota(entity, _), _) => Request::AlterQuotas(entity),
     }
 }

@@ -3,18 +3,27 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_admin::failure::Failed;
+use weir_admin::queues::readers;
 use weir_admin::setting::{Setting, Source, settings};
 use weir_client::{Admin, ClientError, ConfigResource, Reassignment, TopicMetadata};
+use weir_controller::autoscale::{FLEET, SHORT_OF_DISK, STARTING_ZONES};
+use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
 use weir_controller::moves::REPLICAS_CONFIGS;
 use weir_controller::record::ConfigResourceType;
+use weir_delivery::api;
 use weir_protocol::acl::AclFilter;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::DescribeConfigsRequest;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
 
-use super::item::{Actual, ActualTopic, Cluster, Item, Scope, is_internal};
+use super::files::Declaration;
+use super::item::{Actual, ActualDelivery, ActualTopic, Cluster, Item, Scope, is_internal};
+use crate::admin::deliveries;
+use crate::error::CommandError;
 
 const MAX_TOPICS_PER_REQUEST: usize = 500;
+/// Settings of all brokers in which the controller keeps the state of this one cluster. They are no items.
+const CONTROLLER_NOTES: [&str; 5] = [FLEET, SHORT_OF_DISK, STARTING_ZONES, HELD_FEATURES, REMOVED_VOTERS];
 
 /// The parts of a cluster to read.
 #[derive(Debug, Default)]
@@ -27,13 +36,16 @@ struct Interest<'a> {
     credentials: bool,
     acls: bool,
     quotas: bool,
+    queues: Vec<String>,
+    deliveries: bool,
 }
 
 /// All items that the user may describe.
-pub(crate) async fn everything(admin: &Admin) -> Result<Cluster, Failed> {
+pub(crate) async fn everything(admin: &Admin) -> Result<Cluster, CommandError> {
     let mut interest =
         Interest { everything: true, credentials: true, acls: true, quotas: true, ..Interest::default() };
     interest.other_scopes.insert(Scope::Cluster);
+    interest.queues = readers::names(admin).await?.queues;
     let configured = match admin.configured_resources().await {
         Err(error) if cannot_list_groups(&error) => Vec::new(),
         answer => answer.map_err(|error| Failed::new("list the groups with settings", error))?,
@@ -57,15 +69,21 @@ fn cannot_list_groups(error: &ClientError) -> bool {
     }
 }
 
-/// Those of `items` that exist, and perhaps others of their kinds.
-pub(super) async fn of(admin: &Admin, items: &[&Item]) -> Result<Cluster, Failed> {
+/// The declared and the `further` items that exist, and perhaps others of their kinds.
+pub(super) async fn of(admin: &Admin, declaration: &Declaration, further: &[&Item]) -> Result<Cluster, CommandError> {
     let mut interest = Interest::default();
-    for item in items {
+    for topic in declaration.items.iter().filter_map(|(item, declared)| declared.wanted.source_topic(item)) {
+        interest.topics.entry(topic).or_default();
+    }
+    for item in declaration.items.keys().chain(further.iter().copied()) {
         match item {
             Item::Topic(name) => interest.topics.entry(name).or_default().extend(REPLICAS_CONFIGS),
             Item::Setting(Scope::Topic(name), key) => interest.topics.entry(name).or_default().push(key),
             Item::Setting(scope, _) => interest.other_scopes.extend([scope.clone()]),
             Item::Credential(..) => interest.credentials = true,
+            Item::Queue(name, _) if interest.queues.contains(name) => {}
+            Item::Queue(name, _) => interest.queues.push(name.clone()),
+            Item::Delivery(_) => interest.deliveries = true,
             Item::Acl(_) => interest.acls = true,
             Item::Quota(..) => interest.quotas = true,
         }
@@ -73,7 +91,7 @@ pub(super) async fn of(admin: &Admin, items: &[&Item]) -> Result<Cluster, Failed
     read(admin, &interest).await
 }
 
-async fn read(admin: &Admin, interest: &Interest<'_>) -> Result<Cluster, Failed> {
+async fn read(admin: &Admin, interest: &Interest<'_>) -> Result<Cluster, CommandError> {
     let mut cluster = Cluster::default();
     if interest.everything || !interest.topics.is_empty() {
         add_topics(admin, interest, &mut cluster).await?;
@@ -102,7 +120,26 @@ async fn read(admin: &Admin, interest: &Interest<'_>) -> Result<Cluster, Failed>
             }
         }
     }
+    for (name, topics) in readers::queues(admin, &interest.queues).await? {
+        cluster.items.extend(topics.iter().map(|topic| (Item::Queue(name.clone(), topic.to_string()), Actual::Queue)));
+    }
+    if interest.everything || interest.deliveries {
+        add_deliveries(admin, interest, &mut cluster).await?;
+    }
     Ok(cluster)
+}
+
+/// The deliveries that a pattern has created belong to that pattern, and are no items.
+async fn add_deliveries(admin: &Admin, interest: &Interest<'_>, cluster: &mut Cluster) -> Result<(), CommandError> {
+    let client = admin.client();
+    let listed = if interest.deliveries { api::list(client).await } else { api::list_unless_kafka(client).await };
+    let listed = listed.map_err(|error| deliveries::failed("list the deliveries", error))?;
+    for delivery in listed.into_iter().filter(|it| it.parent.is_none()) {
+        let topic = (!delivery.options.is_pattern()).then_some(delivery.topic);
+        let actual = ActualDelivery { topic, options: delivery.options, created_ms: delivery.created_ms };
+        cluster.items.insert(Item::Delivery(delivery.name), Actual::Delivery(actual));
+    }
+    Ok(())
 }
 
 async fn add_topics(admin: &Admin, interest: &Interest<'_>, cluster: &mut Cluster) -> Result<(), Failed> {
@@ -113,7 +150,8 @@ async fn add_topics(admin: &Admin, interest: &Interest<'_>, cluster: &mut Cluste
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => None,
         answer => Some(answer.map_err(|error| Failed::new("list the moves", error))?),
     };
-    let asked = Vec::from_iter(topics.keys().map(|name| (&**name, interest.topics.get(&**name).map(Vec::as_slice))));
+    let asked = topics.keys().map(|name| (&**name, interest.topics.get(&**name).map(Vec::as_slice)));
+    let asked = Vec::from_iter(asked.filter(|(_, keys)| keys.is_none_or(|keys| !keys.is_empty())));
     let mut described = topic_settings(admin, &asked).await?;
     for (name, metadata) in &topics {
         let settings = described.remove(&**name).unwrap_or_default();
@@ -154,7 +192,7 @@ fn add_settings(cluster: &mut Cluster, scope: &Scope, settings: Vec<Setting>) {
         Scope::Topic(_) => Source::Topic,
         Scope::Group(_) => Source::Group,
     };
-    for setting in settings.into_iter().filter(|it| it.source == layer) {
+    for setting in settings.into_iter().filter(|it| it.source == layer && !CONTROLLER_NOTES.contains(&&*it.name)) {
         cluster.items.insert(Item::Setting(scope.clone(), setting.name), Actual::Setting(setting.value));
     }
 }

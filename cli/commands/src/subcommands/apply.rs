@@ -17,7 +17,7 @@ use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 
-/// Give the cluster the topics, settings, users, ACLs and quotas of YAML files.
+/// Give the cluster the topics, users, ACLs and other items of YAML files.
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir apply shop.yaml",
@@ -33,9 +33,9 @@ pub(crate) struct Arguments {
     /// Delete what this set of files has created and no longer declares. If records would be lost, a script needs --yes.
     #[arg(long)]
     prune: bool,
-    /// Set the passwords of existing users too. A cluster does not tell whether they differ.
+    /// Set the passwords of existing users and the secrets of existing deliveries too. A cluster does not tell whether they differ.
     #[arg(long)]
-    reset_passwords: bool,
+    reset_secrets: bool,
     #[command(flatten)]
     confirmation: Confirmation,
     #[command(flatten)]
@@ -74,7 +74,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         output::remark("the files declare nothing");
     }
     let admin = Admin::new(arguments.cluster.connect().await?);
-    let options = Options { prune: arguments.prune, reset_passwords: arguments.reset_passwords };
+    let options = Options { prune: arguments.prune, reset_secrets: arguments.reset_secrets };
     let mut run = Run::prepare(&admin, &declaration, options).await?;
     print(&run.plan, arguments.cluster.output)?;
     let changes = run.plan.changes.len();

@@ -10,7 +10,7 @@ use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output;
 
-/// Print the topics, settings, users, ACLs and quotas as YAML for `weir apply`.
+/// Print the topics, users, ACLs and other items as YAML for `weir apply`.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir export > cluster.yaml"])]
 pub(crate) struct Arguments {

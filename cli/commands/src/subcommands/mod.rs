@@ -116,9 +116,9 @@ pub(crate) enum Command {
     /// Limit the bytes, time, topic changes and connections of clients.
     #[command(alias = "quotas")]
     Quota(quota::Arguments),
-    /// Give the cluster the topics, settings, users, ACLs and quotas of YAML files.
+    /// Give the cluster the topics, users, ACLs and other items of YAML files.
     Apply(apply::Arguments),
-    /// Print the topics, settings, users, ACLs and quotas as YAML for `weir apply`.
+    /// Print the topics, users, ACLs and other items as YAML for `weir apply`.
     Export(export::Arguments),
     /// Check the cluster's health, and show how to fix each problem.
     Health(health::Arguments),

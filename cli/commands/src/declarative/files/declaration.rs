@@ -74,6 +74,7 @@ impl Declaration {
 
     pub(super) fn add_settings(&mut self, scope: &Scope, settings: Option<&Node>) -> Result<(), Mistake> {
         for setting in settings.map(Node::entries).transpose()?.unwrap_or_default() {
+            setting.check_separator()?;
             let key = setting.key();
             if is_secret(key) {
                 return Err(setting.place.mistake("a secret setting cannot be declared", "use `weir config set`"));

@@ -6,6 +6,9 @@ use std::sync::Arc;
 
 use crate::error::Failure;
 
+/// No valid key has one of these.
+pub(super) const SEPARATORS: [char; 3] = [':', '=', ' '];
+
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
     pub(super) file: Arc<Path>,
@@ -34,8 +37,9 @@ impl Place {
 
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let separator = if self.key.is_empty() { "" } else { ": " };
-        write!(f, "{}{separator}{}", self.file_and_line(), self.key)
+        // In `{password:secret}` the value is a part of the key.
+        let key = self.key.split(SEPARATORS).next().unwrap_or_default();
+        write!(f, "{}{}{key}", self.file_and_line(), if key.is_empty() { "" } else { ": " })
     }
 }
 

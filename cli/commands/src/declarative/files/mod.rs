@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `yaml`, `node` | the syntax; typed access to values |
 //! | `native`, `strimzi` | the two forms of a document |
+//! | `delivery` | a delivery's options |
 //! | `declaration` | the declared items, and the checks that both forms share |
 //! | `mistake` | errors with file, line and key |
 
 mod declaration;
+mod delivery;
 mod mistake;
 pub(super) mod native;
 mod node;

@@ -1,15 +1,17 @@
 //! Weir's own form of a document. `docs/reference/apply.schema.json` describes it for editors.
 
-use std::path::Path;
-
 use weir_admin::access::quotas;
+use weir_admin::queues::dead_letters;
+use weir_private::groups::BOOKMARK_SUFFIX;
 use weir_protocol::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use weir_protocol::sasl::ScramMechanism;
 
 use super::declaration::Declaration;
+use super::delivery;
 use super::mistake::Mistake;
 use super::node::Node;
-use crate::declarative::item::{Item, PasswordSource, Scope, Shape, Wanted, password_variable};
+use crate::declarative::item::{Item, Scope, Shape, Wanted};
+use crate::declarative::secret::{SecretSource, default_variable};
 
 /// A list at the top of a document.
 pub(super) struct Section {
@@ -19,7 +21,7 @@ pub(super) struct Section {
     add: fn(&mut Declaration, &Node) -> Result<(), Mistake>,
 }
 
-pub(super) const SECTIONS: [Section; 5] = [
+pub(super) const SECTIONS: [Section; 7] = [
     Section { name: "topics", keys: &["name", "partitions", "replicationFactor", "settings"], add: add_topic },
     Section { name: "groups", keys: &["name", "settings"], add: add_group },
     Section { name: "users", keys: &["name", "password", "mechanisms"], add: add_user },
@@ -41,6 +43,14 @@ pub(super) const SECTIONS: [Section; 5] = [
         add: add_acls,
     },
     Section { name: "quotas", keys: &["user", "clientId", "ip", "limits"], add: add_quotas },
+    Section { name: "queues", keys: &["name", "topics", "settings"], add: add_queue },
+    Section { name: "deliveries", keys: &["name", "topic", "options"], add: delivery::add },
+];
+
+/// The settings that `weir queue create` adds by itself, each with the effect of its absence.
+const USUAL_QUEUE_SETTINGS: [(&str, &str); 2] = [
+    (dead_letters::TOPIC_KEY, "the queue drops records that are rejected or reach the delivery limit"),
+    ("share.auto.offset.reset", "the queue may skip the first records of a partition that is added later"),
 ];
 
 /// The key that names an ACL's resource.
@@ -83,12 +93,31 @@ fn add_group(declaration: &mut Declaration, group: &Node) -> Result<(), Mistake>
     declaration.add_settings(&scope, Some(group.require("settings")?))
 }
 
+fn add_queue(declaration: &mut Declaration, queue: &Node) -> Result<(), Mistake> {
+    let node = queue.require("name")?;
+    let name = node.name()?;
+    if name.ends_with(BOOKMARK_SUFFIX) {
+        return Err(node.place.mistake(&format!("the ending {BOOKMARK_SUFFIX} is reserved"), "choose another name"));
+    }
+    for topic in queue.get("topics").unwrap_or(node).one_or_many() {
+        declaration.add(Item::Queue(name.to_owned(), topic.name()?.to_owned()), Wanted::Queue, topic)?;
+    }
+    let settings = queue.get("settings");
+    for (key, effect) in USUAL_QUEUE_SETTINGS {
+        if settings.and_then(|settings| settings.get(key)).is_none() {
+            declaration.warn(node, &format!("without the setting {key}, {effect}"));
+        }
+    }
+    declaration.add_settings(&Scope::Group(name.to_owned()), settings)
+}
+
 fn add_user(declaration: &mut Declaration, user: &Node) -> Result<(), Mistake> {
     let node = user.require("name")?;
     let name = node.name()?;
     warn_of_principal(declaration, node)?;
     let password = user.get("password");
-    let source = password.map_or_else(|| Ok(PasswordSource::Variable(password_variable(name))), password_source)?;
+    let source =
+        password.map_or_else(|| Ok(SecretSource::Variable(default_variable("password", name))), Node::secret_source)?;
     let choices = ScramMechanism::ALL.map(|mechanism| (mechanism.name(), mechanism));
     let mechanisms = match user.get("mechanisms") {
         Some(named) => named.one_or_many().iter().map(|it| it.choice(&choices)).collect::<Result<_, _>>()?,
@@ -99,15 +128,6 @@ fn add_user(declaration: &mut Declaration, user: &Node) -> Result<(), Mistake> {
         declaration.add(item, Wanted::Credential(source.clone()), password.unwrap_or(node))?;
     }
     Ok(())
-}
-
-fn password_source(password: &Node) -> Result<PasswordSource, Mistake> {
-    let folder = password.place.file.parent().unwrap_or(Path::new(""));
-    match password.entries() {
-        Ok([file]) if file.key() == "file" => Ok(PasswordSource::File(folder.join(file.name()?))),
-        Ok([variable]) if variable.key() == "env" => Ok(PasswordSource::Variable(variable.name()?.to_owned())),
-        _ => Err(password.place.mistake("a password needs one source", "write {file: PATH} or {env: VARIABLE}")),
-    }
 }
 
 fn add_acls(declaration: &mut Declaration, entry: &Node) -> Result<(), Mistake> {

@@ -1,12 +1,14 @@
 //! A value of a YAML file with its place. A scalar stays text until its key gives it a type, so `no` and `010` are names.
 
+use std::path::Path;
 use std::slice;
 use std::str::FromStr;
 use std::sync::Arc;
 
 use weir_admin::text::nearest::{did_you_mean, nearest};
 
-use super::mistake::{Mistake, Place};
+use super::mistake::{Mistake, Place, SEPARATORS};
+use crate::declarative::secret::SecretSource;
 
 #[derive(Clone, Debug)]
 pub(super) struct Node {
@@ -59,6 +61,24 @@ impl Node {
         })
     }
 
+    /// A relative path begins at the folder of this node's file.
+    pub(super) fn secret_source(&self) -> Result<SecretSource, Mistake> {
+        let folder = self.place.file.parent().unwrap_or(Path::new(""));
+        match self.entries() {
+            Ok([file]) if file.key() == "file" => Ok(SecretSource::File(folder.join(file.name()?))),
+            Ok([variable]) if variable.key() == "env" => Ok(SecretSource::Variable(variable.name()?.to_owned())),
+            _ => Err(self.place.mistake("a secret needs one source", "write {file: PATH} or {env: VARIABLE}")),
+        }
+    }
+
+    /// Rejects `{key=value}` and `{key:value}`, which YAML reads as one key.
+    pub(super) fn check_separator(&self) -> Result<(), Mistake> {
+        if self.key().contains(SEPARATORS) {
+            return Err(self.place.mistake("a colon and a space must follow the key", "write `key: value`"));
+        }
+        Ok(())
+    }
+
     pub(super) fn list(&self) -> Result<&[Node], Mistake> {
         match &self.content {
             Content::List(elements) => Ok(elements),
@@ -86,12 +106,9 @@ impl Node {
     /// Checks that this is a map with no other keys.
     pub(super) fn check_keys(&self, keys: &[&str]) -> Result<(), Mistake> {
         let Some(unknown) = self.entries()?.iter().find(|entry| !keys.contains(&entry.key())) else { return Ok(()) };
+        unknown.check_separator()?;
         let meant = did_you_mean(&nearest(unknown.key(), keys.iter().copied()));
-        // In `{password:secret}` the value is a part of the key.
-        let key = unknown.key().split([':', '=', ' ']).next().unwrap_or_default();
-        let place = Place { key: key.into(), ..unknown.place.clone() };
-        let problem = if key == unknown.key() { "unknown key" } else { "a colon and a space must follow the key" };
-        Err(place.mistake(&format!("{problem}{meant}"), &format!("the keys here are {}", keys.join(", "))))
+        Err(unknown.place.mistake(&format!("unknown key{meant}"), &format!("the keys here are {}", keys.join(", "))))
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Node> {

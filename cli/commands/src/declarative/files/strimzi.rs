@@ -10,7 +10,8 @@ use super::declaration::Declaration;
 use super::mistake::Mistake;
 use super::native::resource_key;
 use super::node::Node;
-use crate::declarative::item::{Item, PasswordSource, Shape, Wanted, is_internal, password_variable};
+use crate::declarative::item::{Item, Shape, Wanted, is_internal};
+use crate::declarative::secret::{SecretSource, default_variable};
 
 const RESOURCE_KEYS: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 const QUOTAS: [(&str, QuotaKey); 4] = [
@@ -104,12 +105,12 @@ fn add_login(declaration: &mut Declaration, name: &str, node: &Node) -> Result<S
     use Authentication::{ExternalTls, Scram, Tls};
     match node.require("type")?.choice(&[("scram-sha-512", Scram), ("tls", Tls), ("tls-external", ExternalTls)])? {
         Scram => {
-            let variable = password_variable(name);
+            let variable = default_variable("password", name);
             if let Some(password) = node.get("password") {
                 declaration.warn(password, &format!("no Secret is read; the password comes from {variable}"));
             }
             let item = Item::Credential(name.to_owned(), ScramMechanism::Sha512);
-            declaration.add(item, Wanted::Credential(PasswordSource::Variable(variable)), node)?;
+            declaration.add(item, Wanted::Credential(SecretSource::Variable(variable)), node)?;
             return Ok(name.to_owned());
         }
         Tls => declaration.warn(node, &format!("no certificate is issued; the client needs one for CN={name}")),

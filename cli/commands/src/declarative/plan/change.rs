@@ -4,8 +4,9 @@ use std::fmt;
 
 use weir_admin::access::quotas;
 use weir_admin::text::quantity::readable_value_of_setting;
+use weir_delivery::settings::Options;
 
-use crate::declarative::item::{Actual, Item, Shape, Wanted};
+use crate::declarative::item::{Actual, Item, Shape, Wanted, WantedDelivery};
 
 #[derive(Debug)]
 pub(crate) struct Change {
@@ -65,12 +66,31 @@ impl Change {
             _ => None,
         };
         let after = match self.wanted() {
+            Some(Wanted::Delivery(delivery)) => Some(self.options_in_words(delivery)),
             Some(Wanted::Topic(shape)) => Some(self.shape_in_words(*shape)),
             Some(Wanted::Setting(value)) => Some(readable_value_of_setting(key, value)),
             Some(Wanted::Quota(value)) => Some(quotas::readable(key, *value)),
             _ => None,
         };
         Vec::from_iter(before.into_iter().chain(after)).join(" -> ")
+    }
+
+    /// The options of a delivery before the change.
+    pub(crate) fn former_options(&self) -> Options {
+        match &self.before {
+            Some(Actual::Delivery(delivery)) => delivery.options.clone(),
+            _ => Options::default(),
+        }
+    }
+
+    fn options_in_words(&self, delivery: &WantedDelivery) -> String {
+        let shown = delivery.options.shown();
+        let in_words = |name: &str| match shown.0.get(name).map(|values| values.join(" ")) {
+            Some(value) if !value.is_empty() && !value.contains('\n') => format!("{name} {value}"),
+            None if !delivery.secrets.contains_key(name) => format!("no {name}"),
+            _ => name.to_owned(),
+        };
+        Vec::from_iter(delivery.differences(&self.former_options()).into_iter().map(in_words)).join(", ")
     }
 
     fn shape_in_words(&self, shape: Shape) -> String {

@@ -1,5 +1,7 @@
 //! Compares a declared item with the item in the cluster.
 
+use weir_delivery::settings;
+
 use super::Options;
 use crate::declarative::files::{Declared, Mistake};
 use crate::declarative::item::{Actual, Shape, Wanted};
@@ -27,10 +29,24 @@ pub(super) fn between(declared: &Declared, actual: &Actual, options: Options) ->
         }
         (Wanted::Setting(value), Actual::Setting(Some(present))) => !elements(value).eq(elements(present)),
         (Wanted::Quota(value), Actual::Quota(present)) => value != present,
-        (Wanted::Credential(_), _) => options.reset_passwords,
+        (Wanted::Delivery(delivery), Actual::Delivery(present)) => {
+            if delivery.topic != present.topic {
+                return Err(place.mistake("the delivery reads another topic", "give the new delivery another name"));
+            }
+            let kept = masked_fields(&delivery.options);
+            if let Some(field) = masked_fields(&present.options).iter().find(|field| !kept.contains(field)) {
+                let remedy = "add the field to omit or hash, or unmask it with `weir delivery alter`";
+                return Err(place.mistake(&format!("the delivery would no longer mask {field}"), remedy));
+            }
+            !delivery.differences(&present.options).is_empty()
+        }
         _ => false,
     };
-    Ok(differs.then(|| wanted.clone()))
+    Ok((differs || options.reset_secrets && wanted.has_secret()).then(|| wanted.clone()))
+}
+
+fn masked_fields(options: &settings::Options) -> Vec<&String> {
+    ["omit", "hash"].into_iter().filter_map(|name| options.0.get(name)).flatten().collect()
 }
 
 /// A list or a single value in one spelling. Brokers print numbers, booleans and lists in their own way.

@@ -20,7 +20,7 @@ use super::item::{Cluster, Item};
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Options {
     pub(crate) prune: bool,
-    pub(crate) reset_passwords: bool,
+    pub(crate) reset_secrets: bool,
 }
 
 #[derive(Debug, Default)]
@@ -41,7 +41,7 @@ pub(super) fn plan(
 ) -> Result<Plan, Vec<Mistake>> {
     let mut plan = Plan::default();
     let mut mistakes = Vec::new();
-    let mut keeps_passwords = false;
+    let mut keeps_secrets = false;
     for (item, declared) in &declaration.items {
         let Some(actual) = cluster.items.get(item) else {
             plan.changes.push(Change::new(item, Action::Create(declared.wanted.clone()), None));
@@ -52,21 +52,33 @@ pub(super) fn plan(
             None
         });
         let stored = claims.own.get(item);
-        let claim = ownership::of_declared(stored, cluster.topic_id_of(item), difference.is_none(), declaration);
+        let claim = ownership::of_declared(stored, cluster.instance_of(item), difference.is_none(), declaration);
         if stored != Some(&claim) {
             plan.claims.push((item.clone(), Some(claim)));
         }
-        keeps_passwords |= matches!(item, Item::Credential(..)) && difference.is_none();
+        keeps_secrets |= declared.wanted.has_secret() && difference.is_none();
         plan.changes.extend(difference.map(|wanted| Change::new(item, Action::Update(wanted), Some(actual))));
     }
-    if keeps_passwords {
-        plan.notes.push("existing passwords are not compared; --reset-passwords sets them again".to_owned());
+    if keeps_secrets {
+        plan.notes.push("existing secrets are not compared; --reset-secrets sets them again".to_owned());
     }
     plan.add_undeclared(declaration, cluster, claims, options);
+    mistakes.extend(plan.readers_without_topic(declaration, cluster));
     if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }
 }
 
 impl Plan {
+    /// The declared queues and deliveries whose topic will not exist after these changes.
+    fn readers_without_topic(&self, declaration: &Declaration, cluster: &Cluster) -> Vec<Mistake> {
+        let mistakes = declaration.items.iter().filter_map(|(item, declared)| {
+            let topic = Item::Topic(declared.wanted.source_topic(item)?.to_owned());
+            let is_pruned = || self.changes.iter().any(|it| it.action == Action::Delete && it.item == topic);
+            let stays = declaration.items.contains_key(&topic) || cluster.items.contains_key(&topic) && !is_pruned();
+            (!stays).then(|| declared.place.mistake(&format!("{topic} would not exist"), "declare it under `topics`"))
+        });
+        mistakes.collect()
+    }
+
     fn add_undeclared(&mut self, declaration: &Declaration, cluster: &Cluster, claims: &Claims, options: Options) {
         let mut prunable = Vec::new();
         let mut of_folder = 0;

@@ -2,11 +2,9 @@
 
 use std::fmt;
 
-use weir_protocol::ids::TopicId;
-
 use crate::declarative::claim::{Claim, Claims, Origin};
 use crate::declarative::files::Declaration;
-use crate::declarative::item::{Cluster, Item, Scope};
+use crate::declarative::item::{Cluster, Instance, Item, Scope, topics_of_queue};
 
 /// The decision about an item that a set claims and no longer declares.
 #[derive(Debug, PartialEq, Eq)]
@@ -29,24 +27,25 @@ pub(super) enum Reason {
     Unconfirmed,
     Recreated,
     NoTopicId,
+    Queue,
     ClaimedBy(String),
 }
 
 /// The claim on an item that is declared and exists.
 pub(super) fn of_declared(
     stored: Option<&Claim>,
-    topic_id: Option<TopicId>,
+    instance: Option<Instance>,
     is_as_declared: bool,
     declaration: &Declaration,
 ) -> Claim {
     let is_created = stored.is_some_and(|claim| match claim.origin {
-        Origin::Created => claim.topic_id == topic_id,
+        Origin::Created => claim.instance == instance,
         // An interrupted run has found the item absent, and was sending the request for it.
-        Origin::Pending => is_as_declared && (claim.topic_id.is_none() || claim.topic_id == topic_id),
+        Origin::Pending => is_as_declared && (claim.instance.is_none() || claim.instance == instance),
         Origin::Adopted => false,
     });
     let of_folder = declaration.folder.is_some() || stored.is_some_and(|claim| claim.of_folder);
-    Claim::new(if is_created { Origin::Created } else { Origin::Adopted }, topic_id, of_folder)
+    Claim::new(if is_created { Origin::Created } else { Origin::Adopted }, instance, of_folder)
 }
 
 pub(super) fn of_undeclared(
@@ -70,11 +69,19 @@ pub(super) fn of_undeclared(
             return if matches!(fate, Some(Fate::Prune | Fate::OfFolder)) { Fate::WithTopic } else { Fate::Forget };
         }
     }
+    // So must a queue: without its dead-letter topic it would drop records.
+    if let Item::Setting(Scope::Group(name), _) = item
+        && !topics_of_queue(&claims.own, name).is_empty()
+        && topics_of_queue(&declaration.items, name).is_empty()
+    {
+        return Fate::Forget;
+    }
     match claim.origin {
+        _ if matches!(item, Item::Queue(..)) => Fate::Release(Reason::Queue),
         Origin::Adopted => Fate::Release(Reason::Adopted),
         Origin::Pending => Fate::Release(Reason::Unconfirmed),
-        Origin::Created if item.topic().is_some() && claim.topic_id.is_none() => Fate::Release(Reason::NoTopicId),
-        Origin::Created if claim.topic_id != cluster.topic_id_of(item) => Fate::Release(Reason::Recreated),
+        Origin::Created if item.topic().is_some() && claim.instance.is_none() => Fate::Release(Reason::NoTopicId),
+        Origin::Created if claim.instance != cluster.instance_of(item) => Fate::Release(Reason::Recreated),
         Origin::Created => {
             let other = claims.others.get(item).and_then(|sets| sets.first());
             other.map_or(Fate::Prune, |set| Fate::Release(Reason::ClaimedBy(set.clone())))
@@ -87,8 +94,9 @@ impl fmt::Display for Reason {
         match self {
             Self::Adopted => f.write_str("this set did not create it"),
             Self::Unconfirmed => f.write_str("the run that was creating it was interrupted"),
-            Self::Recreated => f.write_str("another client has created the topic again"),
+            Self::Recreated => f.write_str("another client has created it again"),
             Self::NoTopicId => f.write_str("the cluster did not tell the topic's id"),
+            Self::Queue => f.write_str("only `weir queue delete` deletes a queue and its progress"),
             Self::ClaimedBy(set) => write!(f, "the set {set} declares it"),
         }
     }

@@ -7,19 +7,17 @@ use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use serde::Serialize;
 use weir_admin::finding::counted;
-use weir_admin::log_position::{self, LogPosition};
 use weir_admin::queues::dead_letters::{self, TOPIC_KEY};
 use weir_admin::queues::readers;
-use weir_admin::queues::share_offsets::{begin_at, share_offsets};
 use weir_admin::setting::{Setting, Source, settings};
 use weir_admin::text::quantity;
 use weir_admin::text::shell::quoted;
-use weir_client::{Admin, ConfigChange, ConfigResource, Isolation};
+use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_protocol::error_code::ErrorCode;
 
 use super::create_topics::{self, TopicOptions};
 use crate::admin::queue_lookup;
-use crate::admin::topic_lookup;
+use crate::admin::queue_start::begin;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
@@ -267,22 +265,6 @@ fn needs_weir(changes: &[(String, ConfigChange)], known: &[Setting]) -> Option<S
         TOPIC_KEY | COPY_KEY => "this cluster has no dead letters: say --no-dead-letters".to_owned(),
         _ => format!("only Weir has the setting {key}: leave its option out"),
     })
-}
-
-/// Lets the group begin at the first record of each partition that it does not have yet, which also creates it.
-async fn begin(admin: &Admin, name: &str, topic: &str) -> Result<(), CommandError> {
-    let partitions = topic_lookup::partitions(admin, topic, &[]).await?;
-    let begun = share_offsets(admin, name).await?;
-    let new: Vec<_> = partitions.iter().filter(|partition| !begun.contains_key(partition)).cloned().collect();
-    if !new.is_empty() {
-        let starts = log_position::resolve(admin.client(), &new, LogPosition::Earliest, Isolation::ReadUncommitted);
-        match begin_at(admin, name, &starts.await?).await {
-            // Its members begin where its settings say.
-            Err(error) if error.code() == Some(ErrorCode::NonEmptyGroup) => {}
-            begun => begun.map_err(|error| CommandError::client(format!("create group {name}"), error))?,
-        }
-    }
-    Ok(())
 }
 
 impl Created<'_> {

@@ -1,21 +1,22 @@
 //! Sends the requests of a step, or has the cluster validate them. An error names the place of its item in the files.
 
+mod delivery;
+
 use std::collections::BTreeMap;
 
 use weir_admin::moves::replication::ReplicationChange;
 use weir_client::{Admin, ClientError, ConfigChange, NewTopic, TopicSelector};
 use weir_protocol::acl::Acl;
-use weir_protocol::ids::TopicId;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::files::Declaration;
-use super::item::{Actual, Cluster, Item, PasswordSource, Scope, Wanted};
+use super::item::{Actual, Cluster, Instance, Item, Scope, Wanted};
 use super::plan::Change;
+use super::secret::SecretSource;
 use super::steps::{Request, Step};
 use crate::admin::moving::{MoveOptions, Mover};
-use crate::connection::variable;
+use crate::admin::{queue_lookup, queue_start, topic_lookup};
 use crate::error::{CommandError, Failure};
-use crate::input::password;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
@@ -31,8 +32,8 @@ pub(super) struct Executor<'a> {
     pub(super) changes: &'a [Change],
     /// `None` forbids moves of replicas.
     pub(super) moving: Option<MoveOptions>,
-    /// By user. Each is read once, because its file may be a pipe.
-    pub(super) passwords: BTreeMap<String, Secret>,
+    /// Each is read once, because its file may be a pipe.
+    pub(super) secrets: BTreeMap<SecretSource, Secret>,
 }
 
 /// The result of a step. Only the creation of topics can succeed in part.
@@ -41,16 +42,16 @@ pub(super) struct Outcome {
     pub(super) failures: Vec<CommandError>,
     /// Whether a failed request may have had its effect.
     pub(super) is_in_doubt: bool,
-    /// An id is missing if the client had to repeat the request, or the cluster has no ids.
-    pub(super) created_topics: BTreeMap<String, Option<TopicId>>,
+    /// The new topics or deliveries. An instance is missing if the client had to repeat the request, or the cluster has no ids.
+    pub(super) created: BTreeMap<String, Option<Instance>>,
 }
 
 #[derive(Debug, thiserror::Error)]
 enum StepError {
-    #[error("the variable {0} is not set, or empty")]
-    NoVariable(String),
     #[error("a starting broker does not change the replication factor of topic {0}")]
     NoMoves(String),
+    #[error("queue {0} has consumers, so it cannot be given another topic")]
+    QueueInUse(String),
     #[error("{place}: {error}")]
     Placed { place: String, error: CommandError },
 }
@@ -58,8 +59,8 @@ enum StepError {
 impl Failure for StepError {
     fn hint(&self) -> Option<String> {
         match self {
-            Self::NoVariable(_) => Some("set it to the user's password".to_owned()),
             Self::NoMoves(_) => Some("run `weir apply` with these files, and with --throttle if needed".to_owned()),
+            Self::QueueInUse(_) => Some("stop them, or let them subscribe to the topic".to_owned()),
             Self::Placed { error, .. } => error.hint(),
         }
     }
@@ -87,13 +88,17 @@ impl Executor<'_> {
             Request::CreateTopics => self.create_topics(changes, mode, outcome).await,
             Request::Reshape(name) => return self.reshape(name, first, mode).await,
             Request::SetPassword(user, mechanism) => return self.set_password(user, mechanism, first, mode).await,
+            Request::CreateQueue(name, topic) => return self.create_queue(name, topic, mode).await,
+            Request::ChangeDelivery(name) | Request::DeleteDelivery(name) => {
+                return self.change_delivery(name, first, mode, outcome).await;
+            }
             _ if mode == Mode::Validate => Ok(()),
             Request::AlterQuotas(entity) => admin.alter_quotas(entity, &quota_changes(changes)).await,
             Request::CreateDenials | Request::CreateGrants => admin.create_acls(&acls(changes)).await,
             Request::DeleteGrants | Request::DeleteDenials => admin.delete_acls(&acls(changes)).await,
             Request::DeletePassword(user, mechanism) => admin.delete_password(user, mechanism).await,
             Request::DeleteTopics => {
-                let ids = changes.iter().filter_map(|change| self.cluster.topic_id_of(&change.item));
+                let ids = changes.iter().filter_map(|change| self.cluster.topic_of(&change.item)?.id);
                 let answers = admin.delete_topics(&Vec::from_iter(ids.map(TopicSelector::Id))).await;
                 answers.and_then(|answers| answers.into_iter().try_for_each(|(_, answer)| answer))
             }
@@ -107,7 +112,9 @@ impl Executor<'_> {
         for (name, answer) in self.admin.create_topics(&topics, mode == Mode::Validate).await? {
             match answer {
                 Ok(created) => {
-                    outcome.created_topics.insert(name, Some(created.topic_id).filter(|id| !id.is_nil()));
+                    outcome
+                        .created
+                        .insert(name, Some(created.topic_id).filter(|id| !id.is_nil()).map(Instance::TopicId));
                 }
                 Err(error) => {
                     let own = Vec::from_iter(changes.iter().copied().filter(|it| it.item.topic() == Some(&name)));
@@ -143,9 +150,8 @@ impl Executor<'_> {
         mode: Mode,
     ) -> Result<(), CommandError> {
         let Some(Wanted::Credential(source)) = change.wanted() else { return Ok(()) };
-        let password = self.passwords.get(user).cloned().map_or_else(|| read_password(source), Ok)?;
+        let password = self.secret(source)?;
         if mode == Mode::Validate {
-            self.passwords.insert(user.to_owned(), password);
             return Ok(());
         }
         let iterations = match change.before {
@@ -154,6 +160,21 @@ impl Executor<'_> {
         };
         let answer = self.admin.set_password(user, mechanism, &password, iterations).await;
         answer.map_err(|error| CommandError::client(format!("set the password of {}", change.item), error))
+    }
+
+    async fn create_queue(&self, name: &str, topic: &str, mode: Mode) -> Result<(), CommandError> {
+        if mode == Mode::Validate {
+            let has_consumers = queue_lookup::find(self.admin, name).await?.is_some_and(|it| !it.members.is_empty());
+            return if has_consumers { Err(StepError::QueueInUse(name.to_owned()).into()) } else { Ok(()) };
+        }
+        topic_lookup::until_usable(self.admin, topic).await;
+        queue_start::begin(self.admin, name, topic).await
+    }
+
+    fn secret(&mut self, source: &SecretSource) -> Result<Secret, CommandError> {
+        let secret = self.secrets.get(source).cloned().map_or_else(|| source.read(), Ok)?;
+        self.secrets.insert(source.clone(), secret.clone());
+        Ok(secret)
     }
 
     /// Adds an error, at the place of the setting that the cluster's message mentions, or else of the first change.
@@ -170,15 +191,6 @@ impl Executor<'_> {
                 None => error,
             },
         );
-    }
-}
-
-fn read_password(source: &PasswordSource) -> Result<Secret, CommandError> {
-    match source {
-        PasswordSource::File(path) => password::read(path),
-        PasswordSource::Variable(name) => {
-            variable(name).map(Secret::new).ok_or_else(|| StepError::NoVariable(name.clone()).into())
-        }
     }
 }
 
