@@ -1,6 +1,7 @@
 //! Every command of the binary, as a newcomer types it, against a broker of the same binary.
 
 mod admin_scripts;
+mod apply;
 mod basics;
 mod bench;
 mod bucket;

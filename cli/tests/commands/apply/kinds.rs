@@ -1,0 +1,72 @@
+//! The promises about single kinds of item.
+
+use std::net::TcpListener;
+
+use super::{SECRET, Site};
+
+#[test]
+fn a_password_is_set_at_creation_and_again_on_request() {
+    let site = Site::start();
+    let text = "users: [{name: bob, password: {file: bob}}]";
+    let address = site.broker.listener("SASL_PLAINTEXT");
+    let log_in = || site.weir(&format!("topic list --bootstrap {address} --user bob --password-file set/bob"));
+    site.write("set/bob", SECRET);
+    site.apply(text, "").said(0, &[]);
+    log_in().said(0, &[]);
+    site.write("set/bob", "another\r\n");
+    site.apply(text, "").said(0, &["no changes", "--reset-secrets"]);
+    site.apply(text, "--reset-secrets").said(0, &["update user bob"]);
+    log_in().said(0, &[]);
+}
+
+#[test]
+fn the_files_of_strimzi_are_read_as_they_are() {
+    let site = Site::start();
+    site.write("set/strimzi.yml", include_str!("strimzi.yaml"));
+    site.weir("apply set").said(0, &["KafkaConnect is skipped", "no certificate is issued"]).printed(
+        "create topic Order_Events: partitions 2, replication factor 1\n\
+         create setting retention.ms of topic Order_Events: 7200000 (2h)\n\
+         create user alice (SCRAM-SHA-512)\n\
+         create ACL allow User:CN=bob describe-configs on topic Order (prefix)\n\
+         create quota request_percentage of user alice: 55\n\
+         applied 5 changes\n",
+    );
+    site.weir("apply set --check").printed("no changes\n");
+}
+
+#[test]
+fn a_queue_needs_its_topic_and_is_never_pruned() {
+    let site = Site::start();
+    let queue = "queues: [{name: jobs, settings: {share.delivery.count.limit: 3}}]";
+    site.apply(&format!("topics: [{{name: jobs}}]\n{queue}"), "").said(0, &["the queue drops records"]);
+    site.weir("queue describe jobs").said(0, &[]);
+    site.apply(queue, "--prune").failed(1, &["topic jobs would not exist"]);
+    site.apply("topics: [{name: jobs}]", "--prune").said(0, &["no changes", "`weir queue delete`"]);
+}
+
+#[test]
+fn a_delivery_is_altered_exported_without_secrets_and_pruned() {
+    let site = Site::start();
+    let endpoint = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/{SECRET}", endpoint.local_addr().unwrap());
+    let topic = "topics: [{name: a}]";
+    let apply = |more: &str| {
+        let options = format!("http: '{url}', bearer-token-file: {{env: PASSWORD_ALICE}}, {more}");
+        site.apply(&format!("{topic}\ndeliveries: [{{name: a, options: {{{options}}}}}]"), "")
+    };
+    apply("omit: card").said(0, &["create delivery a"]);
+    apply("omit: [card, mail]").printed("update delivery a: omit card mail\napplied 1 change\n");
+    apply("omit: [card, mail]").printed("no changes\n");
+    apply("omit: card").failed(1, &["no longer mask mail"]);
+
+    let other = Site::start();
+    other.write("all.yaml", &site.export());
+    let applied = other.command("apply all.yaml").env("HTTP_A", &url).env("BEARER_TOKEN_A", SECRET).output();
+    assert_eq!(other.export(), site.export(), "{applied:?}");
+
+    site.apply(topic, "--prune").printed("delete delivery a\napplied 1 change\n");
+    apply("").said(0, &["create delivery a"]);
+    site.weir("delivery delete a").said(0, &[]);
+    site.weir(&format!("delivery create a --http {url} --wait 1ms")).said(0, &[]);
+    site.apply(topic, "--prune").said(0, &["no changes", "created it again"]);
+}

@@ -1,0 +1,93 @@
+//! `--prune` deletes what the set has created, and nothing else.
+
+use super::{EVERYTHING, Site};
+
+const KEPT: &str = "topics: [{name: kept}]";
+const BOTH: &str = "topics: [{name: kept}, {name: a, settings: {retention.ms: -1}}]";
+
+#[test]
+fn records_are_deleted_only_with_prune_and_yes() {
+    let site = Site::start();
+    site.apply(KEPT, "").said(0, &[]);
+    let before = site.export();
+    site.apply(EVERYTHING.split_once("queues:").unwrap().0, "").said(0, &[]);
+    site.broker.produce("010", b"1\n2\n").said(0, &[]);
+    site.apply(KEPT, "").said(0, &["no changes", "only with --prune: topic 010"]);
+    site.apply(KEPT, "--prune").said(1, &["delete topic 010\n  Up to 2 records", "--yes"]);
+    site.apply(KEPT, "--prune --yes").said(0, &["delete topic 010"]);
+    assert_eq!(site.export(), before);
+}
+
+#[test]
+fn a_pruned_setting_that_loses_records_needs_yes() {
+    let site = Site::start();
+    site.apply(BOTH, "").said(0, &[]);
+    site.apply("topics: [{name: kept}, {name: a}]", "--prune").said(1, &["Records older than", "--yes"]);
+}
+
+#[test]
+fn an_adopted_topic_stays_with_its_settings() {
+    let site = Site::start();
+    site.weir("topic create a").said(0, &[]);
+    site.apply(BOTH, "").said(0, &[]);
+    site.apply(KEPT, "--prune --yes").said(0, &["no changes", "did not create it"]);
+}
+
+#[test]
+fn a_topic_that_another_client_has_created_again_stays() {
+    let site = Site::start();
+    for is_applied_between in [false, true] {
+        site.apply(BOTH, "").said(0, &["create topic a"]);
+        site.weir("topic delete a").said(0, &[]);
+        site.weir("topic create a -c retention.ms=-1").said(0, &[]);
+        if is_applied_between {
+            site.apply(BOTH, "").printed("no changes\n");
+        }
+        site.apply(KEPT, "--prune --yes").printed("no changes\n");
+        site.weir("topic delete a").said(0, &[]);
+    }
+}
+
+#[test]
+fn a_topic_that_has_moved_to_another_set_stays() {
+    let site = Site::start();
+    site.apply(BOTH, "").said(0, &[]);
+    site.write("other.yaml", "set: other\ntopics: [{name: a}]");
+    site.weir("apply other.yaml --prune --yes").printed("no changes\n");
+    site.apply(KEPT, "--prune --yes").said(0, &["no changes", "the set other declares it"]);
+}
+
+#[test]
+fn a_wrong_path_prunes_nothing() {
+    let site = Site::start();
+    let prune = |path: &str| site.weir(&format!("apply {path} --prune --yes"));
+    prune("set").failed(1, &["no .yaml or .yml file"]);
+    site.write("set/more.yaml", "topics: [{name: a}]");
+    site.apply(KEPT, "").said(0, &["create topic a"]);
+    prune("sett").failed(1, &["cannot read sett"]);
+    prune(".").failed(1, &["a subfolder names a set"]);
+    prune("set/more.yaml").failed(1, &["name their set"]);
+    prune("set/main.yaml").said(0, &["no changes", "only the set's folder"]);
+    site.write("set/more.yaml", "topics: [");
+    prune("set").failed(1, &["invalid YAML"]);
+    site.write("set/more.yaml", "");
+    site.apply("", "--prune --yes").failed(1, &["declare nothing"]);
+}
+
+/// The records are written by hand, so this test also fixes their format.
+#[test]
+fn a_repeated_run_owns_what_an_interrupted_run_has_created() {
+    let site = Site::start();
+    let claim = |version: u32| {
+        let value = format!(r#"{{"version":{version},"origin":"pending","instance":null,"of_folder":true}}"#);
+        site.weir(&format!(r#"produce __weir_apply -k ["shop",{{"topic":"a"}}] -v {value}"#)).said(0, &[]);
+    };
+    site.apply(KEPT, "").said(0, &[]);
+    claim(1);
+    site.weir("topic create a").said(0, &[]);
+    site.apply(KEPT, "--prune --check").said(0, &["interrupted"]);
+    site.apply(BOTH, "").said(0, &[]);
+    site.apply(KEPT, "--prune").printed("delete topic a\napplied 1 change\n");
+    claim(2);
+    site.apply(KEPT, "--prune").failed(1, &["not a claim of version 1"]);
+}
