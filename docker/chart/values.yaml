@@ -169,6 +169,10 @@ external:
   # Allows such clients without `tls` or without `users`.
   allowUnsecured: false
 
+# A ConfigMap with files for `weir apply`. The first broker applies them at each of its starts, unless `restore` is set.
+apply:
+  configMapName: ""
+
 # For the Prometheus operator.
 serviceMonitor:
   enabled: false

@@ -34,10 +34,16 @@ resources: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/* The ConfigMap that the first pod of a set applies, if any. Takes `root` and `component`. */}}
+{{- define "weir.applied" -}}
+{{ if and (eq .component "broker") (not .root.Values.restore) }}{{ with (.root.Values.apply).configMapName }}{{ . }}{{ end }}{{ end }}
+{{- end }}
+
 {{/* The script that starts a node, whose id and listeners follow from its pod's ordinal. Takes `root` and `component`. */}}
 {{- define "weir.script" -}}
 {{- $added := eq .component "added-broker" }}
 {{- $component := .component }}
+{{- $applied := include "weir.applied" . }}
 {{- with .root }}
 {{- $protocol := include "weir.protocol" . -}}
 ordinal=${POD_NAME##*-}
@@ -67,8 +73,11 @@ listeners=$listeners,EXTERNAL://:9094 advertised=$advertised,EXTERNAL://$EXTERNA
 {{- else if .Values.external.type }}
 listeners=$listeners,EXTERNAL://:9094 advertised=$advertised,EXTERNAL://$EXTERNAL_HOST:9094
 {{- end }}
+{{- if $applied }}
+if [ "$ordinal" -eq 0 ]; then set -- --apply /etc/weir/apply; fi
+{{- end }}
 exec weir serve -o node.id=$(({{ $added | ternary "WEIR_SERVERLESS_BROKER_ID_BASE" "1" }} + ordinal)) -o process.roles=$roles \
-  -o "listeners=$listeners" -o "advertised.listeners=$advertised"
+  -o "listeners=$listeners" -o "advertised.listeners=$advertised"{{ if $applied }} "$@"{{ end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -4,6 +4,7 @@
 {{- $isBroker := ne .component "controller" }}
 {{- $hasVoters := eq .component (include "weir.voters" .root) }}
 {{- $selector := include "weir.setSelector" . }}
+{{- $applied := include "weir.applied" . }}
 {{- with .root }}
 {{- $own := $isBroker | ternary (pick .Values "storage" "resources") .Values.dedicatedControllers }}
 {{- $disks := include "weir.disks" $own.storage | fromYaml }}
@@ -82,12 +83,18 @@ template:
           {{- range $volume, $_ := $secrets }}
           - {name: {{ $volume }}, mountPath: /etc/weir/{{ $volume }}, readOnly: true}
           {{- end }}
+          {{- if $applied }}
+          - {name: apply, mountPath: /etc/weir/apply, readOnly: true}
+          {{- end }}
           {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 10 }}{{ end }}
     {{- /* No emptyDir: `kubectl drain` refuses to evict a pod that has one. */}}
-    {{- if or $secrets .Values.extraVolumes }}
+    {{- if or $secrets $applied .Values.extraVolumes }}
     volumes:
       {{- range $volume, $secret := $secrets }}
       - {name: {{ $volume }}, secret: {secretName: {{ toJson $secret }}, defaultMode: 288}}
+      {{- end }}
+      {{- with $applied }}
+      - {name: apply, configMap: {name: {{ toJson . }}}}
       {{- end }}
       {{- with .Values.extraVolumes }}{{ toYaml . | nindent 6 }}{{ end }}
     {{- end }}
