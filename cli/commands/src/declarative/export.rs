@@ -9,8 +9,9 @@ use weir_protocol::acl::{Acl, PatternType, ResourceType, WILDCARD};
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
 
 use super::files::native::resource_key;
-use super::item::{Actual, Cluster, Item, Scope, topics_of_queue};
+use super::item::{Actual, Cluster, Item, Scope, Subject, topics_of_queue};
 use super::secret::default_variable;
+use crate::registry::{Definition, Reference};
 
 /// Words that some YAML reader takes for a boolean or for null.
 const RESERVED_WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
@@ -26,6 +27,7 @@ type Entries = BTreeMap<Vec<String>, Vec<String>>;
 
 pub(crate) fn export(cluster: &Cluster) -> Export {
     let mut omissions = Vec::new();
+    let mut schemas = Entries::new();
     let mut settings = Vec::new();
     let [mut topics, mut groups, mut users, mut acls, mut quotas, mut queues, mut deliveries]: [Entries; 7] =
         Default::default();
@@ -65,6 +67,13 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
                 lines.extend(delivery.topic.as_ref().map(|topic| pair("topic", topic)));
                 deliveries.insert(lines, delivery.options.0.iter().map(|(key, all)| option(name, key, all)).collect());
             }
+            (Item::Schema(name), Actual::Schema(Subject { definition: Some(definition), level })) => {
+                if definition.metadata.is_some() || definition.rule_set.is_some() {
+                    omissions.push(format!("{item} is left out: it has metadata or rules"));
+                } else {
+                    schemas.insert(schema_lines(name, definition, level.as_deref()), Vec::new());
+                }
+            }
             _ => omissions.push(format!("{item} is left out: its value is secret")),
         }
     }
@@ -78,6 +87,7 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
         list("quotas", &quotas, &|values| block("    ", "limits", values)),
         list("queues", &queues, &|values| block("    ", "settings", values)),
         list("deliveries", &deliveries, &|values| block("    ", "options", values)),
+        list("schemas", &schemas, &|_| String::new()),
     ];
     Export { yaml: sections.concat().trim_start().to_owned(), omissions }
 }
@@ -122,6 +132,18 @@ fn owner_lines(entity: &QuotaEntity) -> Vec<String> {
 fn queue_lines(name: &str, cluster: &Cluster) -> Vec<String> {
     let topics = Vec::from_iter(topics_of_queue(&cluster.items, name).into_iter().map(scalar));
     vec![pair("name", name), format!("topics: [{}]", topics.join(", "))]
+}
+
+fn schema_lines(subject: &str, definition: &Definition, level: Option<&str>) -> Vec<String> {
+    let references = Vec::from_iter(definition.references.iter().map(|it| match it.version {
+        Reference::LATEST => scalar(&format!("{}={}", it.name, it.subject)),
+        _ => scalar(&it.to_string()),
+    }));
+    let mut lines = vec![pair("subject", subject), pair("type", &definition.type_name().to_lowercase())];
+    lines.extend(level.map(|level| pair("compatibility", level)));
+    lines.extend((!references.is_empty()).then(|| format!("references: [{}]", references.join(", "))));
+    lines.push(pair("schema", &definition.schema));
+    lines
 }
 
 fn option(delivery: &str, key: &str, values: &[String]) -> String {

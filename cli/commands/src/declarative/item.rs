@@ -15,6 +15,7 @@ use weir_protocol::quota::QuotaEntity;
 use weir_protocol::sasl::ScramMechanism;
 
 use super::secret::SecretSource;
+use crate::registry::Definition;
 
 /// The name of an item. Its JSON is a stored format: it is a part of a claim's key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -28,6 +29,8 @@ pub(crate) enum Item {
     /// A share group, and one topic that it reads.
     Queue(String, String),
     Delivery(String),
+    /// A subject of the registry.
+    Schema(String),
 }
 
 /// The resource that a setting is on.
@@ -49,6 +52,15 @@ pub(crate) enum Wanted {
     Quota(f64),
     Queue,
     Delivery(WantedDelivery),
+    Schema(Subject),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Subject {
+    /// One of its versions.
+    pub(super) definition: Option<Box<Definition>>,
+    /// Its own level of compatibility.
+    pub(super) level: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -80,6 +92,7 @@ pub(crate) enum Actual {
     Quota(f64),
     Queue,
     Delivery(ActualDelivery),
+    Schema(Subject),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -152,6 +165,7 @@ impl fmt::Display for Item {
             Self::Setting(scope, key) => write!(f, "setting {key} of {}", scope.resource()),
             Self::Credential(name, mechanism) => write!(f, "user {name} ({})", mechanism.name()),
             Self::Queue(name, topic) => write!(f, "queue {name} on topic {topic}"),
+            Self::Schema(subject) => write!(f, "schema {subject}"),
             Self::Delivery(name) => write!(f, "delivery {name}"),
             Self::Acl(acl) => write!(f, "ACL {}", acl_words::sentence(acl)),
             Self::Quota(entity, key) => write!(f, "quota {key} of {}", quotas::in_words(entity)),

@@ -16,6 +16,7 @@
 //! | `files` | YAML in Weir's form and in Strimzi's | files |
 //! | `secret` | the sources of passwords and tokens | files |
 //! | `survey`, `losses` | the cluster's items; the records that a plan would delete | reads |
+//! | `subjects` | the items in a schema registry | reads, writes |
 //! | `ledger` | the topic of the claims | reads, writes |
 //! | `execute` | the requests of a step | writes |
 //! | `run` | one application, from survey to result | |
@@ -26,7 +27,7 @@
 //! - An item is deleted only with a confirmed claim of its creation, and a topic only by the id in that claim.
 //! - A claim is stored before its item is created, and removed after its item is deleted.
 //! - A secret is read only to be set. No plan, claim, error or export holds it, or a hash of it.
-//! - Only deliveries need an API that Kafka lacks.
+//! - Only deliveries and schemas need an API that Kafka lacks.
 
 pub(crate) mod at_start;
 mod claim;
@@ -40,4 +41,5 @@ pub(crate) mod plan;
 pub(crate) mod run;
 mod secret;
 mod steps;
+pub(crate) mod subjects;
 pub(crate) mod survey;

@@ -9,13 +9,14 @@ use weir_client::Admin;
 use super::claim::{Claim, ClaimUpdate, Claims, Origin};
 use super::execute::{Executor, Mode, Outcome};
 use super::files::Declaration;
-use super::item::Cluster;
+use super::item::{Cluster, Item};
 use super::ledger::Ledger;
 use super::plan::{Action, Change, Options, Plan, plan};
 use super::steps::{Request, Step, steps};
-use super::{losses, survey};
+use super::{losses, subjects, survey};
 use crate::admin::moving::MoveOptions;
 use crate::error::CommandError;
+use crate::registry::Registry;
 
 /// The longest wait until a broker shows the changes. They are made either way.
 const VISIBLE_WITHIN: Duration = Duration::from_secs(5);
@@ -26,6 +27,7 @@ const MAX_FAILURES: usize = 20;
 pub(crate) struct Run<'a> {
     pub(crate) plan: Plan,
     admin: &'a Admin,
+    registry: Option<&'a Registry>,
     declaration: &'a Declaration,
     cluster: Cluster,
     ledger: Ledger<'a>,
@@ -35,24 +37,28 @@ impl<'a> Run<'a> {
     /// Makes the plan. Changes nothing.
     pub(crate) async fn prepare(
         admin: &'a Admin,
+        registry: Option<&'a Registry>,
         declaration: &'a Declaration,
         options: Options,
     ) -> Result<Self, CommandError> {
         let mut ledger = Ledger::new(admin, declaration.set.as_deref());
         let claims = ledger.read().await?;
         let undeclared = claims.own.keys().filter(|item| !declaration.items.contains_key(item));
-        let cluster = survey::of(admin, declaration, &Vec::from_iter(undeclared)).await?;
+        let mut cluster = survey::of(admin, declaration, &Vec::from_iter(undeclared)).await?;
+        subjects::add_declared(registry, declaration, &mut cluster).await?;
         let mut plan = plan(declaration, &cluster, &claims, options)
             .map_err(|mistakes| CommandError::Several(mistakes.into_iter().map(CommandError::from).collect()))?;
         losses::add(admin, &cluster, &mut plan).await?;
-        Ok(Self { plan, admin, declaration, cluster, ledger })
+        Ok(Self { plan, admin, registry, declaration, cluster, ledger })
     }
 
     /// Validates all steps, and then takes them until one fails. Without `moving`, a move of replicas is an error.
     pub(crate) async fn carry_out(&mut self, moving: Option<MoveOptions>) -> Result<(), CommandError> {
-        let steps = steps(&self.plan.changes, &self.cluster);
+        let subjects = Vec::from_iter(subjects::in_order(self.declaration).into_iter().map(|(name, _)| name));
+        let steps = steps(&self.plan.changes, &self.cluster, &subjects);
         let mut executor = Executor {
             admin: self.admin,
+            registry: self.registry,
             declaration: self.declaration,
             cluster: &self.cluster,
             changes: &self.plan.changes,
@@ -116,6 +122,7 @@ impl<'a> Run<'a> {
         let deleted = Vec::from_iter(deleted);
         let Ok(cluster) = survey::of(self.admin, self.declaration, &deleted).await else { return false };
         let rest = plan(self.declaration, &cluster, &Claims::default(), Options::default());
-        rest.is_ok_and(|it| !it.changes.is_empty()) || deleted.into_iter().any(|it| cluster.items.contains_key(it))
+        rest.is_ok_and(|rest| rest.changes.iter().any(|it| !matches!(it.item, Item::Schema(_))))
+            || deleted.into_iter().any(|it| cluster.items.contains_key(it))
     }
 }

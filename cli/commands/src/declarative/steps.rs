@@ -20,6 +20,8 @@ const ASSUMED_PARTITIONS: usize = 16;
 /// deleted last. Copying replicas may take hours, so access does not wait for it. Topics are deleted only after that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Request<'a> {
+    /// First, because the registry may reject a version that no validation has seen. The number orders references.
+    ChangeSubject(usize, &'a str),
     ConfigureCluster,
     /// With their settings.
     CreateTopics,
@@ -45,10 +47,11 @@ pub(super) struct Step<'a> {
     pub(super) changes: Vec<&'a Change>,
 }
 
-pub(super) fn steps<'a>(changes: &'a [Change], cluster: &Cluster) -> Vec<Step<'a>> {
+/// `subjects` are in the order in which they must be registered.
+pub(super) fn steps<'a>(changes: &'a [Change], cluster: &Cluster, subjects: &[&str]) -> Vec<Step<'a>> {
     let mut requests: BTreeMap<Request<'_>, Vec<&Change>> = BTreeMap::new();
     for change in changes {
-        requests.entry(request(change, cluster)).or_default().push(change);
+        requests.entry(request(change, cluster, subjects)).or_default().push(change);
     }
     let mut steps: Vec<Step<'_>> = Vec::new();
     for (request, mut changes) in requests {
@@ -69,7 +72,7 @@ pub(super) fn steps<'a>(changes: &'a [Change], cluster: &Cluster) -> Vec<Step<'a
     steps
 }
 
-fn request<'a>(change: &'a Change, cluster: &Cluster) -> Request<'a> {
+fn request<'a>(change: &'a Change, cluster: &Cluster, subjects: &[&str]) -> Request<'a> {
     match (&change.item, &change.action) {
         (Item::Topic(_), Action::Create(_)) => Request::CreateTopics,
         (Item::Topic(name), Action::Update(_)) => Request::Reshape(name),
@@ -86,6 +89,7 @@ fn request<'a>(change: &'a Change, cluster: &Cluster) -> Request<'a> {
         (Item::Queue(name, topic), _) => Request::CreateQueue(name, topic),
         (Item::Delivery(name), Action::Delete) => Request::DeleteDelivery(name),
         (Item::Delivery(name), _) => Request::ChangeDelivery(name),
+        (Item::Schema(name), _) => Request::ChangeSubject(subjects.iter().take_while(|it| *it != name).count(), name),
         (Item::Quota(entity, _), _) => Request::AlterQuotas(entity),
     }
 }

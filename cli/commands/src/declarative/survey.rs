@@ -1,4 +1,5 @@
 //! Reads the items of a cluster. Only the kinds of interest are queried, so a user needs no right to the others.
+//! Schemas are not among them: see `subjects`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,6 +85,7 @@ pub(super) async fn of(admin: &Admin, declaration: &Declaration, further: &[&Ite
             Item::Queue(name, _) if interest.queues.contains(name) => {}
             Item::Queue(name, _) => interest.queues.push(name.clone()),
             Item::Delivery(_) => interest.deliveries = true,
+            Item::Schema(_) => {}
             Item::Acl(_) => interest.acls = true,
             Item::Quota(..) => interest.quotas = true,
         }

@@ -16,6 +16,10 @@ use weir_schema::limits::{MAX_IMPORTED_BYTES, MAX_IMPORTS};
 use super::{Catalog, Definition, Place, Registry, RegistryError, Route, Stored, Version, code, found};
 use crate::connection::candidates;
 
+/// The levels of compatibility.
+pub(crate) const LEVELS: [&str; 7] =
+    ["backward", "backward_transitive", "forward", "forward_transitive", "full", "full_transitive", "none"];
+
 /// A setting of the registry, a context or a subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Setting {

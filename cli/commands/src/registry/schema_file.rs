@@ -80,7 +80,7 @@ impl FileOptions {
 }
 
 /// The text of a schema's file; `-` is standard input.
-pub(super) fn read_text(path: &Path) -> Result<String, CommandError> {
+pub(crate) fn read_text(path: &Path) -> Result<String, CommandError> {
     let bytes = read_bytes(path).map_err(|source| CommandError::File { path: path.to_owned(), source })?;
     schema_text(&bytes).map_err(|fault| NoSchema { path: path.to_owned(), fault }.into())
 }
@@ -107,7 +107,7 @@ fn schema_text(bytes: &[u8]) -> Result<String, String> {
 }
 
 /// The type of a schema. `.json` says nothing: Avro schemas have that ending too.
-fn format_of(path: &Path, text: &str) -> Result<Format, String> {
+pub(crate) fn format_of(path: &Path, text: &str) -> Result<Format, String> {
     const UNCLEAR: &str =
         "does not show its type: name it .avsc or .proto, give it a \"$schema\", or register it with --type";
     match path.extension().map(|ending| ending.to_ascii_lowercase()) {

@@ -16,6 +16,7 @@ use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
+use crate::registry::Registry;
 
 /// Give the cluster the topics, users, ACLs and other items of YAML files.
 #[derive(Debug, Args)]
@@ -75,7 +76,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     }
     let admin = Admin::new(arguments.cluster.connect().await?);
     let options = Options { prune: arguments.prune, reset_secrets: arguments.reset_secrets };
-    let mut run = Run::prepare(&admin, &declaration, options).await?;
+    let registry = declaration.has_schemas().then(|| arguments.cluster.registry()).transpose()?.map(Registry::new);
+    let mut run = Run::prepare(&admin, registry.as_ref(), &declaration, options).await?;
     print(&run.plan, arguments.cluster.output)?;
     let changes = run.plan.changes.len();
     if arguments.check {

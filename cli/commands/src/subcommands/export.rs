@@ -5,22 +5,31 @@ use weir_client::Admin;
 
 use crate::connection::ConnectionOptions;
 use crate::declarative::export::export;
-use crate::declarative::survey;
+use crate::declarative::{subjects, survey};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output;
+use crate::registry::Registry;
 
 /// Print the topics, users, ACLs and other items as YAML for `weir apply`.
 #[derive(Debug, Args)]
 #[command(after_help = examples!["weir export > cluster.yaml"])]
 pub(crate) struct Arguments {
+    /// Include the latest schema of each subject, without its id. `weir schema import` copies all versions and ids.
+    #[arg(long)]
+    schemas: bool,
     #[command(flatten)]
     connection: ConnectionOptions,
 }
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let admin = Admin::new(arguments.connection.connect().await?);
-    let exported = export(&survey::everything(&admin).await?);
+    let mut cluster = survey::everything(&admin).await?;
+    if arguments.schemas {
+        let registry = Registry::new(arguments.connection.registry()?);
+        subjects::add_all(&registry, &mut cluster).await.map_err(|error| error.at("read the schemas"))?;
+    }
+    let exported = export(&cluster);
     exported.omissions.iter().for_each(|omission| output::remark(omission));
     output::print(&exported.yaml)
 }

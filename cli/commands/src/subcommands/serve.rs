@@ -202,7 +202,7 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     let urls = urls.unwrap_or_default();
     let stopped = runtime.block_on(async {
         let finish_start = async {
-            apply_files(declaration, own_client, arguments.temporary).await?;
+            apply_files(declaration, own_client, urls.registry.as_deref(), arguments.temporary).await?;
             let printed = folder.as_ref().map_or(Ok(()), |folder| print_addresses(&server, &urls, folder));
             // A closed pipe is the only sign of a parent that ended before its id was read.
             printed.map_err(|error| format!("cannot print the addresses: {error}"))
@@ -230,14 +230,15 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
 async fn apply_files(
     declaration: Option<Declaration>,
     client: Option<ClientConfig>,
+    registry_url: Option<&str>,
     is_temporary: bool,
 ) -> Result<(), String> {
     let Some(declaration) = declaration else { return Ok(()) };
     let client = client.ok_or("--apply needs a broker, and this node is only a controller")?;
     if is_temporary {
-        return at_start::once(&client, &declaration).await.map_err(|error| error.explained());
+        return at_start::once(&client, registry_url, &declaration).await.map_err(|error| error.explained());
     }
-    at_start::with_retries(&client, &declaration).await;
+    at_start::with_retries(&client, registry_url, &declaration).await;
     Ok(())
 }
 

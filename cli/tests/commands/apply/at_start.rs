@@ -19,7 +19,8 @@ fn serve(home: &TempDir, text: &str) -> Command {
 #[test]
 fn a_temporary_broker_has_its_items_when_it_prints_its_addresses() {
     let home = TempDir::new().unwrap();
-    let mut command = serve(&home, "set: test\ntopics: [{name: orders}]\nqueues: [{name: orders}]");
+    let text = "topics: [{name: orders}]\nqueues: [{name: orders}]\nschemas: [{subject: s, type: json, schema: '{}'}]";
+    let mut command = serve(&home, text);
     let mut broker = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let line = BufReader::new(broker.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     let addresses: Value = serde_json::from_str(&line).unwrap();

@@ -70,3 +70,24 @@ fn a_delivery_is_altered_exported_without_secrets_and_pruned() {
     site.weir(&format!("delivery create a --http {url} --wait 1ms")).said(0, &[]);
     site.apply(topic, "--prune").said(0, &["no changes", "created it again"]);
 }
+
+#[test]
+fn schemas_follow_their_references_and_are_never_pruned() {
+    let site = Site::start();
+    let apply = |fields: &str| {
+        site.write("set/money.proto", &format!("syntax = 'proto3'; message Money {{ {fields} }}"));
+        let bill = "{subject: bill, file: bill.proto, references: [money.proto=money]}";
+        site.apply(&format!("schemas: [{bill}, {{subject: money, file: money.proto, compatibility: FULL}}]"), "")
+    };
+    site.write("set/bill.proto", "syntax = 'proto3'; import 'money.proto'; message Bill { Money sum = 1; }");
+    apply("int64 cents = 1;").said(0, &["create schema money: compatibility FULL", "applied 2 changes"]);
+    apply("int64 cents = 1; string unit = 2;").said(0, &["update schema bill", "applied 2 changes"]);
+    apply("int64 cents = 1; string unit = 2;").printed("no changes\n");
+    apply("string cents = 1;").said(1, &["main.yaml:1: subject: cannot update schema money"]);
+    site.apply("topics: [{name: a}]", "--prune").said(0, &["`weir schema delete`", "applied 1 change"]);
+
+    let exported = site.weir("export --schemas").said(0, &["subject: bill"]).out;
+    let other = Site::start();
+    other.apply(&exported, "").said(0, &[]);
+    other.weir("export --schemas").printed(&exported);
+}

@@ -31,6 +31,8 @@ impl Site {
             "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0",
             "sasl.enabled.mechanisms=SCRAM-SHA-512",
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "web.listener=127.0.0.1:0",
+            "web.security.listener.name=PLAINTEXT",
             "super.users=User:ANONYMOUS",
             "offsets.topic.num.partitions=1",
             &format!("secrets.key.file={}", key.display()),
@@ -46,6 +48,7 @@ impl Site {
         let mut command = Command::new(env!("CARGO_BIN_EXE_weir"));
         command.args(line.split_whitespace()).current_dir(&self.home);
         command.env("WEIR_BOOTSTRAP", self.broker.address()).env("PASSWORD_ALICE", SECRET);
+        command.env("WEIR_REGISTRY", self.broker.web_url());
         command
     }
 

@@ -14,9 +14,11 @@ use super::item::{Actual, Cluster, Instance, Item, Scope, Wanted};
 use super::plan::Change;
 use super::secret::SecretSource;
 use super::steps::{Request, Step};
+use super::subjects::{self, NoRegistry};
 use crate::admin::moving::{MoveOptions, Mover};
 use crate::admin::{queue_lookup, queue_start, topic_lookup};
 use crate::error::{CommandError, Failure};
+use crate::registry::Registry;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
@@ -27,6 +29,7 @@ pub(super) enum Mode {
 
 pub(super) struct Executor<'a> {
     pub(super) admin: &'a Admin,
+    pub(super) registry: Option<&'a Registry>,
     pub(super) declaration: &'a Declaration,
     pub(super) cluster: &'a Cluster,
     pub(super) changes: &'a [Change],
@@ -93,6 +96,7 @@ impl Executor<'_> {
                 return self.change_delivery(name, first, mode, outcome).await;
             }
             _ if mode == Mode::Validate => Ok(()),
+            Request::ChangeSubject(_, name) => return self.change_subject(name, first).await,
             Request::AlterQuotas(entity) => admin.alter_quotas(entity, &quota_changes(changes)).await,
             Request::CreateDenials | Request::CreateGrants => admin.create_acls(&acls(changes)).await,
             Request::DeleteGrants | Request::DeleteDenials => admin.delete_acls(&acls(changes)).await,
@@ -169,6 +173,12 @@ impl Executor<'_> {
         }
         topic_lookup::until_usable(self.admin, topic).await;
         queue_start::begin(self.admin, name, topic).await
+    }
+
+    async fn change_subject(&self, name: &str, change: &Change) -> Result<(), CommandError> {
+        let Some(Wanted::Schema(wanted)) = change.wanted() else { return Ok(()) };
+        let changed = subjects::change(self.registry.ok_or(NoRegistry)?, name, wanted).await;
+        changed.map_err(|error| error.at(format!("{} {}", change.verb(), change.item)))
     }
 
     fn secret(&mut self, source: &SecretSource) -> Result<Secret, CommandError> {

@@ -32,6 +32,10 @@ pub(crate) struct Declared {
 }
 
 impl Declaration {
+    pub(crate) fn has_schemas(&self) -> bool {
+        self.items.keys().any(|item| matches!(item, Item::Schema(_)))
+    }
+
     pub(super) fn name_set(&mut self, node: &Node) -> Result<(), Mistake> {
         let name = node.name()?;
         // Otherwise the subfolder alone would pass for the whole set, and prune the rest.

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `yaml`, `node` | the syntax; typed access to values |
 //! | `native`, `strimzi` | the two forms of a document |
-//! | `delivery` | a delivery's options |
+//! | `delivery`, `schema` | the entries of these two kinds |
 //! | `declaration` | the declared items, and the checks that both forms share |
 //! | `mistake` | errors with file, line and key |
 
@@ -13,6 +13,7 @@ mod delivery;
 mod mistake;
 pub(super) mod native;
 mod node;
+mod schema;
 mod strimzi;
 #[cfg(test)]
 pub(super) mod tests;

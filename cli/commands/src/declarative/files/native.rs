@@ -7,9 +7,9 @@ use weir_protocol::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, 
 use weir_protocol::sasl::ScramMechanism;
 
 use super::declaration::Declaration;
-use super::delivery;
 use super::mistake::Mistake;
 use super::node::Node;
+use super::{delivery, schema};
 use crate::declarative::item::{Item, Scope, Shape, Wanted};
 use crate::declarative::secret::{SecretSource, default_variable};
 
@@ -21,7 +21,7 @@ pub(super) struct Section {
     add: fn(&mut Declaration, &Node) -> Result<(), Mistake>,
 }
 
-pub(super) const SECTIONS: [Section; 7] = [
+pub(super) const SECTIONS: [Section; 8] = [
     Section { name: "topics", keys: &["name", "partitions", "replicationFactor", "settings"], add: add_topic },
     Section { name: "groups", keys: &["name", "settings"], add: add_group },
     Section { name: "users", keys: &["name", "password", "mechanisms"], add: add_user },
@@ -45,6 +45,11 @@ pub(super) const SECTIONS: [Section; 7] = [
     Section { name: "quotas", keys: &["user", "clientId", "ip", "limits"], add: add_quotas },
     Section { name: "queues", keys: &["name", "topics", "settings"], add: add_queue },
     Section { name: "deliveries", keys: &["name", "topic", "options"], add: delivery::add },
+    Section {
+        name: "schemas",
+        keys: &["subject", "file", "schema", "type", "references", "compatibility"],
+        add: schema::add,
+    },
 ];
 
 /// The settings that `weir queue create` adds by itself, each with the effect of its absence.

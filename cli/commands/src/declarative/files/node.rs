@@ -1,6 +1,6 @@
 //! A value of a YAML file with its place. A scalar stays text until its key gives it a type, so `no` and `010` are names.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::slice;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -62,10 +62,13 @@ impl Node {
     }
 
     /// A relative path begins at the folder of this node's file.
+    pub(super) fn path(&self) -> Result<PathBuf, Mistake> {
+        Ok(self.place.file.parent().unwrap_or(Path::new("")).join(self.name()?))
+    }
+
     pub(super) fn secret_source(&self) -> Result<SecretSource, Mistake> {
-        let folder = self.place.file.parent().unwrap_or(Path::new(""));
         match self.entries() {
-            Ok([file]) if file.key() == "file" => Ok(SecretSource::File(folder.join(file.name()?))),
+            Ok([file]) if file.key() == "file" => Ok(SecretSource::File(file.path()?)),
             Ok([variable]) if variable.key() == "env" => Ok(SecretSource::Variable(variable.name()?.to_owned())),
             _ => Err(self.place.mistake("a secret needs one source", "write {file: PATH} or {env: VARIABLE}")),
         }

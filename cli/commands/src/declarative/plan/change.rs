@@ -20,7 +20,7 @@ pub(crate) struct Change {
 #[derive(Debug, PartialEq)]
 pub(crate) enum Action {
     Create(Wanted),
-    /// The shape of a topic has only the numbers that change.
+    /// Of a topic or a subject, only the parts that change.
     Update(Wanted),
     Delete,
 }
@@ -67,6 +67,11 @@ impl Change {
         };
         let after = match self.wanted() {
             Some(Wanted::Delivery(delivery)) => Some(self.options_in_words(delivery)),
+            Some(Wanted::Schema(subject)) => {
+                let version = subject.definition.as_ref().map(|it| format!("new {} version", it.type_name()));
+                let level = subject.level.as_ref().map(|level| format!("compatibility {level}"));
+                Some(Vec::from_iter(level.into_iter().chain(version)).join(", "))
+            }
             Some(Wanted::Topic(shape)) => Some(self.shape_in_words(*shape)),
             Some(Wanted::Setting(value)) => Some(readable_value_of_setting(key, value)),
             Some(Wanted::Quota(value)) => Some(quotas::readable(key, *value)),

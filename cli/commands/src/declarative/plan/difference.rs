@@ -4,7 +4,7 @@ use weir_delivery::settings;
 
 use super::Options;
 use crate::declarative::files::{Declared, Mistake};
-use crate::declarative::item::{Actual, Shape, Wanted};
+use crate::declarative::item::{Actual, Shape, Subject, Wanted};
 
 /// The part of the declared state that the item lacks.
 pub(super) fn between(declared: &Declared, actual: &Actual, options: Options) -> Result<Option<Wanted>, Mistake> {
@@ -22,6 +22,13 @@ pub(super) fn between(declared: &Declared, actual: &Actual, options: Options) ->
                 replication_factor: shape.replication_factor.filter(is_due),
             };
             return Ok((lacking != Shape::default()).then_some(Wanted::Topic(lacking)));
+        }
+        (Wanted::Schema(subject), Actual::Schema(present)) => {
+            let definition = subject.definition.clone().filter(|_| subject.definition != present.definition);
+            let level = subject.level.clone().filter(|_| subject.level != present.level);
+            return Ok(
+                (definition.is_some() || level.is_some()).then_some(Wanted::Schema(Subject { definition, level }))
+            );
         }
         (_, Actual::Setting(None)) => {
             let problem = "the cluster hides this value, because the key is secret or unknown";

@@ -28,6 +28,7 @@ pub(super) enum Reason {
     Recreated,
     NoTopicId,
     Queue,
+    Schema,
     ClaimedBy(String),
 }
 
@@ -57,6 +58,9 @@ pub(super) fn of_undeclared(
 ) -> Fate {
     if claim.of_folder && declaration.folder.is_none() {
         return Fate::OfFolder;
+    }
+    if matches!(item, Item::Schema(_)) {
+        return Fate::Release(Reason::Schema);
     }
     if !cluster.items.contains_key(item) {
         return Fate::Forget;
@@ -97,6 +101,7 @@ impl fmt::Display for Reason {
             Self::Recreated => f.write_str("another client has created it again"),
             Self::NoTopicId => f.write_str("the cluster did not tell the topic's id"),
             Self::Queue => f.write_str("only `weir queue delete` deletes a queue and its progress"),
+            Self::Schema => f.write_str("records may need it; `weir schema delete` deletes it"),
             Self::ClaimedBy(set) => write!(f, "the set {set} declares it"),
         }
     }

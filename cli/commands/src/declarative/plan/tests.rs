@@ -48,7 +48,7 @@ fn topics_are_batched_with_their_settings_and_denials_precede_grants() {
                 acls: [{principal: u, topic: a, allow: read}, {principal: u, topic: b, deny: read}]";
     let plan = plan_for(text, TOPIC, Origin::Adopted, None);
     let steps =
-        Vec::from_iter(steps(&plan.changes, &Cluster::default()).iter().map(|it| (it.request, it.changes.len())));
+        Vec::from_iter(steps(&plan.changes, &Cluster::default(), &[]).iter().map(|it| (it.request, it.changes.len())));
     use Request::{CreateDenials, CreateGrants, CreateTopics};
     assert_eq!(steps, [(CreateTopics, 4), (CreateTopics, 2), (CreateDenials, 1), (CreateGrants, 1)]);
 }

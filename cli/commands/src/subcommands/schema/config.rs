@@ -7,10 +7,8 @@ use serde_json::{Value, json};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, remark, words};
-use crate::registry::{Registry, RegistryError, Setting, context_of, subject_candidates};
+use crate::registry::{LEVELS, Registry, RegistryError, Setting, context_of, subject_candidates};
 
-const LEVELS: [&str; 7] =
-    ["backward", "backward_transitive", "forward", "forward_transitive", "full", "full_transitive", "none"];
 const MODES: [&str; 3] = ["readwrite", "readonly", "import"];
 
 #[derive(Debug, Args)]
