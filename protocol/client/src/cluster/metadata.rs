@@ -119,7 +119,7 @@ fn topic_metadata(topic: &MetadataResponseTopic) -> Option<TopicMetadata> {
 fn partition_metadata(partition: &MetadataResponsePartition) -> PartitionMetadata {
     let ids = |ids: &[weir_protocol::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
     let error = ErrorCode::from_code(partition.error_code);
-    // A broker that has stopped cleanly is still named as the leader of partitions that no other can lead.
+    // Earlier releases still name a broker that has stopped cleanly as the leader of partitions that no other can lead.
     let is_led = error != ErrorCode::LeaderNotAvailable;
     PartitionMetadata {
         error,
