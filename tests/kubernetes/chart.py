@@ -40,7 +40,7 @@ RENDERED = {
     "the defaults": ({}, ["kind: PodDisruptionBudget", "WEIR_BROKER_RACK_KUBERNETES_NODE", "cpu: 500m"]),
     "files to apply": (
         {"apply": {"configMapName": "topics"}},
-        ["set -- --apply /etc/weir/apply", '$advertised" "$@"', "mountPath: /etc/weir/apply", 'configMap: {name: "topics"}'],
+        ["set -- --apply /etc/weir/apply", '$advertised" "$@"', "mountPath: /etc/weir/apply", '"topics", optional: true'],
     ),
     "one node": ({"replicas": 1, "controllers": 1}, ['"1@weir-0.weir-nodes:9093"']),
     "five controllers": ({"replicas": 7, "controllers": 5}, ['5@weir-4.weir-nodes:9093"', "-lt 5", "replicas: 7"]),

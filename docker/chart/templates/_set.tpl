@@ -94,7 +94,7 @@ template:
       - {name: {{ $volume }}, secret: {secretName: {{ toJson $secret }}, defaultMode: 288}}
       {{- end }}
       {{- with $applied }}
-      - {name: apply, configMap: {name: {{ toJson . }}}}
+      - {name: apply, configMap: {name: {{ toJson . }}, optional: true}}
       {{- end }}
       {{- with .Values.extraVolumes }}{{ toYaml . | nindent 6 }}{{ end }}
     {{- end }}

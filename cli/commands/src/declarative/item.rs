@@ -180,7 +180,9 @@ impl WantedDelivery {
         let changed = self.options.0.keys().filter(|name| shown.0.get(*name) != present.0.get(*name));
         let added = self.secrets.keys().filter(|name| !present.has(name));
         let removed = present.0.keys().filter(|name| !shown.has(name) && !self.secrets.contains_key(*name));
-        changed.chain(added).chain(removed).map(String::as_str).collect()
+        // Setting `from` again would restart an existing delivery, which then repeats or skips records.
+        let applies = |name: &&str| *name != "from" || present.0.is_empty();
+        changed.chain(added).chain(removed).map(String::as_str).filter(applies).collect()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Adds to a plan the records that its changes would delete.
+//! Adds to a plan the records that its changes would delete or expose.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,28 @@ use weir_admin::finding::counted;
 use weir_admin::topics::losses::losses;
 use weir_client::{Admin, Isolation, OffsetSpec};
 use weir_delivery::api;
+use weir_protocol::acl::Permission;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
-use super::item::{Actual, Cluster, Item, Scope, Wanted};
+use super::item::{Actual, Cluster, Item, Scope, Wanted, is_internal};
 use super::plan::{Action, Change, Plan};
 use super::survey::topic_settings;
 
-/// The beginnings of the brokers' keys from which topics inherit their retention.
-const RETENTION_KEYS: [&str; 2] = ["log.retention.", "log.cleanup.policy"];
+/// The beginnings of the brokers' keys that decide how long records, backups and offsets are kept.
+const RETENTION_KEYS: [&str; 9] = [
+    "log.retention.",
+    "log.cleanup.policy",
+    "log.cleaner.delete.retention.ms",
+    "log.cleaner.min.compaction.lag.ms",
+    "log.cleaner.max.compaction.lag.ms",
+    "bucket.backup.retention.ms",
+    "bucket.backup.all.topics",
+    "offsets.retention.minutes",
+    "unclean.leader.election.enable",
+];
 
 pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Result<(), Failed> {
+    add_of_cluster(admin, plan).await?;
     let mut deleted = BTreeMap::new();
     let mut configured: BTreeMap<String, Vec<&mut Change>> = BTreeMap::new();
     for change in &mut plan.changes {
@@ -25,15 +37,13 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
             let loss = delivery.options.row_loss(&change.former_options());
             change.losses.extend(loss);
         }
+        change.losses.extend(of_ended_protection(change).map(str::to_owned));
         match &change.item {
             Item::Topic(name) if change.action == Action::Delete => {
                 deleted.insert(name.clone(), change);
             }
             Item::Setting(Scope::Topic(name), _) if cluster.topic_of(&change.item).is_some() => {
                 configured.entry(name.clone()).or_default().push(change);
-            }
-            Item::Setting(Scope::Cluster, key) if RETENTION_KEYS.iter().any(|it| key.starts_with(it)) => {
-                change.losses.push("Topics that inherit this setting may lose records.".to_owned());
             }
             _ => {}
         }
@@ -46,6 +56,43 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
         add_of_topics(admin, deleted).await?;
     }
     add_of_settings(admin, configured).await
+}
+
+fn of_ended_protection(change: &Change) -> Option<&'static str> {
+    let is_off = |value: &str| value.is_empty() || value.eq_ignore_ascii_case("false");
+    let ends = change.wanted().is_none_or(|wanted| matches!(wanted, Wanted::Setting(value) if is_off(value)));
+    let was_on = change.before.as_ref().is_some_and(|it| !matches!(it, Actual::Setting(Some(value)) if is_off(value)));
+    let sentence = match &change.item {
+        Item::Delivery(_) => "Its position will be deleted, and the records that wait for it will not be delivered.",
+        Item::Acl(acl) if acl.permission == Permission::Deny => "Grants that it overrides will take effect.",
+        Item::Setting(Scope::Topic(_), key) if key == "backup.enable" => "The topic may no longer be backed up.",
+        Item::Setting(Scope::Group(_), key) if key.starts_with("errors.deadletterqueue.") => {
+            "The queue will keep no copy of the records that it gives up."
+        }
+        _ => return None,
+    };
+    (was_on && ends).then_some(sentence)
+}
+
+/// A cluster without topics has nothing to lose.
+async fn add_of_cluster(admin: &Admin, plan: &mut Plan) -> Result<(), Failed> {
+    for change in plan.changes.iter_mut().filter(|change| may_keep_less(change)) {
+        let topics = admin.list_topics().await.map_err(|error| Failed::new("list the topics", error))?;
+        if topics.keys().any(|name| !is_internal(name)) {
+            change.losses.push("Records, backups or offsets that depend on this setting may be lost.".to_owned());
+        }
+    }
+    Ok(())
+}
+
+fn may_keep_less(change: &Change) -> bool {
+    let limit = |text: &str| text.parse::<i64>().ok().map(|limit| if limit < 0 { i64::MAX } else { limit });
+    let rises = match (&change.before, change.wanted()) {
+        (Some(Actual::Setting(Some(old))), Some(Wanted::Setting(new))) => limit(new) > limit(old),
+        _ => false,
+    };
+    !rises
+        && matches!(&change.item, Item::Setting(Scope::Cluster, key) if RETENTION_KEYS.iter().any(|it| key.starts_with(it)))
 }
 
 async fn add_of_topics(admin: &Admin, deleted: BTreeMap<String, &mut Change>) -> Result<(), Failed> {

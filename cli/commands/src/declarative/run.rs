@@ -53,7 +53,12 @@ impl<'a> Run<'a> {
     }
 
     /// Validates all steps, and then takes them until one fails. Without `moving`, a move of replicas is an error.
-    pub(crate) async fn carry_out(&mut self, moving: Option<MoveOptions>) -> Result<(), CommandError> {
+    /// `report` gets the changes of each step that has succeeded.
+    pub(crate) async fn carry_out(
+        &mut self,
+        moving: Option<MoveOptions>,
+        report: &dyn Fn(&Change),
+    ) -> Result<(), CommandError> {
         let subjects = Vec::from_iter(subjects::in_order(self.declaration).into_iter().map(|(name, _)| name));
         let steps = steps(&self.plan.changes, &self.cluster, &subjects);
         let mut executor = Executor {
@@ -80,6 +85,7 @@ impl<'a> Run<'a> {
             let outcome = executor.take(step, Mode::Change).await;
             let settled = Vec::from_iter(step.changes.iter().filter_map(|it| self.claim_after(step, it, &outcome)));
             CommandError::both(CommandError::all(outcome.failures), self.ledger.write(&settled).await)?;
+            step.changes.iter().copied().for_each(report);
         }
         let deadline = Instant::now() + VISIBLE_WITHIN;
         while !steps.is_empty() && self.shows_former_state().await && Instant::now() < deadline {

@@ -16,8 +16,8 @@ const ASSUMED_PARTITIONS: usize = 16;
 
 /// The kinds of step, in the order in which they are taken.
 ///
-/// A principal never has a right in between that it has neither before nor afterwards: denials are created first and
-/// deleted last. Copying replicas may take hours, so access does not wait for it. Topics are deleted only after that.
+/// Denials are created before grants and deleted after them. New grants precede the deletion of old ones, so that a client
+/// keeps its access. Copying replicas may take hours, so nothing waits for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Request<'a> {
     /// First, because the registry may reject a version that no validation has seen. The number orders references.
@@ -32,12 +32,12 @@ pub(super) enum Request<'a> {
     SetPassword(&'a str, ScramMechanism),
     CreateQueue(&'a str, &'a str),
     ChangeDelivery(&'a str),
-    Reshape(&'a str),
     DeleteDelivery(&'a str),
     DeleteTopics,
     DeletePassword(&'a str, ScramMechanism),
     DeleteGrants,
     DeleteDenials,
+    Reshape(&'a str),
 }
 
 #[derive(Debug)]

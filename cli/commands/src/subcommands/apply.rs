@@ -51,6 +51,8 @@ enum PruneError {
     Unnamed,
     #[error("the files declare nothing, so --prune would delete the whole set")]
     Empty,
+    #[error("{} is empty, so --prune would delete what it has declared", .0.display())]
+    EmptyFile(PathBuf),
 }
 
 impl Failure for PruneError {
@@ -58,6 +60,7 @@ impl Failure for PruneError {
         Some(match self {
             Self::Unnamed => "check the path, or add `set: NAME`; the set owns what it creates from then on".to_owned(),
             Self::Empty => "check the path; delete the last item with its own command".to_owned(),
+            Self::EmptyFile(_) => "restore the file, or remove it".to_owned(),
         })
     }
 }
@@ -74,6 +77,9 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         }
         output::remark("the files declare nothing");
     }
+    if let Some(file) = declaration.empty_file.clone().filter(|_| arguments.prune) {
+        return Err(PruneError::EmptyFile(file).into());
+    }
     let admin = Admin::new(arguments.cluster.connect().await?);
     let options = Options { prune: arguments.prune, reset_secrets: arguments.reset_secrets };
     let registry = declaration.has_schemas().then(|| arguments.cluster.registry()).transpose()?.map(Registry::new);
@@ -84,7 +90,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         return if changes == 0 { Ok(()) } else { Err(CommandError::AnswerIsNo) };
     }
     confirm(&run.plan, arguments.confirmation)?;
-    run.carry_out(Some(arguments.moving)).await?;
+    run.carry_out(Some(arguments.moving), &|_| ()).await?;
     if changes > 0 && arguments.cluster.output == Format::Table {
         output::print(&format!("applied {}", counted(changes, "change")))?;
     }
@@ -109,7 +115,7 @@ fn print(plan: &Plan, format: Format) -> Result<(), CommandError> {
 /// A loss that follows from an omission in the files stops a script too.
 fn confirm(plan: &Plan, confirmation: Confirmation) -> Result<(), CommandError> {
     if plan.changes.iter().any(|it| it.action == Action::Delete && !it.losses.is_empty()) {
-        confirmation.insist("apply this plan and lose these records?")
+        confirmation.insist("apply this plan with these consequences?")
     } else if plan.changes.iter().any(|it| it.action == Action::Delete || !it.losses.is_empty()) {
         confirmation.ask("apply this plan?")
     } else {

@@ -20,8 +20,7 @@ use weir_client::{ClientConfig, one_thread_runtime};
 use weir_protocol::ids::BrokerId;
 use weir_services::{NewConsole, Services};
 
-use crate::declarative::at_start;
-use crate::declarative::files::{self, Declaration};
+use crate::declarative::{at_start, files};
 use crate::input::help::examples;
 use crate::node::temporary::{Folder, Temporary, TemporaryError, parent_ended};
 use crate::node::{NodeOptions, data_owner, taken_port};
@@ -149,7 +148,6 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     let config = config.map_err(|error| error.to_string())?;
-    let declaration = arguments.apply.as_deref().map(files::read).transpose().map_err(|error| error.explained())?;
     let runtime = one_thread_runtime();
     let unwatched = |error: std::io::Error| format!("cannot wait for signals: {error}");
     let runtime = runtime.map_err(unwatched)?;
@@ -202,7 +200,12 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     let urls = urls.unwrap_or_default();
     let stopped = runtime.block_on(async {
         let finish_start = async {
-            apply_files(declaration, own_client, urls.registry.as_deref(), arguments.temporary).await?;
+            match apply_files(arguments, own_client, urls.registry.as_deref()).await {
+                // Its test needs the items. Any other broker has its partitions to serve.
+                Err(error) if arguments.temporary => return Err(error),
+                Err(error) => tracing::error!(target: LOG_TARGET, error, "the files cannot be applied"),
+                Ok(()) => {}
+            }
             let printed = folder.as_ref().map_or(Ok(()), |folder| print_addresses(&server, &urls, folder));
             // A closed pipe is the only sign of a parent that ended before its id was read.
             printed.map_err(|error| format!("cannot print the addresses: {error}"))
@@ -226,20 +229,19 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     stopped.map(drop)
 }
 
-/// Applies the files of `--apply`. Their failure ends only a temporary broker, whose test needs them.
+/// Applies the files of `--apply`.
 async fn apply_files(
-    declaration: Option<Declaration>,
+    arguments: &Arguments,
     client: Option<ClientConfig>,
     registry_url: Option<&str>,
-    is_temporary: bool,
 ) -> Result<(), String> {
-    let Some(declaration) = declaration else { return Ok(()) };
+    let Some(path) = &arguments.apply else { return Ok(()) };
     let client = client.ok_or("--apply needs a broker, and this node is only a controller")?;
-    if is_temporary {
+    let declaration = files::read(path).map_err(|error| error.explained())?;
+    if arguments.temporary {
         return at_start::once(&client, registry_url, &declaration).await.map_err(|error| error.explained());
     }
-    at_start::with_retries(&client, registry_url, &declaration).await;
-    Ok(())
+    at_start::with_retries(&client, registry_url, &declaration).await
 }
 
 /// Starts the services of a broker.

@@ -58,13 +58,17 @@ fn a_delivery_is_altered_exported_without_secrets_and_pruned() {
     apply("omit: [card, mail]").printed("update delivery a: omit card mail\napplied 1 change\n");
     apply("omit: [card, mail]").printed("no changes\n");
     apply("omit: card").failed(1, &["no longer mask mail"]);
+    apply(r#"omit: [card, mail], filter: '{"value": {"n": [1]}}'"#)
+        .said(0, &["applied 1 change", "hides a part of the URL"]);
+    apply("omit: [card, mail]").failed(1, &["no longer have a filter"]);
 
     let other = Site::start();
     other.write("all.yaml", &site.export());
     let applied = other.command("apply all.yaml").env("HTTP_A", &url).env("BEARER_TOKEN_A", SECRET).output();
     assert_eq!(other.export(), site.export(), "{applied:?}");
 
-    site.apply(topic, "--prune").printed("delete delivery a\napplied 1 change\n");
+    site.apply(topic, "--prune").said(1, &["delete delivery a\n  Its position", "--yes"]);
+    site.apply(topic, "--prune --yes").said(0, &["applied 1 change"]);
     apply("").said(0, &["create delivery a"]);
     site.weir("delivery delete a").said(0, &[]);
     site.weir(&format!("delivery create a --http {url} --wait 1ms")).said(0, &[]);

@@ -71,6 +71,7 @@ fn a_wrong_path_prunes_nothing() {
     site.write("set/more.yaml", "topics: [");
     prune("set").failed(1, &["invalid YAML"]);
     site.write("set/more.yaml", "");
+    prune("set").failed(1, &["more.yaml is empty"]);
     site.apply("", "--prune --yes").failed(1, &["declare nothing"]);
 }
 
@@ -90,4 +91,18 @@ fn a_repeated_run_owns_what_an_interrupted_run_has_created() {
     site.apply(KEPT, "--prune").printed("delete topic a\napplied 1 change\n");
     claim(2);
     site.apply(KEPT, "--prune").failed(1, &["not a claim of version 1"]);
+}
+
+#[test]
+fn the_end_of_a_protection_needs_yes() {
+    let site = Site::start();
+    for (text, sentence) in [
+        ("acls: [{principal: bob, topic: kept, deny: read}]", "Grants that it overrides"),
+        ("groups: [{name: g, settings: {errors.deadletterqueue.copy.record.enable: true}}]", "will keep no copy"),
+        ("settings: {log.cleaner.min.compaction.lag.ms: 7d}", "may be lost"),
+    ] {
+        site.apply(&format!("{KEPT}\n{text}"), "").said(0, &[]);
+        site.apply(KEPT, "--prune").said(1, &[sentence, "--yes"]);
+        site.apply(KEPT, "--prune --yes").said(0, &["applied 1 change"]);
+    }
 }

@@ -35,7 +35,11 @@ impl Executor<'_> {
             return Settings::parse(name, topic, &options).map(drop).map_err(CommandError::Usage);
         }
         let changed = if let Some(Actual::Delivery(present)) = &change.before {
-            let unset = present.options.0.keys().filter(|option| !options.has(option)).cloned().collect();
+            let (differing, hidden) = (wanted.differences(&present.options), options.secrets());
+            let unset = differing.iter().filter(|option| !options.has(option)).map(ToString::to_string).collect();
+            options.0.retain(|option, _| {
+                differing.contains(&option.as_str()) || hidden.has(option) || wanted.secrets.contains_key(option)
+            });
             api::alter(client, Alter { name: name.to_owned(), set: options, unset }).await.map_err(failed)?
         } else {
             let create = Create { name: name.to_owned(), topic: wanted.topic.clone(), options };

@@ -1,6 +1,6 @@
 //! The items that a set of files declares, and the checks that do not depend on the form of a document.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use weir_admin::access::acls::{self, Fault, Selection};
@@ -21,6 +21,10 @@ pub(crate) struct Declaration {
     /// `None` if a single file was read.
     pub(crate) folder: Option<PathBuf>,
     pub(crate) items: BTreeMap<Item, Declared>,
+    /// The topics that Strimzi's annotation exempts from changes and from deletion.
+    pub(crate) unmanaged_topics: BTreeSet<String>,
+    /// A file without content, which a failed generator may have left.
+    pub(crate) empty_file: Option<PathBuf>,
     /// Sentences about input that has no effect.
     pub(crate) warnings: Vec<String>,
 }
@@ -34,6 +38,11 @@ pub(crate) struct Declared {
 impl Declaration {
     pub(crate) fn has_schemas(&self) -> bool {
         self.items.keys().any(|item| matches!(item, Item::Schema(_)))
+    }
+
+    /// Whether the files allow the cluster to add partitions to a topic.
+    pub(crate) fn lets_grow(&self, topic: &str) -> bool {
+        self.items.contains_key(&Item::Setting(Scope::Topic(topic.to_owned()), "serverless.partitions.max".to_owned()))
     }
 
     pub(super) fn name_set(&mut self, node: &Node) -> Result<(), Mistake> {

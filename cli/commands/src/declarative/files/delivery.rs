@@ -13,6 +13,11 @@ pub(super) fn add(declaration: &mut Declaration, entry: &Node) -> Result<(), Mis
     let name = node.name()?;
     let mut delivery = WantedDelivery::default();
     entry.require("options")?.entries()?.iter().try_for_each(|option| add_option(&mut delivery, option))?;
+    for option in delivery.options.secrets().0.keys() {
+        let warning =
+            format!("the cluster hides a part of the URL in {option}, so a change there needs --reset-secrets");
+        declaration.warn(node, &warning);
+    }
     delivery.topic = entry.text_at("topic")?.or((!delivery.options.is_pattern()).then_some(name)).map(str::to_owned);
     declaration.add(Item::Delivery(name.to_owned()), Wanted::Delivery(delivery), node)
 }

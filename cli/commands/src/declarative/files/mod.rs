@@ -59,7 +59,11 @@ pub(crate) fn read(path: &Path) -> Result<Declaration, CommandError> {
 }
 
 fn add_file(declaration: &mut Declaration, file: &Path, bytes: &[u8]) -> Result<(), Mistake> {
-    for document in yaml::documents(file, bytes)? {
+    let documents = yaml::documents(file, bytes)?;
+    if documents.iter().all(|document| matches!(document.content, node::Content::Null)) {
+        declaration.empty_file = Some(file.to_owned());
+    }
+    for document in documents {
         let add = if document.get("kind").is_some() { strimzi::add } else { native::add };
         add(declaration, &document)?;
     }

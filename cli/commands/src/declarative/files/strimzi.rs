@@ -60,7 +60,9 @@ fn add_topic(declaration: &mut Declaration, resource: &Node) -> Result<(), Mista
     if let Some(managed) = metadata.get("annotations").and_then(|it| it.get("strimzi.io/managed"))
         && managed.text()? == "false"
     {
-        declaration.warn(managed, "the annotation is ignored, and the topic is applied");
+        declaration.warn(managed, "an unmanaged topic is skipped");
+        declaration.unmanaged_topics.insert(name.text()?.to_owned());
+        return Ok(());
     }
     let shape = Shape {
         partitions: field("partitions").map(Node::count).transpose()?,

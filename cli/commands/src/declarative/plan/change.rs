@@ -13,7 +13,7 @@ pub(crate) struct Change {
     pub(crate) item: Item,
     pub(crate) action: Action,
     pub(crate) before: Option<Actual>,
-    /// Sentences about the records that the change deletes.
+    /// Sentences about the records that the change deletes or exposes.
     pub(crate) losses: Vec<String>,
 }
 

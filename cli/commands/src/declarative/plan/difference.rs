@@ -4,15 +4,20 @@ use weir_delivery::settings;
 
 use super::Options;
 use crate::declarative::files::{Declared, Mistake};
-use crate::declarative::item::{Actual, Shape, Subject, Wanted};
+use crate::declarative::item::{Actual, Shape, Subject, Wanted, WantedDelivery};
 
-/// The part of the declared state that the item lacks.
-pub(super) fn between(declared: &Declared, actual: &Actual, options: Options) -> Result<Option<Wanted>, Mistake> {
+/// The part of the declared state that the item lacks. `grows` says that the cluster adds partitions to it.
+pub(super) fn between(
+    declared: &Declared,
+    actual: &Actual,
+    grows: bool,
+    options: Options,
+) -> Result<Option<Wanted>, Mistake> {
     let Declared { wanted, place } = declared;
     let differs = match (wanted, actual) {
         (Wanted::Topic(shape), Actual::Topic(topic)) => {
             let present = topic.partitions;
-            if shape.partitions.is_some_and(|count| count < present) {
+            if !grows && shape.partitions.is_some_and(|count| count < present) {
                 let problem = format!("the topic has {present} partitions, and partitions cannot be removed");
                 return Err(place.mistake(&problem, &format!("write `partitions: {present}`, or leave the key out")));
             }
@@ -40,10 +45,9 @@ pub(super) fn between(declared: &Declared, actual: &Actual, options: Options) ->
             if delivery.topic != present.topic {
                 return Err(place.mistake("the delivery reads another topic", "give the new delivery another name"));
             }
-            let kept = masked_fields(&delivery.options);
-            if let Some(field) = masked_fields(&present.options).iter().find(|field| !kept.contains(field)) {
-                let remedy = "add the field to omit or hash, or unmask it with `weir delivery alter`";
-                return Err(place.mistake(&format!("the delivery would no longer mask {field}"), remedy));
+            if let Some(restriction) = lifted_restriction(delivery, &present.options) {
+                let remedy = "declare it, or lift it with `weir delivery alter`";
+                return Err(place.mistake(&format!("the delivery would no longer {restriction}"), remedy));
             }
             !delivery.differences(&present.options).is_empty()
         }
@@ -52,8 +56,19 @@ pub(super) fn between(declared: &Declared, actual: &Actual, options: Options) ->
     Ok((differs || options.reset_secrets && wanted.has_secret()).then(|| wanted.clone()))
 }
 
-fn masked_fields(options: &settings::Options) -> Vec<&String> {
-    ["omit", "hash"].into_iter().filter_map(|name| options.0.get(name)).flatten().collect()
+/// A way in which the delivery holds data back today, and that the files leave out.
+fn lifted_restriction(wanted: &WantedDelivery, present: &settings::Options) -> Option<String> {
+    let dropped = |names: &[&str]| {
+        let is_kept =
+            |value: &String| names.iter().filter_map(|it| wanted.options.0.get(*it)).any(|it| it.contains(value));
+        names.iter().filter_map(|name| present.0.get(*name)).flatten().find(|value| !is_kept(value))
+    };
+    let is_removed =
+        |name: &&str| present.has(name) && !wanted.options.has(name) && !wanted.secrets.contains_key(*name);
+    dropped(&["omit", "hash"])
+        .map(|field| format!("mask {field}"))
+        .or_else(|| dropped(&["exclude-topic"]).map(|topic| format!("exclude {topic}")))
+        .or_else(|| ["filter", "hash-key-file"].into_iter().find(is_removed).map(|name| format!("have a {name}")))
 }
 
 /// A list or a single value in one spelling. Brokers print numbers, booleans and lists in their own way.

@@ -47,7 +47,8 @@ pub(super) fn plan(
             plan.changes.push(Change::new(item, Action::Create(declared.wanted.clone()), None));
             continue;
         };
-        let difference = difference::between(declared, actual, options).unwrap_or_else(|mistake| {
+        let grows = matches!(item, Item::Topic(name) if declaration.lets_grow(name));
+        let difference = difference::between(declared, actual, grows, options).unwrap_or_else(|mistake| {
             mistakes.push(mistake);
             None
         });

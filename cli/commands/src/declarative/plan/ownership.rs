@@ -62,7 +62,7 @@ pub(super) fn of_undeclared(
     if matches!(item, Item::Schema(_)) {
         return Fate::Release(Reason::Schema);
     }
-    if !cluster.items.contains_key(item) {
+    if !cluster.items.contains_key(item) || item.topic().is_some_and(|it| declaration.unmanaged_topics.contains(it)) {
         return Fate::Forget;
     }
     // A topic that stays must keep its settings: without its retention it could lose records.

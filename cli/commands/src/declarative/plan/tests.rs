@@ -52,3 +52,21 @@ fn topics_are_batched_with_their_settings_and_denials_precede_grants() {
     use Request::{CreateDenials, CreateGrants, CreateTopics};
     assert_eq!(steps, [(CreateTopics, 4), (CreateTopics, 2), (CreateDenials, 1), (CreateGrants, 1)]);
 }
+
+#[test]
+fn an_unmanaged_topic_is_neither_changed_nor_pruned() {
+    let text = "apiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaTopic\nspec: {partitions: 3}\n\
+                metadata: {name: t, annotations: {strimzi.io/managed: 'false'}}";
+    assert!(plan_for(text, TOPIC, Origin::Created, Some(ID)).changes.is_empty());
+}
+
+#[test]
+fn a_topic_may_have_grown_by_itself() {
+    let text = "topics: [{name: t, partitions: 1, settings: {serverless.partitions.max: 8}}]";
+    assert!(plan_for(text, TOPIC, Origin::Created, Some(ID)).changes.iter().all(|it| it.setting().is_some()));
+}
+
+#[test]
+fn a_deletion_does_not_wait_for_a_move() {
+    assert!(Request::DeleteTopics.max(Request::DeleteGrants) < Request::Reshape(""));
+}

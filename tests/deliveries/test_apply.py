@@ -1,0 +1,44 @@
+"""Files that are applied again lose and repeat no records."""
+
+import json
+
+import pytest
+from calls import settled
+from harness import eventually
+
+
+@pytest.mark.parametrize("start", ["beginning", "end"])
+def test_a_changed_option_does_not_restart_a_delivery(laptop, endpoint, start):
+    name = laptop.topic()
+
+    def apply(batch):
+        options = {"http": endpoint.url, "event": "json", "from": start, "batch-records": batch}
+        laptop.weir("apply", "/dev/stdin", input=json.dumps({"deliveries": [{"name": name, "options": options}]}))
+
+    def offsets():
+        return [record["offset"] for call in endpoint.calls for record in call.json()["records"]]
+
+    apply(1)
+    laptop.produce(name, ["delivered"])
+    eventually(offsets)
+    settled(laptop, name)
+    laptop.weir("delivery", "pause", name)
+    laptop.produce(name, ["waiting"])
+    apply(2)
+    laptop.weir("delivery", "resume", name)
+    laptop.produce(name, ["last"])
+    eventually(lambda: 2 in offsets())
+    assert offsets() == [0, 1, 2]
+
+
+@pytest.mark.parametrize(("text", "logged"), [("[{name: a, settings: {retention.ms: 1s}}]", "data could be lost"), ("[", "invalid YAML")])
+def test_a_restart_with_harmful_files_keeps_serving_all_records(new_cluster, text, logged):
+    cluster = new_cluster()
+    cluster.weir("topic", "create", "a")
+    before = cluster.weir("export")
+    node = cluster.nodes[1]
+    node.stop()
+    (node.folder / "files.yaml").write_text(f"topics: {text}")
+    node.launch("--apply", "files.yaml")
+    eventually(lambda: logged in node.log())
+    assert cluster.weir("export") == before
