@@ -4,6 +4,7 @@ pub(crate) mod answers;
 mod copies;
 pub(crate) mod deliveries;
 pub(crate) mod ends;
+pub(crate) mod links;
 pub(crate) mod lost;
 pub(crate) mod moving;
 pub(crate) mod queue_lookup;

@@ -12,21 +12,21 @@ use crate::output::remark;
 const HELP_HEADING: &str = "Source";
 
 /// The cluster that a link copies.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub(crate) struct SourceOptions {
     /// The named cluster to copy, with its TLS settings and login: see `weir context`.
     #[arg(long, help_heading = HELP_HEADING, value_name = "NAME", add = candidates::contexts())]
     #[arg(conflicts_with_all = ["from", "command_config"])]
-    from_context: Option<String>,
+    pub(crate) from_context: Option<String>,
     /// Its brokers, as this cluster's brokers reach them: host:port, with commas between several.
     #[arg(long, help_heading = HELP_HEADING, value_name = "HOST:PORT")]
-    from: Option<Bootstrap>,
+    pub(crate) from: Option<Bootstrap>,
     /// A Java client's file with security.protocol, ssl.* and sasl.* for it.
     #[arg(long, help_heading = HELP_HEADING, value_name = "FILE")]
-    command_config: Option<PathBuf>,
+    pub(crate) command_config: Option<PathBuf>,
     /// Log in with IAM as the brokers of this cluster, and hand no keys of AWS over.
     #[arg(long, help_heading = HELP_HEADING)]
-    iam_as_brokers: bool,
+    pub(crate) iam_as_brokers: bool,
 }
 
 impl SourceOptions {

@@ -10,6 +10,7 @@ use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
 
 use super::files::native::resource_key;
 use super::item::{Actual, Cluster, Item, Scope, Subject, topics_of_queue};
+use super::links::WantedLink;
 use super::secret::default_variable;
 use crate::registry::{Definition, Reference};
 
@@ -27,7 +28,7 @@ type Entries = BTreeMap<Vec<String>, Vec<String>>;
 
 pub(crate) fn export(cluster: &Cluster) -> Export {
     let mut omissions = Vec::new();
-    let mut schemas = Entries::new();
+    let (mut schemas, mut links) = (Entries::new(), Entries::new());
     let mut settings = Vec::new();
     let [mut topics, mut groups, mut users, mut acls, mut quotas, mut queues, mut deliveries]: [Entries; 7] =
         Default::default();
@@ -74,6 +75,12 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
                     schemas.insert(schema_lines(name, definition, level.as_deref()), Vec::new());
                 }
             }
+            (Item::Link(name), Actual::Link(link)) => {
+                if link.acls + link.quotas + link.users > 0 {
+                    omissions.push(format!("remove the users, ACLs and quotas that {item} has copied: once applied, they no longer follow the source"));
+                }
+                links.insert(link_lines(name, &WantedLink::of(link)), Vec::new());
+            }
             _ => omissions.push(format!("{item} is left out: its value is secret")),
         }
     }
@@ -88,6 +95,7 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
         list("queues", &queues, &|values| block("    ", "settings", values)),
         list("deliveries", &deliveries, &|values| block("    ", "options", values)),
         list("schemas", &schemas, &|_| String::new()),
+        list("links", &links, &|_| String::new()),
     ];
     Export { yaml: sections.concat().trim_start().to_owned(), omissions }
 }
@@ -146,6 +154,17 @@ fn schema_lines(subject: &str, definition: &Definition, level: Option<&str>) -> 
     lines
 }
 
+fn link_lines(name: &str, link: &WantedLink) -> Vec<String> {
+    let mut lines = vec![pair("name", name)];
+    lines.extend(link.values().map(|(key, value)| setting(key, &value)));
+    lines.extend(link.lists().map(|(key, values)| sequence(key, &values)));
+    lines
+}
+
+fn sequence(key: &str, values: &[String]) -> String {
+    format!("{key}: [{}]", Vec::from_iter(values.iter().map(|value| scalar(value))).join(", "))
+}
+
 fn option(delivery: &str, key: &str, values: &[String]) -> String {
     match (flag(key).map(|flag| flag.takes), values) {
         (Some(Takes::Secret), _) => secret(key, delivery),
@@ -153,7 +172,7 @@ fn option(delivery: &str, key: &str, values: &[String]) -> String {
         (Some(Takes::Address), [url]) if url.contains("***") => secret(key, delivery),
         (_, []) => format!("{key}: true"),
         (_, [value]) => setting(key, value),
-        _ => format!("{key}: [{}]", Vec::from_iter(values.iter().map(|value| scalar(value))).join(", ")),
+        _ => sequence(key, values),
     }
 }
 

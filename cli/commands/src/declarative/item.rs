@@ -9,11 +9,13 @@ use weir_admin::text::acl_words;
 use weir_client::ConfigResource;
 use weir_client::host::SCHEMAS_TOPIC;
 use weir_delivery::settings::Options;
+use weir_private::links::LinkDescription;
 use weir_protocol::acl::Acl;
 use weir_protocol::ids::TopicId;
 use weir_protocol::quota::QuotaEntity;
 use weir_protocol::sasl::ScramMechanism;
 
+use super::links::WantedLink;
 use super::secret::SecretSource;
 use crate::registry::Definition;
 
@@ -31,6 +33,7 @@ pub(crate) enum Item {
     Delivery(String),
     /// A subject of the registry.
     Schema(String),
+    Link(String),
 }
 
 /// The resource that a setting is on.
@@ -52,6 +55,7 @@ pub(crate) enum Wanted {
     Quota(f64),
     Queue,
     Delivery(WantedDelivery),
+    Link(Box<WantedLink>),
     Schema(Subject),
 }
 
@@ -92,6 +96,7 @@ pub(crate) enum Actual {
     Quota(f64),
     Queue,
     Delivery(ActualDelivery),
+    Link(Box<LinkDescription>),
     Schema(Subject),
 }
 
@@ -167,6 +172,7 @@ impl fmt::Display for Item {
             Self::Queue(name, topic) => write!(f, "queue {name} on topic {topic}"),
             Self::Schema(subject) => write!(f, "schema {subject}"),
             Self::Delivery(name) => write!(f, "delivery {name}"),
+            Self::Link(name) => write!(f, "link {name}"),
             Self::Acl(acl) => write!(f, "ACL {}", acl_words::sentence(acl)),
             Self::Quota(entity, key) => write!(f, "quota {key} of {}", quotas::in_words(entity)),
         }
@@ -200,6 +206,7 @@ impl Wanted {
     pub(super) fn has_secret(&self) -> bool {
         match self {
             Self::Credential(_) => true,
+            Self::Link(link) => link.source.command_config.is_some(),
             Self::Delivery(delivery) => !delivery.secrets.is_empty() || !delivery.options.secrets().0.is_empty(),
             _ => false,
         }

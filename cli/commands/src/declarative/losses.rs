@@ -37,6 +37,9 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
             let loss = delivery.options.row_loss(&change.former_options());
             change.losses.extend(loss);
         }
+        if matches!(&change.action, Action::Update(Wanted::Link(link)) if link.lists().next().is_some()) {
+            change.losses.push("The link will copy other items than before.".to_owned());
+        }
         change.losses.extend(of_ended_protection(change).map(str::to_owned));
         match &change.item {
             Item::Topic(name) if change.action == Action::Delete => {

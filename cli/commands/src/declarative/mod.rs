@@ -17,6 +17,7 @@
 //! | `secret` | the sources of passwords and tokens | files |
 //! | `survey`, `losses` | the cluster's items; the records that a plan would delete | reads |
 //! | `subjects` | the items in a schema registry | reads, writes |
+//! | `links` | the items that copy other clusters | reads |
 //! | `ledger` | the topic of the claims | reads, writes |
 //! | `execute` | the requests of a step | writes |
 //! | `run` | one application, from survey to result | |
@@ -27,7 +28,7 @@
 //! - An item is deleted only with a confirmed claim of its creation, and a topic only by the id in that claim.
 //! - A claim is stored before its item is created, and removed after its item is deleted.
 //! - A secret is read only to be set. No plan, claim, error or export holds it, or a hash of it.
-//! - Only deliveries and schemas need an API that Kafka lacks.
+//! - Only deliveries, links and schemas need an API that Kafka lacks.
 
 pub(crate) mod at_start;
 mod claim;
@@ -36,6 +37,7 @@ pub(crate) mod export;
 pub(crate) mod files;
 mod item;
 mod ledger;
+pub(crate) mod links;
 mod losses;
 pub(crate) mod plan;
 pub(crate) mod run;

@@ -32,6 +32,7 @@ pub(super) enum Request<'a> {
     SetPassword(&'a str, ScramMechanism),
     CreateQueue(&'a str, &'a str),
     ChangeDelivery(&'a str),
+    ChangeLink(&'a str),
     DeleteDelivery(&'a str),
     DeleteTopics,
     DeletePassword(&'a str, ScramMechanism),
@@ -90,6 +91,7 @@ fn request<'a>(change: &'a Change, cluster: &Cluster, subjects: &[&str]) -> Requ
         (Item::Delivery(name), Action::Delete) => Request::DeleteDelivery(name),
         (Item::Delivery(name), _) => Request::ChangeDelivery(name),
         (Item::Schema(name), _) => Request::ChangeSubject(subjects.iter().take_while(|it| *it != name).count(), name),
+        (Item::Link(name), _) => Request::ChangeLink(name),
         (Item::Quota(entity, _), _) => Request::AlterQuotas(entity),
     }
 }

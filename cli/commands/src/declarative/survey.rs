@@ -19,6 +19,7 @@ use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
 
 use super::files::Declaration;
 use super::item::{Actual, ActualDelivery, ActualTopic, Cluster, Item, Scope, is_internal};
+use super::links;
 use crate::admin::deliveries;
 use crate::error::CommandError;
 
@@ -39,9 +40,10 @@ struct Interest<'a> {
     quotas: bool,
     queues: Vec<String>,
     deliveries: bool,
+    links: bool,
 }
 
-/// All items that the user may describe.
+/// All items but links.
 pub(crate) async fn everything(admin: &Admin) -> Result<Cluster, CommandError> {
     let mut interest =
         Interest { everything: true, credentials: true, acls: true, quotas: true, ..Interest::default() };
@@ -85,6 +87,7 @@ pub(super) async fn of(admin: &Admin, declaration: &Declaration, further: &[&Ite
             Item::Queue(name, _) if interest.queues.contains(name) => {}
             Item::Queue(name, _) => interest.queues.push(name.clone()),
             Item::Delivery(_) => interest.deliveries = true,
+            Item::Link(_) => interest.links = true,
             Item::Schema(_) => {}
             Item::Acl(_) => interest.acls = true,
             Item::Quota(..) => interest.quotas = true,
@@ -127,6 +130,9 @@ async fn read(admin: &Admin, interest: &Interest<'_>) -> Result<Cluster, Command
     }
     if interest.everything || interest.deliveries {
         add_deliveries(admin, interest, &mut cluster).await?;
+    }
+    if interest.links {
+        links::add_all(admin.client(), &mut cluster).await?;
     }
     Ok(cluster)
 }

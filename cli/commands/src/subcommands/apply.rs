@@ -34,7 +34,7 @@ pub(crate) struct Arguments {
     /// Delete what this set of files has created and no longer declares. If records would be lost, a script needs --yes.
     #[arg(long)]
     prune: bool,
-    /// Set the passwords of existing users and the secrets of existing deliveries too. A cluster does not tell whether they differ.
+    /// Set the passwords of existing users and the secrets of existing deliveries and links too. A cluster does not tell whether they differ.
     #[arg(long)]
     reset_secrets: bool,
     #[command(flatten)]

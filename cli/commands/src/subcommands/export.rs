@@ -5,7 +5,7 @@ use weir_client::Admin;
 
 use crate::connection::ConnectionOptions;
 use crate::declarative::export::export;
-use crate::declarative::{subjects, survey};
+use crate::declarative::{links, subjects, survey};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output;
@@ -18,6 +18,9 @@ pub(crate) struct Arguments {
     /// Include the latest schema of each subject, without its id. `weir schema import` copies all versions and ids.
     #[arg(long)]
     schemas: bool,
+    /// Include the links that still copy, in the place of their topics.
+    #[arg(long)]
+    links: bool,
     #[command(flatten)]
     connection: ConnectionOptions,
 }
@@ -28,6 +31,10 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     if arguments.schemas {
         let registry = Registry::new(arguments.connection.registry()?);
         subjects::add_all(&registry, &mut cluster).await.map_err(|error| error.at("read the schemas"))?;
+    }
+    if arguments.links {
+        links::add_all(admin.client(), &mut cluster).await?;
+        links::remove_copies(&mut cluster);
     }
     let exported = export(&cluster);
     exported.omissions.iter().for_each(|omission| output::remark(omission));

@@ -1,6 +1,7 @@
 //! Sends the requests of a step, or has the cluster validate them. An error names the place of its item in the files.
 
 mod delivery;
+mod link;
 
 use std::collections::BTreeMap;
 
@@ -55,6 +56,10 @@ enum StepError {
     NoMoves(String),
     #[error("queue {0} has consumers, so it cannot be given another topic")]
     QueueInUse(String),
+    #[error("the link would copy {0}, which the files declare too")]
+    Copied(Item),
+    #[error("the file in commandConfig has neither TLS nor a login")]
+    PlainLogin,
     #[error("{place}: {error}")]
     Placed { place: String, error: CommandError },
 }
@@ -64,6 +69,8 @@ impl Failure for StepError {
         match self {
             Self::NoMoves(_) => Some("run `weir apply` with these files, and with --throttle if needed".to_owned()),
             Self::QueueInUse(_) => Some("stop them, or let them subscribe to the topic".to_owned()),
+            Self::Copied(_) => Some("exclude it from the link, or declare it after the promotion".to_owned()),
+            Self::PlainLogin => Some("set security.protocol there, or remove the key".to_owned()),
             Self::Placed { error, .. } => error.hint(),
         }
     }
@@ -95,6 +102,7 @@ impl Executor<'_> {
             Request::ChangeDelivery(name) | Request::DeleteDelivery(name) => {
                 return self.change_delivery(name, first, mode, outcome).await;
             }
+            Request::ChangeLink(name) => return self.change_link(name, first, mode).await,
             _ if mode == Mode::Validate => Ok(()),
             Request::ChangeSubject(_, name) => return self.change_subject(name, first).await,
             Request::AlterQuotas(entity) => admin.alter_quotas(entity, &quota_changes(changes)).await,

@@ -4,12 +4,13 @@
 //! |---|---|
 //! | `yaml`, `node` | the syntax; typed access to values |
 //! | `native`, `strimzi` | the two forms of a document |
-//! | `delivery`, `schema` | the entries of these two kinds |
+//! | `delivery`, `link`, `schema` | the entries of these kinds |
 //! | `declaration` | the declared items, and the checks that both forms share |
 //! | `mistake` | errors with file, line and key |
 
 mod declaration;
 mod delivery;
+mod link;
 mod mistake;
 pub(super) mod native;
 mod node;

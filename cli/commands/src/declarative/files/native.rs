@@ -9,7 +9,7 @@ use weir_protocol::sasl::ScramMechanism;
 use super::declaration::Declaration;
 use super::mistake::Mistake;
 use super::node::Node;
-use super::{delivery, schema};
+use super::{delivery, link, schema};
 use crate::declarative::item::{Item, Scope, Shape, Wanted};
 use crate::declarative::secret::{SecretSource, default_variable};
 
@@ -21,7 +21,7 @@ pub(super) struct Section {
     add: fn(&mut Declaration, &Node) -> Result<(), Mistake>,
 }
 
-pub(super) const SECTIONS: [Section; 8] = [
+pub(super) const SECTIONS: [Section; 9] = [
     Section { name: "topics", keys: &["name", "partitions", "replicationFactor", "settings"], add: add_topic },
     Section { name: "groups", keys: &["name", "settings"], add: add_group },
     Section { name: "users", keys: &["name", "password", "mechanisms"], add: add_user },
@@ -49,6 +49,21 @@ pub(super) const SECTIONS: [Section; 8] = [
         name: "schemas",
         keys: &["subject", "file", "schema", "type", "references", "compatibility"],
         add: schema::add,
+    },
+    Section {
+        name: "links",
+        keys: &[
+            "name",
+            "from",
+            "commandConfig",
+            "iamAsBrokers",
+            "topics",
+            "excludeTopics",
+            "excludeGroups",
+            "without",
+            "throttle",
+        ],
+        add: link::add,
     },
 ];
 

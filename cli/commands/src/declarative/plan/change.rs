@@ -20,7 +20,7 @@ pub(crate) struct Change {
 #[derive(Debug, PartialEq)]
 pub(crate) enum Action {
     Create(Wanted),
-    /// Of a topic or a subject, only the parts that change.
+    /// Of a topic, a subject or a link, only the parts that change.
     Update(Wanted),
     Delete,
 }
@@ -71,6 +71,10 @@ impl Change {
                 let version = subject.definition.as_ref().map(|it| format!("new {} version", it.type_name()));
                 let level = subject.level.as_ref().map(|level| format!("compatibility {level}"));
                 Some(Vec::from_iter(level.into_iter().chain(version)).join(", "))
+            }
+            Some(Wanted::Link(link)) => {
+                let lists = link.lists().map(|(key, list)| (key, format!("[{}]", list.join(", "))));
+                Some(Vec::from_iter(link.values().chain(lists).map(|(key, value)| format!("{key} {value}"))).join(", "))
             }
             Some(Wanted::Topic(shape)) => Some(self.shape_in_words(*shape)),
             Some(Wanted::Setting(value)) => Some(readable_value_of_setting(key, value)),

@@ -5,6 +5,7 @@ use weir_delivery::settings;
 use super::Options;
 use crate::declarative::files::{Declared, Mistake};
 use crate::declarative::item::{Actual, Shape, Subject, Wanted, WantedDelivery};
+use crate::declarative::links::WantedLink;
 
 /// The part of the declared state that the item lacks. `grows` says that the cluster adds partitions to it.
 pub(super) fn between(
@@ -34,6 +35,16 @@ pub(super) fn between(
             return Ok(
                 (definition.is_some() || level.is_some()).then_some(Wanted::Schema(Subject { definition, level }))
             );
+        }
+        (Wanted::Link(link), Actual::Link(present)) => {
+            let lacking = link.lacking_in(present, options.reset_secrets);
+            if lacking.drops_security_of(present) {
+                return Err(place.mistake(
+                    "the link would lose its TLS or its login",
+                    "add commandConfig, or use `weir link alter`",
+                ));
+            }
+            return Ok((lacking != WantedLink::default()).then(|| Wanted::Link(Box::new(lacking))));
         }
         (_, Actual::Setting(None)) => {
             let problem = "the cluster hides this value, because the key is secret or unknown";

@@ -28,6 +28,7 @@ pub(super) enum Reason {
     Recreated,
     NoTopicId,
     Queue,
+    Link,
     Schema,
     ClaimedBy(String),
 }
@@ -82,6 +83,7 @@ pub(super) fn of_undeclared(
     }
     match claim.origin {
         _ if matches!(item, Item::Queue(..)) => Fate::Release(Reason::Queue),
+        _ if matches!(item, Item::Link(_)) => Fate::Release(Reason::Link),
         Origin::Adopted => Fate::Release(Reason::Adopted),
         Origin::Pending => Fate::Release(Reason::Unconfirmed),
         Origin::Created if item.topic().is_some() && claim.instance.is_none() => Fate::Release(Reason::NoTopicId),
@@ -101,6 +103,7 @@ impl fmt::Display for Reason {
             Self::Recreated => f.write_str("another client has created it again"),
             Self::NoTopicId => f.write_str("the cluster did not tell the topic's id"),
             Self::Queue => f.write_str("only `weir queue delete` deletes a queue and its progress"),
+            Self::Link => f.write_str("only `weir link delete` deletes a link and its copies"),
             Self::Schema => f.write_str("records may need it; `weir schema delete` deletes it"),
             Self::ClaimedBy(set) => write!(f, "the set {set} declares it"),
         }

@@ -3,22 +3,17 @@
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use weir_admin::links;
-use weir_admin::moves::throttle::parse_rate;
-use weir_client::Access;
-use weir_private::MAX_QUESTION_BYTES;
 use weir_private::links::LinkRequest;
 use weir_protocol::link::{Extra, LinkSettings, LinkSettingsChange};
 use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::Secret;
 
 use super::{Named, change, failed, shown};
+use crate::admin::links::{NONE, encoded, parse_throttle};
 use crate::connection::{ClusterOptions, SourceOptions};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
-
-/// The word for an empty list, and for no limit.
-const NONE: &str = "none";
 
 #[derive(Debug, Args)]
 #[command(after_help = examples![
@@ -64,7 +59,7 @@ struct Choices {
     #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = extra())]
     without: Option<Vec<Option<Extra>>>,
     /// The bytes per second that all brokers together fetch, such as 50MiB, or none.
-    #[arg(long, value_name = "BYTES", value_parser = throttle)]
+    #[arg(long, value_name = "BYTES", value_parser = parse_throttle)]
     throttle: Option<u64>,
     /// Reverse the link: let the topics here follow their promoted copies at the source. They reject writes from then
     /// on.
@@ -85,10 +80,6 @@ fn split_patterns(list: &str) -> Vec<String> {
         next == ',' && !is_in_braces
     };
     list.split(is_separator).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
-}
-
-fn throttle(text: &str) -> Result<u64, String> {
-    if text == NONE { Ok(0) } else { parse_rate(text) }
 }
 
 fn extra() -> impl TypedValueParser<Value = Option<Extra>> {
@@ -150,17 +141,6 @@ async fn send(
     let request = LinkRequest::Alter { name: name.to_owned(), access, settings };
     change(&cluster.connect().await?, &request).await.map_err(failed(format!("{verb} link {name}")))?;
     output::done(cluster.output, &format!("{done} link {name}"))
-}
-
-fn encoded(access: &Access) -> Result<Secret, CommandError> {
-    /// A secret takes up to four bytes of JSON for each of its own, and the patterns need room too.
-    const MAX_BYTES: usize = MAX_QUESTION_BYTES / 5;
-    let json = serde_json::to_vec(access).ok().filter(|json| json.len() <= MAX_BYTES);
-    json.map(Secret::new).ok_or_else(|| {
-        CommandError::Usage(
-            "the source's TLS stores have over 150 kB: name a trust store with only its CA, or none".to_owned(),
-        )
-    })
 }
 
 #[cfg(test)]

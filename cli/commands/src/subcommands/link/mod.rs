@@ -15,15 +15,14 @@ mod rewind;
 mod shown;
 
 use clap::{Args, Subcommand};
-use weir_admin::brokers::Unanswered;
 use weir_admin::finding::counted;
 use weir_admin::links;
-use weir_client::Client;
-use weir_private::links::{LinkAnswer, LinkRequest};
+use weir_private::links::LinkRequest;
 use weir_protocol::error_code::ErrorCode;
 
+use crate::admin::links::{change, failed};
 use crate::connection::{ClusterOptions, candidates};
-use crate::error::{CommandError, Failure};
+use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
@@ -139,38 +138,4 @@ pub(crate) async fn run(Arguments { cluster, action }: Arguments) -> Result<(), 
             }
         }
     }
-}
-
-/// Makes a change. Returns the topics or partitions that it concerned.
-async fn change(client: &Client, request: &LinkRequest) -> Result<Vec<String>, Unanswered> {
-    match links::ask(client, request).await? {
-        LinkAnswer::Done(names) => Ok(names),
-        _ => Err(links::other_answer()),
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {doing}: {source}")]
-struct Failed {
-    doing: String,
-    source: Unanswered,
-}
-
-impl Failure for Failed {
-    fn hint(&self) -> Option<String> {
-        let hint = match &self.source {
-            Unanswered::Closed => "--bootstrap or --context must name the cluster of Weir that gets the copy",
-            Unanswered::Refused(it) if it.code == ErrorCode::ClusterAuthorizationFailed => {
-                "a description needs DescribeConfigs on the cluster, and a change needs Alter"
-            }
-            Unanswered::Refused(_) => return None,
-            _ => "a change may have been made: see `weir link list` and `weir health`",
-        };
-        Some(hint.to_owned())
-    }
-}
-
-/// Makes the error for `doing`, which follows "cannot".
-fn failed(doing: impl Into<String>) -> impl FnOnce(Unanswered) -> CommandError {
-    |source| Failed { doing: doing.into(), source }.into()
 }

@@ -1,0 +1,64 @@
+//! The requests that change a link, and their errors.
+
+use weir_admin::brokers::Unanswered;
+use weir_admin::links;
+use weir_admin::moves::throttle::parse_rate;
+use weir_client::{Access, Client};
+use weir_private::MAX_QUESTION_BYTES;
+use weir_private::links::{LinkAnswer, LinkRequest};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::sasl::Secret;
+
+use crate::error::{CommandError, Failure};
+
+/// The word for an empty list, and for no limit.
+pub(crate) const NONE: &str = "none";
+
+pub(crate) fn parse_throttle(text: &str) -> Result<u64, String> {
+    if text == NONE { Ok(0) } else { parse_rate(text) }
+}
+
+pub(crate) fn encoded(access: &Access) -> Result<Secret, CommandError> {
+    /// A secret takes up to four bytes of JSON for each of its own, and the patterns need room too.
+    const MAX_BYTES: usize = MAX_QUESTION_BYTES / 5;
+    let json = serde_json::to_vec(access).ok().filter(|json| json.len() <= MAX_BYTES);
+    json.map(Secret::new).ok_or_else(|| {
+        CommandError::Usage(
+            "the source's TLS stores have over 150 kB: name a trust store with only its CA, or none".to_owned(),
+        )
+    })
+}
+
+/// Makes a change. Returns the topics or partitions that it concerned.
+pub(crate) async fn change(client: &Client, request: &LinkRequest) -> Result<Vec<String>, Unanswered> {
+    match links::ask(client, request).await? {
+        LinkAnswer::Done(names) => Ok(names),
+        _ => Err(links::other_answer()),
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {doing}: {source}")]
+struct Failed {
+    doing: String,
+    source: Unanswered,
+}
+
+impl Failure for Failed {
+    fn hint(&self) -> Option<String> {
+        let hint = match &self.source {
+            Unanswered::Closed => "--bootstrap or --context must name the cluster of Weir that gets the copy",
+            Unanswered::Refused(it) if it.code == ErrorCode::ClusterAuthorizationFailed => {
+                "a description needs DescribeConfigs on the cluster, and a change needs Alter"
+            }
+            Unanswered::Refused(_) => return None,
+            _ => "a change may have been made: see `weir link list` and `weir health`",
+        };
+        Some(hint.to_owned())
+    }
+}
+
+/// Makes the error for `doing`, which follows "cannot".
+pub(crate) fn failed(doing: impl Into<String>) -> impl FnOnce(Unanswered) -> CommandError {
+    |source| Failed { doing: doing.into(), source }.into()
+}

@@ -1,0 +1,49 @@
+//! Creates and alters a link.
+
+use weir_admin::links;
+use weir_private::links::LinkRequest;
+use weir_protocol::link::LinkSettings;
+
+use super::{Executor, Mode, StepError};
+use crate::admin::links::{change, encoded, failed};
+use crate::declarative::item::{Item, Wanted};
+use crate::declarative::plan::Change;
+use crate::error::CommandError;
+use crate::output::remark;
+
+impl Executor<'_> {
+    pub(super) async fn change_link(&self, name: &str, planned: &Change, mode: Mode) -> Result<(), CommandError> {
+        let Some(Wanted::Link(wanted)) = planned.wanted() else { return Ok(()) };
+        let (client, name) = (self.admin.client(), name.to_owned());
+        let failed = failed(format!("{} {}", planned.verb(), planned.item));
+        let access = wanted.source.access()?;
+        // It would be drift for ever.
+        if wanted.source.command_config.is_some()
+            && access.as_ref().is_some_and(|it| it.tls.is_none() && it.login.is_none())
+        {
+            return Err(StepError::PlainLogin.into());
+        }
+        match (access.as_ref().map(encoded).transpose()?, &planned.before) {
+            (Some(access), None) => {
+                let settings = wanted.settings.applied_to(&LinkSettings::default());
+                let request = LinkRequest::Create { name, access, settings, dry_run: mode == Mode::Validate };
+                let link = links::one(client, &request).await.map_err(failed)?;
+                if mode == Mode::Change {
+                    for it in link.problems.iter().chain(&link.left_behind) {
+                        remark(&format!("{}: {}: {}", planned.item, it.subject, it.reason));
+                    }
+                    return Ok(());
+                }
+                let mut copies = link.topics.into_iter().map(|topic| Item::Topic(topic.name));
+                copies
+                    .find(|it| self.declaration.items.contains_key(it))
+                    .map_or(Ok(()), |it| Err(StepError::Copied(it).into()))
+            }
+            _ if mode == Mode::Validate => Ok(()),
+            (access, _) => {
+                let request = LinkRequest::Alter { name, access, settings: wanted.settings.clone() };
+                change(client, &request).await.map(drop).map_err(failed)
+            }
+        }
+    }
+}
