@@ -28,11 +28,10 @@ impl Session {
         self.forgotten.clear();
     }
 
-    /// Removes a partition from the session with the next request.
+    /// Removes a partition from the session with the next request. The request that creates the session may be in flight.
+    /// If the leader kept the partition, each fetch would set the follower's progress back to the old position.
     pub(crate) fn forget(&mut self, key: PartitionKey) {
-        if self.epoch != INITIAL_EPOCH {
-            self.forgotten.insert(key);
-        }
+        self.forgotten.insert(key);
     }
 
     /// Keeps a partition that is asked for again before its removal was sent: the leader would remove it even if the
@@ -43,6 +42,9 @@ impl Session {
 
     /// The id and epoch of the next request, and the partitions it removes.
     pub(crate) fn next_request(&mut self) -> (i32, i32, Vec<PartitionKey>) {
+        if self.epoch == INITIAL_EPOCH {
+            self.forgotten.clear();
+        }
         (self.id, self.epoch, self.forgotten.drain().collect())
     }
 
@@ -78,6 +80,15 @@ mod tests {
         assert_eq!(session.next_request(), (7, 1, vec![KEY]));
         assert!(session.on_answer(7));
         assert_eq!(session.next_request(), (7, 2, vec![]));
+    }
+
+    #[test]
+    fn a_partition_that_leaves_during_the_first_request_is_removed_by_the_second() {
+        let mut session = Session::new();
+        session.next_request();
+        session.forget(KEY);
+        session.on_answer(7);
+        assert_eq!(session.next_request(), (7, 1, vec![KEY]));
     }
 
     #[test]
