@@ -2,6 +2,7 @@
 
 import json
 
+from harness import eventually
 from harness.paths import ROOT
 from link import Link, filled, login_file, refusal, topic_names
 
@@ -44,7 +45,7 @@ def test_a_declared_link_is_created_altered_exported_and_never_pruned(weir, new_
 
     link.command("pause")
     assert apply(here, declared(link)) == "no changes"
-    assert apply(here, declared(link, throttle="none")).startswith(f"update link {link.name}: throttle none\n")
+    assert apply(here, declared(link, throttle="none")).startswith(f"update link {link.name}: throttle 1048576 -> none\n")
     link.until(lambda it: it["settings"]["throttle"] is None, state="paused")
     assert "delete" not in apply(here, declared(link, {"links": [], "topics": [{"name": "own"}]}), "--prune", "--yes")
     link.has_copied(topic)
@@ -61,3 +62,13 @@ def test_a_declared_link_keeps_its_login(new_cluster):
     assert "update link" in apply(here, text, "--reset-secrets")
     moved = declared(link, **{"from": here.bootstrap})
     assert "would lose its TLS" in refusal(here, "apply", "/dev/stdin", input=moved)
+
+
+def test_exclusions_are_split_at_commas_and_copied_queues_are_not_exported(weir, here):
+    topics = [filled(weir) for _ in range(3)]
+    weir.weir("queue", "create", topics[0])
+    link = Link(weir, here, *topics)
+    apply(here, declared(link, excludeTopics=",".join(topics[1:])))
+    assert [it["name"] for it in link.until(lambda it: it["topics"] and it["queues"])["topics"]] == topics[:1]
+    eventually(lambda: f"topics: [{topics[0]}]" in here.weir("export"))
+    assert f"name: {topics[0]}\n" not in here.weir("export", "--links")

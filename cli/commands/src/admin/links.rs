@@ -18,6 +18,21 @@ pub(crate) fn parse_throttle(text: &str) -> Result<u64, String> {
     if text == NONE { Ok(0) } else { parse_rate(text) }
 }
 
+/// Splits a list at its commas, except those that are escaped or belong to a repetition such as `{2,3}`.
+pub(crate) fn split_patterns(list: &str) -> Vec<String> {
+    let mut is_escaped = false;
+    let mut is_in_braces = false;
+    let is_separator = |next: char| {
+        if std::mem::take(&mut is_escaped) {
+            return false;
+        }
+        is_escaped = next == '\\';
+        is_in_braces = next == '{' || is_in_braces && next != '}';
+        next == ',' && !is_in_braces
+    };
+    list.split(is_separator).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
+}
+
 pub(crate) fn encoded(access: &Access) -> Result<Secret, CommandError> {
     /// A secret takes up to four bytes of JSON for each of its own, and the patterns need room too.
     const MAX_BYTES: usize = MAX_QUESTION_BYTES / 5;
@@ -61,4 +76,14 @@ impl Failure for Failed {
 /// Makes the error for `doing`, which follows "cannot".
 pub(crate) fn failed(doing: impl Into<String>) -> impl FnOnce(Unanswered) -> CommandError {
     |source| Failed { doing: doing.into(), source }.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comma_separates_patterns_unless_it_belongs_to_one() {
+        assert_eq!(split_patterns(r"a-[a-z]{2,3}, b\,c,,d\{,e"), ["a-[a-z]{2,3}", r"b\,c", r"d\{", "e"]);
+    }
 }

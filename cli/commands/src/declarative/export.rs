@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use weir_admin::access::quotas::DEFAULT;
 use weir_admin::text::acl_words::operation_word;
 use weir_delivery::settings::{Takes, flag};
+use weir_private::links::CopyState;
 use weir_protocol::acl::{Acl, PatternType, ResourceType, WILDCARD};
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
 
@@ -78,6 +79,10 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
             (Item::Link(name), Actual::Link(link)) => {
                 if link.acls + link.quotas + link.users > 0 {
                     omissions.push(format!("remove the users, ACLs and quotas that {item} has copied: once applied, they no longer follow the source"));
+                }
+                for topic in link.topics.iter().filter(|it| it.state == CopyState::Promoted) {
+                    omissions
+                        .push(format!("topic {} is promoted: for another cluster, exclude it from {item}", topic.name));
                 }
                 links.insert(link_lines(name, &WantedLink::of(link)), Vec::new());
             }

@@ -7,7 +7,7 @@ use weir_client::Client;
 use weir_private::links::{CopyState, LinkDescription};
 use weir_protocol::link::{LinkSettings, LinkSettingsChange};
 
-use super::item::{Actual, Cluster, Item};
+use super::item::{Actual, Cluster, Item, Scope, topics_of_queue};
 use crate::admin::links::failed;
 use crate::connection::SourceOptions;
 use crate::error::CommandError;
@@ -110,10 +110,16 @@ pub(crate) fn remove_copies(cluster: &mut Cluster) {
         let Actual::Link(link) = actual else { continue };
         copies.extend(link.topics.iter().filter(|it| it.state != CopyState::Promoted).map(|it| it.name.clone()));
     }
+    let is_copy = |queue: &String| topics_of_queue(&cluster.items, queue).iter().all(|topic| copies.contains(*topic));
+    let queues = BTreeSet::from_iter(cluster.items.keys().filter_map(|item| match item {
+        Item::Queue(name, _) if is_copy(name) => Some(name.clone()),
+        _ => None,
+    }));
     cluster.items.retain(|item, actual| match (item, actual) {
         (_, Actual::Link(link)) => link.topics.is_empty() || link.topics.iter().any(|it| copies.contains(&it.name)),
         (_, Actual::Delivery(delivery)) => delivery.topic.as_ref().is_none_or(|topic| !copies.contains(topic)),
         (Item::Queue(_, topic), _) => !copies.contains(topic),
+        (Item::Setting(Scope::Group(name), _), _) => !queues.contains(name),
         _ => item.topic().is_none_or(|topic| !copies.contains(topic)),
     });
 }

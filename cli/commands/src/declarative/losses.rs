@@ -38,7 +38,10 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
             change.losses.extend(loss);
         }
         if matches!(&change.action, Action::Update(Wanted::Link(link)) if link.lists().next().is_some()) {
-            change.losses.push("The link will copy other items than before.".to_owned());
+            change.losses.push(
+                "The link will select other items. A topic that it has begun is copied until you delete it here."
+                    .to_owned(),
+            );
         }
         change.losses.extend(of_ended_protection(change).map(str::to_owned));
         match &change.item {

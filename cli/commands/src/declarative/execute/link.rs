@@ -1,7 +1,7 @@
 //! Creates and alters a link.
 
 use weir_admin::links;
-use weir_private::links::LinkRequest;
+use weir_private::links::{LinkDescription, LinkRequest};
 use weir_protocol::link::LinkSettings;
 
 use super::{Executor, Mode, StepError};
@@ -29,9 +29,7 @@ impl Executor<'_> {
                 let request = LinkRequest::Create { name, access, settings, dry_run: mode == Mode::Validate };
                 let link = links::one(client, &request).await.map_err(failed)?;
                 if mode == Mode::Change {
-                    for it in link.problems.iter().chain(&link.left_behind) {
-                        remark(&format!("{}: {}: {}", planned.item, it.subject, it.reason));
-                    }
+                    remark_on(&link);
                     return Ok(());
                 }
                 let mut copies = link.topics.into_iter().map(|topic| Item::Topic(topic.name));
@@ -41,9 +39,18 @@ impl Executor<'_> {
             }
             _ if mode == Mode::Validate => Ok(()),
             (access, _) => {
-                let request = LinkRequest::Alter { name, access, settings: wanted.settings.clone() };
-                change(client, &request).await.map(drop).map_err(failed)
+                let request = LinkRequest::Alter { name: name.clone(), access, settings: wanted.settings.clone() };
+                change(client, &request).await.map_err(failed)?;
+                // The change is made, whether or not the link can be described now.
+                links::one(client, &LinkRequest::Describe { name }).await.iter().for_each(remark_on);
+                Ok(())
             }
         }
+    }
+}
+
+fn remark_on(link: &LinkDescription) {
+    for it in link.problems.iter().chain(&link.left_behind) {
+        remark(&format!("link {}: {}: {}", link.name, it.subject, it.reason));
     }
 }

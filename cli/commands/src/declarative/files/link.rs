@@ -5,7 +5,7 @@ use weir_protocol::link::{Extra, LinkSettingsChange};
 use super::declaration::Declaration;
 use super::mistake::Mistake;
 use super::node::{Content, Node};
-use crate::admin::links::parse_throttle;
+use crate::admin::links::{parse_throttle, split_patterns};
 use crate::connection::SourceOptions;
 use crate::declarative::item::{Item, Wanted};
 use crate::declarative::links::WantedLink;
@@ -21,7 +21,10 @@ pub(super) fn add(declaration: &mut Declaration, entry: &Node) -> Result<(), Mis
             .get("iamAsBrokers")
             .map_or(Ok(false), |it| it.choice(&[("true", true), ("false", false)]))?,
     };
-    let patterns = |key| list(entry, key, |pattern| pattern.name().map(str::to_owned));
+    let patterns = |key| {
+        let lists = list(entry, key, |node| node.name().map(split_patterns));
+        lists.map(|lists: Option<Vec<_>>| lists.map(|lists| lists.concat()))
+    };
     let throttle =
         |node: &Node| parse_throttle(node.text()?).map_err(|cause| node.place.mistake("invalid rate", &cause));
     let settings = LinkSettingsChange {

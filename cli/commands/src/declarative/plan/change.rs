@@ -7,6 +7,7 @@ use weir_admin::text::quantity::readable_value_of_setting;
 use weir_delivery::settings::Options;
 
 use crate::declarative::item::{Actual, Item, Shape, Wanted, WantedDelivery};
+use crate::declarative::links::WantedLink;
 
 #[derive(Debug)]
 pub(crate) struct Change {
@@ -72,10 +73,7 @@ impl Change {
                 let level = subject.level.as_ref().map(|level| format!("compatibility {level}"));
                 Some(Vec::from_iter(level.into_iter().chain(version)).join(", "))
             }
-            Some(Wanted::Link(link)) => {
-                let lists = link.lists().map(|(key, list)| (key, format!("[{}]", list.join(", "))));
-                Some(Vec::from_iter(link.values().chain(lists).map(|(key, value)| format!("{key} {value}"))).join(", "))
-            }
+            Some(Wanted::Link(link)) => Some(self.link_in_words(link)),
             Some(Wanted::Topic(shape)) => Some(self.shape_in_words(*shape)),
             Some(Wanted::Setting(value)) => Some(readable_value_of_setting(key, value)),
             Some(Wanted::Quota(value)) => Some(quotas::readable(key, *value)),
@@ -100,6 +98,23 @@ impl Change {
             _ => name.to_owned(),
         };
         Vec::from_iter(delivery.differences(&self.former_options()).into_iter().map(in_words)).join(", ")
+    }
+
+    fn link_in_words(&self, link: &WantedLink) -> String {
+        let parts = |link: &WantedLink| {
+            Vec::from_iter(link.values().chain(link.lists().map(|(key, list)| (key, format!("[{}]", list.join(", "))))))
+        };
+        let former = match &self.before {
+            Some(Actual::Link(present)) => parts(&WantedLink::of(present)),
+            _ => Vec::new(),
+        };
+        // The cluster does not know the name of the former file.
+        let in_words = |(key, new): (&str, String)| match former.iter().find(|it| it.0 == key && key != "commandConfig")
+        {
+            Some((_, old)) if *old != new => format!("{key} {old} -> {new}"),
+            _ => format!("{key} {new}"),
+        };
+        Vec::from_iter(parts(link).into_iter().map(in_words)).join(", ")
     }
 
     fn shape_in_words(&self, shape: Shape) -> String {

@@ -9,7 +9,7 @@ use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::Secret;
 
 use super::{Named, change, failed, shown};
-use crate::admin::links::{NONE, encoded, parse_throttle};
+use crate::admin::links::{NONE, encoded, parse_throttle, split_patterns};
 use crate::connection::{ClusterOptions, SourceOptions};
 use crate::error::CommandError;
 use crate::input::help::examples;
@@ -65,21 +65,6 @@ struct Choices {
     /// on.
     #[arg(long)]
     reverse: bool,
-}
-
-/// Splits a list at its commas, except those that are escaped or belong to a repetition such as `{2,3}`.
-fn split_patterns(list: &str) -> Vec<String> {
-    let mut is_escaped = false;
-    let mut is_in_braces = false;
-    let is_separator = |next: char| {
-        if std::mem::take(&mut is_escaped) {
-            return false;
-        }
-        is_escaped = next == '\\';
-        is_in_braces = next == '{' || is_in_braces && next != '}';
-        next == ',' && !is_in_braces
-    };
-    list.split(is_separator).map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect()
 }
 
 fn extra() -> impl TypedValueParser<Value = Option<Extra>> {
@@ -141,14 +126,4 @@ async fn send(
     let request = LinkRequest::Alter { name: name.to_owned(), access, settings };
     change(&cluster.connect().await?, &request).await.map_err(failed(format!("{verb} link {name}")))?;
     output::done(cluster.output, &format!("{done} link {name}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_comma_separates_patterns_unless_it_belongs_to_one() {
-        assert_eq!(split_patterns(r"a-[a-z]{2,3}, b\,c,,d\{,e"), ["a-[a-z]{2,3}", r"b\,c", r"d\{", "e"]);
-    }
 }
