@@ -19,6 +19,7 @@ from topic import IN_ZONE
 
 PRODUCE = (0, 7)
 FETCH_WITH_RACK = (1, 11)
+FETCH_WITH_TAGS = (1, 12)
 METADATA = (3, 0)
 FIND_COORDINATOR = (10, 1)
 OFFSET_FOR_LEADER_EPOCH = (23, 2)
@@ -151,6 +152,14 @@ class Connection:
         """Returns the broker to which a fetch at the end of an empty log is sent, or -1."""
         self._send(FETCH_WITH_RACK, struct.pack(">iiiibii", -1, 0, 1, 1, 0, 0, -1), struct.pack(">iqqii", -1, 0, -1, 1, 0) + string(""))
         return struct.unpack(">i4x", self._receive()[-8:])[0]
+
+    def leader_hint(self):
+        """Returns the id in the tag CurrentLeader of a fetch that fails, or None without that tag."""
+        name = self.topic[2:]
+        topics = bytes([2, len(name) + 1]) + name + struct.pack(">Biiqiqi2x", 2, 0, -1, 0, -1, -1, 1)
+        self._send_body(FETCH_WITH_TAGS, struct.pack(">xiiiibii", -1, 0, 1, 1, 0, 0, -1) + topics + b"\1\1\0")
+        tags = self._receive().partition(name)[2][37:]
+        return struct.unpack_from(">3xi", tags)[0] if tags[0] else None
 
     def leader(self):
         self.ask_for_leader()

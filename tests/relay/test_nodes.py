@@ -94,3 +94,12 @@ def test_a_paused_broker_keeps_no_client(region, paused):
         topic.until_leaders([2])
         progress()
     topic.verify()
+
+
+def test_a_partition_without_a_leader_gets_no_leader_hint(region):
+    """A hint with the id -1 can crash librdkafka."""
+    with Connection(region.relayed(replicas=[[3]]), node=1) as connection:
+        assert connection.leader_hint() == 3
+        region.nodes[3].kill()
+        eventually(lambda: connection.leader_hint() != 3)
+        assert connection.leader_hint() is None

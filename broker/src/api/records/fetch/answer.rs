@@ -250,6 +250,10 @@ fn leader_of(call: &Call, wanted: &FetchPartition, code: ErrorCode) -> Option<Le
         image.partition(wanted.topic_id, wanted.partition)
     }?;
     let id = call.leader_to_name(&image, (wanted.topic_id, &*wanted.topic), registration);
+    // librdkafka reads uninitialised memory if a hint with the id -1 comes beside the hint of another partition.
+    if id.get() < 0 {
+        return None;
+    }
     // A broker that refuses does not name itself as the leader, except to tell a client a newer epoch.
     (code == ErrorCode::FencedLeaderEpoch || id != call.node.id())
         .then_some(Leader { id, epoch: registration.leader_epoch })
