@@ -82,11 +82,16 @@ async fn load(queue: &Queue, owner: i64) -> Result<SharePartition, ErrorCode> {
     }
 }
 
-/// Reports a state that cannot be used. A leader that has only just been replaced learns that during the pause, and is silent.
+/// Reports a state that cannot be used. A leader that has been replaced is silent: it learns that during the pause, or it is
+/// cut off, and no follower confirms it.
 async fn fail_load(queue: &Queue, code: ErrorCode, cause: String) -> ErrorCode {
+    let called = queue.partition.call_roll(queue.leader_epoch);
     sleep(FAILED_LOAD_PAUSE).await;
-    let (group, partition) = (&*queue.group, queue.partition.topic_partition());
-    tracing::error!(group, %partition, "a share group's state cannot be used: {cause}; `weir group reset` resets it");
+    let is_confirmed = |call| queue.partition.is_confirmed(queue.leader_epoch, call).unwrap_or(false);
+    if called.is_ok_and(|call| call.is_none_or(is_confirmed)) {
+        let (group, partition) = (&*queue.group, queue.partition.topic_partition());
+        tracing::error!(group, %partition, "a share group's state cannot be used: {cause}; `weir group reset` resets it");
+    }
     code
 }
 
