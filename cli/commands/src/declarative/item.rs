@@ -113,9 +113,9 @@ pub(crate) struct ActualDelivery {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Instance {
-    /// Of a topic and its settings.
+    /// Identifies a topic and its settings.
     TopicId(TopicId),
-    /// Of a delivery.
+    /// Identifies a delivery by its time of creation.
     CreatedMs(i64),
 }
 

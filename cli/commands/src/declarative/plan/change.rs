@@ -21,7 +21,7 @@ pub(crate) struct Change {
 #[derive(Debug, PartialEq)]
 pub(crate) enum Action {
     Create(Wanted),
-    /// Of a topic, a subject or a link, only the parts that change.
+    /// For a topic, a subject or a link, it holds only the parts that change.
     Update(Wanted),
     Delete,
 }
