@@ -6,6 +6,13 @@ cargo_once() {
   CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}" RUSTC_WRAPPER="${RUSTC_WRAPPER:-$PWD/tests/rustc-wrapper}" cargo "$@"
 }
 
+# cargo_for TARGET COMMAND [OPTION...] : cargo for another platform, with the Rust of `rust_for`. It builds in target/cross.
+cargo_for() {
+  local bin="${cache:?}/rust-$1/bin"
+  RUSTC="$bin/rustc" RUSTC_WORKSPACE_WRAPPER="$PWD/tests/runner/cross-rustc" \
+    "$bin/cargo" "$2" --locked --ignore-rust-version --target "$1" --target-dir target/cross "${@:3}"
+}
+
 # build_targets OPTION... : builds these targets with the features of the whole workspace, so that no suite builds a crate again.
 # With the examples, dependencies get the features that they have in tests.
 build_targets() { cargo_once build --workspace --examples "$@" || { fail "the build"; return 1; }; }

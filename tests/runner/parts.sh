@@ -75,6 +75,9 @@ from_conda() {
   micromamba "$verb" -q -y -p "$installed" -c conda-forge "$@" >/dev/null && touch "$stamp"
 }
 
+# rust_for TARGET : installs conda-forge's Rust with the standard library of this target, for `cargo_for`.
+rust_for() { from_conda "rust-$1" rust=1.94.0 "rust-std-$1=1.94.0"; }
+
 # from_debian PACKAGE...
 from_debian() {
   local install=(env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@")
@@ -143,6 +146,13 @@ install_docker() {
   has docker busybox ip && { has dockerd || [ -x /usr/sbin/dockerd ]; } &&
     { has docker-compose || docker compose version >/dev/null 2>&1; } && return 0
   ! may_use_apt || from_debian docker.io docker-compose iptables iproute2 busybox
+}
+
+part arm "root apt-get micromamba python3 jq" \
+  "Rust for aarch64 (conda-forge), pytest and a client (pip), a cross compiler and qemu-user (on the machine, with apt-get)"
+install_arm() {
+  rust_for aarch64-unknown-linux-gnu && from_pip tests/arm arm &&
+    from_debian gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user dpkg-dev
 }
 
 part testcontainers "java mvn python3 node npm" "the Kafka modules of Testcontainers (Maven, pip, npm)"

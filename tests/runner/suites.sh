@@ -199,6 +199,9 @@ run_kubernetes() { counted kubernetes "$cache/python/bin/python" tests/kubernete
 suite package run_package "root dpkg"
 run_package() { counted package tests/package/run; }
 
+suite arm run_arm arm
+run_arm() { counted arm tests/arm/run "${@:2}"; }
+
 suite bench run_bench "" applications
 run_bench() { counted bench tests/bench/run; }
 
