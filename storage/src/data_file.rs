@@ -10,15 +10,13 @@
 
 use std::fs::{File, Metadata, OpenOptions};
 use std::io::{self, IoSliceMut};
-use std::num::NonZeroU64;
 use std::ops::Range;
 use std::os::fd::AsFd;
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::time::SystemTime;
 
-use rustix::fs::{Advice, FallocateFlags, OFlags};
-use rustix::io::{Errno, ReadWriteFlags};
+use rustix::io::Errno;
 
 use crate::encryption::{FileCipher, Keyring};
 
@@ -70,7 +68,7 @@ impl DataFile {
     }
 
     fn open_direct_with(&self, options: &mut OpenOptions, path: &Path) -> io::Result<Self> {
-        let file = options.custom_flags(OFlags::DIRECT.bits() as i32).open(path)?;
+        let file = weir_os::open_direct(options, path)?;
         Ok(Self { file, cipher: self.cipher.as_ref().map(|cipher| Box::new(cipher.for_other_handle())) })
     }
 
@@ -94,7 +92,7 @@ impl DataFile {
 
     /// The device number of the file system that holds the file.
     pub fn device(&self) -> io::Result<u64> {
-        Ok(rustix::fs::fstat(&self.file)?.st_dev)
+        Ok(rustix::fs::fstat(&self.file)?.st_dev as _)
     }
 
     /// Whether it has no name any more.
@@ -128,7 +126,7 @@ impl DataFile {
     /// systems do not support this, and fail with `EOPNOTSUPP`, `EINVAL` or `ENOSYS`.
     #[inline]
     pub fn read_cached_at(&self, buffers: &mut [IoSliceMut<'_>], position: u64) -> Result<usize, Errno> {
-        let read = rustix::io::preadv2(&self.file, buffers, position, ReadWriteFlags::NOWAIT);
+        let read = weir_os::read_cached_at(&self.file, buffers, position);
         read.inspect(|read| self.decrypt(buffers, *read, position))
     }
 
@@ -152,11 +150,11 @@ impl DataFile {
     /// Copies up to `most` bytes from `position` on to `out`, inside the kernel (`sendfile`). Returns their number; 0 at
     /// the end of the file. Fails with `EINVAL` for an encrypted file.
     #[inline]
-    pub fn send_to(&self, out: impl AsFd, mut position: u64, most: usize) -> Result<usize, Errno> {
+    pub fn send_to(&self, out: impl AsFd, position: u64, most: usize) -> Result<usize, Errno> {
         if self.is_encrypted() {
             return Err(Errno::INVAL);
         }
-        rustix::fs::sendfile(out, &self.file, Some(&mut position), most)
+        weir_os::send_file(out, &self.file, position, most)
     }
 
     /// Writes all of `bytes` at `position`. After an error, a part of them may be in the file.
@@ -175,7 +173,7 @@ impl DataFile {
 
     /// Reserves disk space for the first `bytes` without changing the size, if the file system can do that.
     pub(crate) fn preallocate(&self, bytes: u64) -> io::Result<()> {
-        match rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, bytes) {
+        match weir_os::preallocate(&self.file, bytes) {
             Err(Errno::OPNOTSUPP) | Ok(()) => Ok(()),
             Err(error) => Err(error.into()),
         }
@@ -183,10 +181,7 @@ impl DataFile {
 
     /// Asks the kernel to begin writing a range to the disk, and does not wait for that.
     pub(crate) fn begin_write_back(&self, range: Range<u64>) {
-        // The kernel begins to write dirty pages when it is told that they are not needed (posix_fadvise(2)). An error
-        // only means that the next fsync has more to write.
-        let _ =
-            rustix::fs::fadvise(&self.file, range.start, NonZeroU64::new(range.end - range.start), Advice::DontNeed);
+        weir_os::begin_write_back(&self.file, range);
     }
 
     /// Makes the bytes and the size durable (`fdatasync`).

@@ -10,11 +10,12 @@ use std::path::{Path, PathBuf};
 use weir_tests::paths::repository;
 
 /// The folders of the product's crates. Each depends only on those before it.
-const CRATES: [&str; 19] = [
+const CRATES: [&str; 20] = [
     "protocol",
     "protocol/json",
     "protocol/private",
     "protocol/client",
+    "storage/os",
     "storage",
     "storage/bucket",
     "controller",
@@ -250,10 +251,10 @@ fn services_are_only_clients_and_schemas_need_only_json() {
         dependencies("services/console"),
         ["protocol", "json", "client", "schema", "private", "admin", "delivery", "sql", "services"]
     );
-    assert_eq!(dependencies("services/sql"), ["protocol", "client", "bucket", "table", "admin", "delivery"]);
+    assert_eq!(dependencies("services/sql"), ["protocol", "client", "os", "bucket", "table", "admin", "delivery"]);
     assert_eq!(
         dependencies("services/delivery"),
-        ["protocol", "json", "client", "bucket", "schema", "table", "private", "admin"]
+        ["protocol", "json", "client", "os", "bucket", "schema", "table", "private", "admin"]
     );
     assert_eq!(dependencies("services/table"), ["protocol", "json", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
@@ -323,6 +324,29 @@ fn readers_reach_a_log_only_over_disk_and_bucket_together() {
 fn only_the_quorum_depends_on_openraft() {
     let with_openraft: Vec<_> = CRATES.into_iter().filter(|name| manifest(name).contains("openraft")).collect();
     assert_eq!(with_openraft, ["controller/quorum"]);
+}
+
+/// The suite `macos` finds every call that macOS lacks. This finds the usual ones sooner, and also those that compile
+/// there but act differently.
+#[test]
+fn only_one_crate_depends_on_the_kind_of_unix() {
+    const WORDS: &str = "libc target_os sendfile preadv2 pwritev2 fallocate fadvise syncfs fdatasync fcntl_lock \
+                         memfd_create prlimit nice setpriority_process set_child_subreaper \
+                         set_parent_process_death_signal set_tcp_quickack Boottime NOSIGNAL RDHUP";
+    /// The first is read only in the container image, and the second only by tests.
+    const EXCEPTIONS: [&str; 2] = ["config/kafka_images/mod.rs", "process/kernel_thread.rs"];
+    let words: BTreeSet<_> = WORDS.split(' ').collect();
+    let is_specific = |tokens: &&[&str]| match tokens {
+        ["\"", "/", "proc" | "sys"] | ["fs", "::", "fsync"] | ["OFlags", "::", "DIRECT"] => true,
+        ["os" | "weir_os", "::", "linux" | "portable"] => true,
+        _ => words.contains(tokens[0]),
+    };
+    let others = CRATES.into_iter().filter(|name| *name != "storage/os");
+    let files = others.flat_map(|name| sources(&repository().join(name).join("src")));
+    for file in files.filter(|file| !EXCEPTIONS.iter().any(|exception| file.ends_with(exception))) {
+        let source = fs::read_to_string(&file).unwrap();
+        assert_eq!(tokens(&source).windows(3).find(is_specific), None, "{} must use `weir_os`", file.display());
+    }
 }
 
 #[test]

@@ -22,6 +22,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use weir_controller::record::BrokerEndpoint;
+use weir_os::{KernelTable, is_on_hosts_network, kernel_table};
 
 use crate::config::serverless::lacks_published_ports;
 use crate::config::{BrokerConfig, key};
@@ -120,12 +121,6 @@ fn has_domain(host: &str) -> bool {
     host.contains('.') && host.parse::<IpAddr>().is_err()
 }
 
-/// Whether this process uses the network of its host. A container's own network has no device behind its interfaces.
-fn is_on_hosts_network() -> bool {
-    let mut interfaces = std::fs::read_dir("/sys/class/net").into_iter().flatten().flatten();
-    interfaces.any(|interface| interface.path().join("device").exists())
-}
-
 /// Whether the client can connect again to `used`, the address at which it reached this machine.
 fn is_neighbour(client: IpAddr, used: IpAddr, networks: impl FnOnce() -> Networks) -> bool {
     client.is_loopback() || (client != used && networks().contain(client))
@@ -144,8 +139,7 @@ const MAPPED_PREFIX: u32 = 96;
 
 impl Networks {
     fn of_this_machine() -> Self {
-        let read = |path| std::fs::read_to_string(path).unwrap_or_default();
-        Self::parse(&read("/proc/net/route"), &read("/proc/net/ipv6_route"))
+        Self::parse(&kernel_table(KernelTable::Ipv4Routes), &kernel_table(KernelTable::Ipv6Routes))
     }
 
     /// Reads the kernel's tables of routes. A network without a gateway is attached to this machine.

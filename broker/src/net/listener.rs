@@ -11,7 +11,6 @@ use super::config::{ListenerConfig, ListenerSecurity, NetworkConfig};
 use super::context::SecurityProtocol;
 use super::metrics::ListenerMetrics;
 use super::pending_login::PendingLogins;
-use super::port_holder;
 
 /// The least backlog of connections that wait to be accepted. Beyond it the kernel drops attempts, which are repeated a
 /// second later. Kafka's default of 50 is too small for the reconnects after a restart, and a longer queue costs
@@ -86,7 +85,7 @@ impl Listener {
             io::ErrorKind::AddrInUse => BindError::InUse {
                 listener: Arc::clone(&name),
                 address,
-                holder: port_holder::of(address.port()).map_or(String::new(), |holder| format!(" by {holder}")),
+                holder: weir_os::port_holder(address.port()).map_or(String::new(), |holder| format!(" by {holder}")),
             },
             _ => BindError::Refused { listener: Arc::clone(&name), address, source },
         })?;
@@ -138,6 +137,7 @@ fn wildcard(port: u16) -> SocketAddr {
 
 /// Opens the listening socket. Every accepted connection inherits the options set here.
 fn listen(address: SocketAddr, config: &NetworkConfig) -> io::Result<TcpListener> {
+    weir_os::check_port(address)?;
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() {
         socket.set_only_v6(!address.ip().is_unspecified())?;

@@ -14,7 +14,6 @@ use super::handler::Handler;
 use super::listener::{BindError, Listener};
 use super::memory_budget::MemoryBudget;
 use super::metrics::{NetworkMetrics, NetworkThreadMetrics};
-use super::open_files;
 use super::threads::{NetworkThreads, Parts, SuperviseThreads};
 
 /// Time limit for sending the last answers when the broker stops.
@@ -32,7 +31,10 @@ pub struct BoundNetwork {
 impl BoundNetwork {
     /// Binds every listener, or none.
     pub fn bind(config: NetworkConfig, listeners: Vec<ListenerConfig>) -> Result<BoundNetwork, BindError> {
-        open_files::raise_limit();
+        // A broker needs a handle for each connection and each open segment.
+        if let Err(error) = weir_os::raise_open_file_limit() {
+            tracing::debug!(%error, "the limit on open files stays as it is");
+        }
         let bound = listeners.into_iter().map(|listener| Listener::bind(listener, &config).map(Arc::new));
         let listeners = bound.collect::<Result<Vec<_>, _>>()?;
         let threads = config.network_threads.max(1);

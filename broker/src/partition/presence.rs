@@ -21,7 +21,7 @@
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::clock_gettime;
 use tokio::sync::Notify;
 
 /// Times after which other nodes give this one up.
@@ -159,7 +159,7 @@ impl Presence {
 }
 
 fn since_boot_ms() -> i64 {
-    let now = clock_gettime(ClockId::Boottime);
+    let now = clock_gettime(weir_os::CLOCK_WITH_SLEEP);
     now.tv_sec * 1_000 + now.tv_nsec / 1_000_000
 }
 

@@ -185,7 +185,7 @@ impl FetchThread {
         let (stop, mut stopped) = watch::channel(false);
         let work = move || {
             if lane == Lane::CatchingUp
-                && let Err(error) = rustix::process::nice(CATCHING_UP_NICE)
+                && let Err(error) = weir_os::lower_thread_priority(CATCHING_UP_NICE)
             {
                 tracing::warn!(%error, "cannot lower the priority of a thread that catches up");
             }

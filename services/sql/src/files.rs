@@ -1,16 +1,16 @@
 //! The paths under which DuckDB opens files: those of a table's folder, and files in memory.
 //!
-//! A file in memory has no name in any folder, so no copy of a record outlives the query, not even after a crash.
+//! A file in memory has no name in any folder, so no copy of a record outlives the query, not even after a crash. Only Linux
+//! has such files. Elsewhere the user's own DuckDB gets temporary files, and no confined DuckDB runs.
 
 use std::collections::HashMap;
 use std::fs::File;
-use std::io::{self, Write};
-use std::os::fd::AsRawFd;
+use std::io;
 
-use rustix::fs::{MemfdFlags, SealFlags, fcntl_add_seals, memfd_create};
 use weir_bucket::Provider;
 use weir_client::host::Caller;
 use weir_delivery::service::Deliveries;
+use weir_os::SharedFile;
 
 use crate::syntax;
 
@@ -39,7 +39,7 @@ pub(crate) struct Files {
     pub(crate) is_confined: bool,
     /// The memory that is left for files.
     pub(crate) room_bytes: u64,
-    pub(crate) in_memory: Vec<File>,
+    pub(crate) in_memory: Vec<SharedFile>,
     /// The path of each file in memory, by the URL that stands for it.
     kept: HashMap<String, String>,
     /// Each path that a view names, and the pattern that matches only this path.
@@ -56,10 +56,11 @@ impl Files {
         if !self.has_room(1, content.len() as u64) {
             return Err(format!("its files do not fit into the query's memory ({})", self.limit_name()));
         }
-        let file = sealed(content).map_err(|error| format!("a file cannot be kept in memory: {error}"))?;
+        let file = SharedFile::new("weir-sql", content)
+            .map_err(|error| format!("a file cannot be kept in memory: {error}"))?;
         // A confined process inherits the files. The user's DuckDB may have a launcher that closes them.
-        let process = if self.is_confined { "self".to_owned() } else { std::process::id().to_string() };
-        self.kept.insert(url.to_owned(), format!("/proc/{process}/fd/{}", file.as_raw_fd()));
+        let path = if self.is_confined { file.inherited_path() } else { file.path() };
+        self.kept.insert(url.to_owned(), path);
         self.in_memory.push(file);
         self.room_bytes -= content.len() as u64;
         Ok(())
@@ -116,13 +117,6 @@ impl Files {
 
 pub(crate) fn is_in_bucket(url: &str) -> bool {
     Provider::of(url).is_some()
-}
-
-fn sealed(content: &[u8]) -> io::Result<File> {
-    let mut file = File::from(memfd_create("weir-sql", MemfdFlags::CLOEXEC | MemfdFlags::ALLOW_SEALING)?);
-    file.write_all(content)?;
-    fcntl_add_seals(&file, SealFlags::WRITE | SealFlags::GROW | SealFlags::SHRINK | SealFlags::SEAL)?;
-    Ok(file)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 use std::io;
 use std::ops::{Deref, DerefMut};
 
-use memmap2::{Advice, MmapMut};
+use memmap2::MmapMut;
 
 /// An array of items of `BYTES` each. It starts as zeros, and takes memory only where it is written.
 #[derive(Debug)]
@@ -16,8 +16,7 @@ pub(super) struct MappedArray<const BYTES: usize>(MmapMut);
 impl<const BYTES: usize> MappedArray<BYTES> {
     pub(super) fn new(len: usize) -> io::Result<Self> {
         let map = MmapMut::map_anon(len * BYTES)?;
-        // A kernel without transparent huge pages refuses the advice, and uses ordinary pages.
-        let _ = map.advise(Advice::HugePage);
+        weir_os::prefer_huge_pages(&map);
         Ok(Self(map))
     }
 }

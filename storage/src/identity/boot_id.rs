@@ -24,8 +24,7 @@ const INODE_FILE: &str = ".weir-boot-inode";
 
 /// The boot id of the running operating system, `None` where there is none.
 pub fn current_boot_id() -> Option<String> {
-    let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-    Some(id.trim().to_owned()).filter(|id| !id.is_empty())
+    weir_os::boot_id()
 }
 
 /// The recorded boot id; `None` if there is none, or if the directory is a copy.
@@ -55,11 +54,9 @@ fn read_line(file: &Path) -> io::Result<Option<String>> {
 /// The line of [`INODE_FILE`] for the present file of the boot id.
 fn describe(dir: &Path) -> io::Result<String> {
     let file = fs::metadata(dir.join(BOOT_ID_FILE))?;
-    let device = format!("{}:{}", rustix::fs::major(file.dev()), rustix::fs::minor(file.dev()));
-    // A disk that is attached in the place of another gets its device number, but not its sequence number. A partition has
-    // that of its disk.
-    let sequence = |file| read_line(Path::new(&format!("/sys/dev/block/{device}/{file}"))).ok().flatten();
-    let disk = ["diskseq", "../diskseq"].into_iter().find_map(sequence).unwrap_or_else(|| "-".to_owned());
+    let device = format!("{}:{}", rustix::fs::major(file.dev() as _), rustix::fs::minor(file.dev() as _));
+    // A disk that is attached in the place of another gets its device number, but not its sequence number.
+    let disk = weir_os::disk_sequence(&device).unwrap_or_else(|| "-".to_owned());
     Ok(format!("1 {device} {disk} {} {}.{:09}", file.ino(), file.ctime(), file.ctime_nsec()))
 }
 

@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use memmap2::{Advice, Mmap};
+use memmap2::Mmap;
 
 use crate::data_file::DataFile;
 use crate::encryption::{Keyring, Salt};
@@ -145,7 +145,7 @@ impl Contents<'_> {
         self.window = 0..0;
         // A page that the disk cannot read would cause SIGBUS too. Populating it first gives an error instead, and the
         // read below then names the cause. Kernels before 5.14 cannot populate, so their files are always read.
-        self.map.take_if(|map| map.advise_range(Advice::PopulateRead, range.start as usize, len).is_err());
+        self.map.take_if(|map| weir_os::populate(map, range.start as usize, len).is_err());
         if self.map.is_none() {
             self.buffer.resize(len, 0);
             self.file.read_exact_at(&mut self.buffer, range.start)?;

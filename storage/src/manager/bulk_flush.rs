@@ -19,6 +19,11 @@ use crate::log::{Log, PendingFlush, StorageError};
 /// with 4 logs it is no slower than an fsync each, with 30 six times as fast, with 100 forty times.
 pub(super) const BULK_FLUSH_LOGS: usize = 4;
 
+/// Whether this number of logs share one sync. Where the system has no such call, each log syncs its own files.
+pub(super) fn is_used_for(logs: usize) -> bool {
+    weir_os::CAN_SYNC_FILE_SYSTEM && logs >= BULK_FLUSH_LOGS
+}
+
 /// Makes the appended records of `logs` durable and moves their recovery points.
 pub(super) fn flush(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -> io::Result<()> {
     let began = Instant::now();

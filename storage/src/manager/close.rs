@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use weir_protocol::ids::BrokerEpoch;
 
-use super::bulk_flush::{self, BULK_FLUSH_LOGS};
+use super::bulk_flush;
 use super::checkpoints;
 use super::directory::Directory;
 use super::partition_metadata;
@@ -32,7 +32,8 @@ pub(super) fn write_down(shared: &Shared, broker_epoch: BrokerEpoch) {
 fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoch: BrokerEpoch) {
     let logs = shared.logs_of(directory);
     let unflushed = logs.iter().filter(|log| log.recovery_point() < log.log_end_offset()).count();
-    let closed = if unflushed >= BULK_FLUSH_LOGS || logs.len() >= MANY_LOGS {
+    let to_sync = if logs.len() >= MANY_LOGS { logs.len() } else { unflushed };
+    let closed = if bulk_flush::is_used_for(to_sync) {
         close_together(shared, directory, &logs)
     } else {
         in_parallel(shared, &logs, |part| part.iter().try_for_each(close_log)).map(drop)

@@ -100,7 +100,7 @@ impl Directory {
     /// Makes everything on the directory's file system durable.
     pub(super) fn sync_file_system(&self) -> io::Result<()> {
         faults::meet(Operation::Sync)?;
-        Ok(rustix::fs::syncfs(&self.handle)?)
+        weir_os::sync_file_system(&self.handle)
     }
 
     /// Whether the disk works, answers and has room.

@@ -15,7 +15,7 @@ use std::time::Instant;
 use parking_lot::{Condvar, Mutex};
 use weir_protocol::ids::Offset;
 
-use super::bulk_flush::BULK_FLUSH_LOGS;
+use super::bulk_flush;
 use super::config::{MAX_WAITING_FLUSHES, SHORTAGE_RETRY};
 use super::directory::Directory;
 use super::state::Shared;
@@ -168,7 +168,7 @@ pub(super) fn serve(shared: &Shared, directory: &Directory, round: Round) {
         shared.metrics.flush_rounds.add(1);
         waiting.sort_by_key(|flush| Arc::as_ptr(&flush.log));
         let logs = waiting.chunk_by(|a, b| Arc::ptr_eq(&a.log, &b.log)).count();
-        if logs >= BULK_FLUSH_LOGS {
+        if bulk_flush::is_used_for(logs) {
             commit_all(shared, directory, waiting, &mut postponed);
         } else {
             commit_each(shared, directory, waiting, &mut postponed);
@@ -223,7 +223,7 @@ fn commit_each(shared: &Shared, directory: &Directory, mut waiting: Vec<Waiting>
 fn commit_all(shared: &Shared, directory: &Directory, waiting: Vec<Waiting>, postponed: &mut Round) {
     let logs: Vec<_> =
         waiting.chunk_by(|a, b| Arc::ptr_eq(&a.log, &b.log)).map(|group| Arc::clone(&group[0].log)).collect();
-    let outcome = check_online(directory).and_then(|()| super::bulk_flush::flush(shared, directory, &logs));
+    let outcome = check_online(directory).and_then(|()| bulk_flush::flush(shared, directory, &logs));
     if is_short(&outcome) {
         // Some of the logs may not need the resource that is short, so each is tried by itself.
         commit_each(shared, directory, waiting, postponed);

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::TopicPartition;
 
-use super::bulk_flush::{self, BULK_FLUSH_LOGS};
+use super::bulk_flush;
 use super::checkpoints;
 use super::directory::Directory;
 use super::disk_space::{DiskSpace, LEAST_ROOM_BYTES, Reserve};
@@ -62,7 +62,7 @@ pub(super) fn flush_promised(shared: &Shared, directory: &Directory) {
 /// Flushes logs; many of them share one sync of the file system. A failure is only logged: it has taken the directory
 /// offline, or comes from a shortage.
 pub(super) fn flush_all(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) {
-    let outcome = if logs.len() >= BULK_FLUSH_LOGS {
+    let outcome = if bulk_flush::is_used_for(logs.len()) {
         bulk_flush::flush(shared, directory, logs)
     } else {
         logs.iter().try_for_each(|log| flusher::flush(shared, directory, log, log.log_end_offset()))

@@ -10,8 +10,6 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::fs::{FallocateFlags, fallocate};
-
 /// Name of the file. Files whose names begin with a dot are no data (`identity::origin`).
 const SPARE_FILE: &str = ".weir-spare-room";
 
@@ -53,7 +51,7 @@ impl SpareRoom {
 
     fn make(&self) -> io::Result<()> {
         let mut file = File::create(&self.path)?;
-        match fallocate(&file, FallocateFlags::empty(), 0, FILE_BYTES) {
+        match weir_os::allocate(&file, FILE_BYTES) {
             Err(rustix::io::Errno::OPNOTSUPP) => file.write_all(&vec![0; FILE_BYTES as usize]),
             outcome => Ok(outcome?),
         }

@@ -110,7 +110,7 @@ fn start(schemas: Arc<dyn Schemas>) -> io::Result<SyncSender<Queued>> {
 }
 
 fn work(queued: &Receiver<Queued>, schemas: &dyn Schemas) {
-    if let Err(error) = rustix::process::nice(NICE) {
+    if let Err(error) = weir_os::lower_thread_priority(NICE) {
         tracing::warn!(%error, "cannot lower the priority of the thread that searches");
     }
     for (job, answer, place) in queued.iter().filter(|(_, answer, _)| !answer.is_closed()) {

@@ -9,7 +9,6 @@
 
 use std::ffi::c_int;
 use std::io;
-use std::os::fd::AsRawFd;
 use std::sync::LazyLock;
 
 use tokio::net::TcpStream;
@@ -19,13 +18,7 @@ const MIN_MARK_BYTES: usize = 4 * 1024;
 /// Well below the kernel's first receive buffer, which a higher mark would enlarge.
 const MAX_MARK_BYTES: usize = 32 * 1024;
 
-/// Before Linux 4.18, a lower mark did not report bytes that had arrived under the higher one.
-static IS_SUPPORTED: LazyLock<bool> = LazyLock::new(|| {
-    let name = rustix::system::uname();
-    let release = name.release().to_string_lossy();
-    let mut numbers = release.split(|it: char| !it.is_ascii_digit()).map(|number| number.parse::<u32>().ok());
-    (numbers.next().flatten(), numbers.next().flatten()) >= (Some(4), Some(18))
-});
+static IS_SUPPORTED: LazyLock<bool> = LazyLock::new(weir_os::has_low_water);
 
 /// A socket's mark; `None` is the kernel's default of one byte.
 #[derive(Debug, Default)]
@@ -35,31 +28,19 @@ impl LowWater {
     /// Call this before each wait for input, with the number of bytes that are certain to come next.
     pub(super) fn wait_for(&mut self, stream: &TcpStream, missing_bytes: usize) -> io::Result<()> {
         if missing_bytes > 0 {
-            // The sockets of clients inside this process are not TCP.
-            let _ = rustix::net::sockopt::set_tcp_quickack(stream, true);
+            weir_os::acknowledge_at_once(stream);
         }
         let mark = (missing_bytes >= MIN_MARK_BYTES).then(|| missing_bytes.min(MAX_MARK_BYTES) as u16);
         if mark == self.0 || !*IS_SUPPORTED {
             return Ok(());
         }
-        match set_mark(stream, mark.map_or(1, c_int::from)) {
+        match weir_os::set_low_water(stream, mark.map_or(1, c_int::from)) {
             Ok(()) => self.0 = mark,
             // A kernel without the option wakes the thread as before.
             Err(_) if self.0.is_none() => {}
             Err(error) => return Err(error),
         }
         Ok(())
-    }
-}
-
-#[expect(unsafe_code, reason = "no library in the build has this option")]
-fn set_mark(stream: &TcpStream, bytes: c_int) -> io::Result<()> {
-    let (value, length) = ((&raw const bytes).cast(), size_of::<c_int>() as libc::socklen_t);
-    // SAFETY: the descriptor is open while `stream` is borrowed. The kernel only reads `length` bytes at `value`, which are
-    // those of `bytes`.
-    match unsafe { libc::setsockopt(stream.as_raw_fd(), libc::SOL_SOCKET, libc::SO_RCVLOWAT, value, length) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
     }
 }
 

@@ -96,9 +96,7 @@ impl Transport {
             Transport::Plaintext(transport) => transport.stream(),
             Transport::Tls(transport) => transport.stream(),
         };
-        // Errors and the end of both directions are always reported.
-        let mut asked = [PollFd::new(stream, PollFlags::RDHUP)];
-        poll(&mut asked, Some(&Timespec::default())).is_ok_and(|ready| ready > 0)
+        weir_os::is_hung_up(stream)
     }
 
     /// Whether the session will soon be unable to send, so that another connection is needed.

@@ -7,7 +7,7 @@ use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
 use rustix::io::Errno;
-use rustix::net::{SendAncillaryBuffer, SendFlags, send, sendmsg};
+use rustix::net::{SendAncillaryBuffer, send, sendmsg};
 use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
@@ -137,7 +137,7 @@ impl PlaintextTransport {
                 Err(Errno::AGAIN) => return Poll::Ready(Ok(None)),
                 Err(error) => return Poll::Ready(Err(error.into())),
             };
-            self.poll_try(context, |stream| Ok(send(stream.as_fd(), records, SendFlags::NOSIGNAL)?)).map_ok(Some)
+            self.poll_try(context, |stream| Ok(send(stream.as_fd(), records, weir_os::SEND_FLAGS)?)).map_ok(Some)
         });
         match ready!(sent)? {
             Some(sent) => Poll::Ready(Ok(sent)),
@@ -194,8 +194,8 @@ impl<'a> Gathered<'a> {
     }
 
     fn send(&self, stream: &TcpStream) -> io::Result<usize> {
-        let mut flags = SendFlags::NOSIGNAL;
-        flags.set(SendFlags::MORE, self.more);
+        let mut flags = weir_os::SEND_FLAGS;
+        flags.set(weir_os::SEND_MORE, self.more);
         let sent = match self.count {
             1 => send(stream.as_fd(), &self.vectors[0], flags),
             _ => sendmsg(stream.as_fd(), &self.vectors[..self.count], &mut SendAncillaryBuffer::default(), flags),

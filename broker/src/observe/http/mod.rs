@@ -46,7 +46,7 @@ const STOP_LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Binds the listener, if one is configured. A taken port fails the start only if the address was set explicitly.
 pub fn bind(config: &BrokerConfig) -> Result<Option<std::net::TcpListener>, StartError> {
     let Some(address) = &config.http_listener else { return Ok(None) };
-    match std::net::TcpListener::bind(address.as_str()) {
+    match weir_os::check_port(address.as_str()).and_then(|()| std::net::TcpListener::bind(address.as_str())) {
         Ok(listener) => Ok(Some(listener)),
         Err(error) if config.settings.set("http.listener").is_none() => {
             tracing::warn!(

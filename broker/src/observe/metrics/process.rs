@@ -2,6 +2,7 @@
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
+use weir_os::{KernelTable, kernel_table};
 
 use super::table;
 
@@ -11,7 +12,7 @@ pub(super) struct Process;
 
 impl Collector for Process {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
-        let Some(usage) = std::fs::read_to_string("/proc/self/stat").ok().as_deref().and_then(Usage::parse) else {
+        let Some(usage) = Usage::parse(&kernel_table(KernelTable::ProcessUsage)) else {
             return Ok(());
         };
         table::PROCESS_CPU.write(&mut encoder, usage.cpu_seconds)?;

@@ -37,7 +37,8 @@ impl BoundWeb {
     ) -> Result<Option<Self>, StartError> {
         let Some(web @ WebConfig { address, secured_as, .. }) = &config.web else { return Ok(None) };
         let provider = web.oauth.clone().map(|oauth| Provider::new(&config.settings, secured_as, oauth)).transpose()?;
-        let socket = TcpListener::bind((&*address.host, address.port));
+        let endpoint = (&*address.host, address.port);
+        let socket = weir_os::check_port(endpoint).and_then(|()| TcpListener::bind(endpoint));
         let (bound, socket) = match socket.and_then(|socket| Ok((socket.local_addr()?, socket))) {
             Ok(bound) => bound,
             Err(error) if error.kind() == io::ErrorKind::AddrInUse || config.settings.set(&LISTENER).is_none() => {

@@ -11,7 +11,6 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use rustix::thread::{CapabilitySet, capabilities};
 use weir_broker::config::BrokerConfig;
 use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
 
@@ -35,7 +34,7 @@ pub(crate) fn become_owner(config: &BrokerConfig) -> io::Result<()> {
     let Some(owner) = owner_of(&directories)? else { return Ok(()) };
     // The capabilities are checked before any directory changes its owner: a restricted root could not use it
     // afterwards.
-    if !capabilities(None)?.effective.contains(CapabilitySet::SETUID | CapabilitySet::SETGID) {
+    if !weir_os::may_change_user()? {
         let reason = "the container lacks the capabilities SETUID and SETGID";
         return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
     }

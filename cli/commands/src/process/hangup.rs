@@ -2,7 +2,7 @@
 //!
 //! A process that would not end at SIGHUP does not stop at it either: one under `nohup`, and the first one of a container.
 
-use std::{fs, future, io, process};
+use std::{future, io, process};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -19,7 +19,8 @@ pub(crate) struct Hangup {
 impl Hangup {
     /// Handles the signal from now on, unless it is ignored. Needs a runtime.
     pub(crate) fn watch() -> io::Result<Self> {
-        let is_watched = process::id() != FIRST_PROCESS && is_ignored() == Some(false);
+        let is_ignored = weir_os::ignores_signal(SignalKind::hangup().as_raw_value());
+        let is_watched = process::id() != FIRST_PROCESS && is_ignored == Some(false);
         Ok(Self { signal: is_watched.then(|| signal(SignalKind::hangup())).transpose()?, is_received: false })
     }
 
@@ -36,12 +37,4 @@ impl Hangup {
             end_by(SignalKind::hangup());
         }
     }
-}
-
-/// Whether this process ignores the signal; `None` if the system does not tell.
-fn is_ignored() -> Option<bool> {
-    let status = fs::read_to_string("/proc/self/status").ok()?;
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
-    // The lowest bit stands for signal 1.
-    Some(u128::from_str_radix(mask.trim(), 16).ok()? & (1 << (SignalKind::hangup().as_raw_value() - 1)) != 0)
 }

@@ -57,16 +57,13 @@ impl Drop for Threads {
     }
 }
 
-/// Only on Linux is the niceness a thread's own. Elsewhere the call would slow the broker too.
 fn lower_priority() {
-    if cfg!(target_os = "linux")
-        && let Err(error) = rustix::process::nice(NICENESS)
-    {
+    if let Err(error) = weir_os::lower_thread_priority(NICENESS) {
         tracing::debug!(%error, "deliveries compute at the broker's priority");
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -98,6 +98,10 @@ impl Engine {
     ///
     /// The process also ends with the thread that has started it, so that must be a worker of a runtime.
     pub async fn run(&self, client: &Client, caller: &dyn Caller, query: &str) -> Result<Answer, QueryError> {
+        if !weir_os::CAN_CONFINE {
+            let reason = "SQL in the console needs a node on Linux, which can confine DuckDB: use “weir sql”.";
+            return Err(QueryError::Unavailable(reason.to_owned()));
+        }
         if query.len() > MAX_QUERY_BYTES || query.contains('\0') {
             return Err(QueryError::Rejected(format!(
                 "A query has {MAX_QUERY_BYTES} bytes at most, and no NUL character."

@@ -172,7 +172,7 @@ impl Cleaning {
 
     /// A cleaner thread.
     fn run(&self, shared: &Shared, index: usize) {
-        if let Err(error) = rustix::process::nice(CLEANING_NICE) {
+        if let Err(error) = weir_os::lower_thread_priority(CLEANING_NICE) {
             tracing::warn!(%error, "cannot lower the priority of a cleaner thread");
         }
         while let Some(log) = self.next(shared, index) {

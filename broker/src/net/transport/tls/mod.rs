@@ -210,7 +210,7 @@ impl TlsTransport {
     /// Sends the records that end the session, as far as the socket accepts them at once.
     fn send_last(&mut self) {
         let last = std::mem::take(&mut self.outgoing);
-        let _ = send(self.stream.as_fd(), &last, SendFlags::NOSIGNAL | SendFlags::DONTWAIT);
+        let _ = send(self.stream.as_fd(), &last, weir_os::SEND_FLAGS | SendFlags::DONTWAIT);
     }
 
     /// Ends the sending, and discards input for a moment: closing a socket with unread input would destroy the last
@@ -301,7 +301,7 @@ impl TlsTransport {
 
     /// Sends as much as the socket accepts now, and keeps the rest.
     fn offer(&mut self, records: &[u8]) -> io::Result<()> {
-        let attempt = || Ok(send(self.stream.as_fd(), records, SendFlags::NOSIGNAL)?);
+        let attempt = || Ok(send(self.stream.as_fd(), records, weir_os::SEND_FLAGS)?);
         let sent = match self.stream.try_io(Interest::WRITABLE, attempt) {
             Ok(sent) => sent,
             Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => 0,
@@ -317,7 +317,7 @@ impl TlsTransport {
     fn poll_outgoing(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         while !self.outgoing.is_empty() {
             ready!(self.stream.poll_write_ready(context))?;
-            let attempt = || Ok(send(self.stream.as_fd(), &self.outgoing, SendFlags::NOSIGNAL)?);
+            let attempt = || Ok(send(self.stream.as_fd(), &self.outgoing, weir_os::SEND_FLAGS)?);
             match self.stream.try_io(Interest::WRITABLE, attempt) {
                 Ok(sent) => self.outgoing.advance(sent),
                 Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}

@@ -49,7 +49,7 @@ pub(super) struct Folders {
 
 impl Folders {
     pub(super) fn new(config: &BrokerConfig, cluster_id: &str) -> Result<Self, ConfigError> {
-        let mounts = Mounts::parse(&fs::read_to_string("/proc/self/mountinfo").unwrap_or_default());
+        let mounts = Mounts::parse(&weir_os::kernel_table(weir_os::KernelTable::Mounts));
         Self::among(config, cluster_id, &mounts, std::env::var_os(DEFAULTS_VARIABLE).is_some())
     }
 

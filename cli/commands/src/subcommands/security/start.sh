@@ -9,7 +9,9 @@ weir=@WEIR@
 # This script waits for a line of weir::serve, which no filter may hide.
 if [ -n "$WEIR_LOG" ]; then WEIR_LOG=$WEIR_LOG,weir::serve=info; else unset WEIR_LOG; fi
 
-runs() { grep -qsF "$1/server.properties" "/proc/$(cat "$1/pid" 2>/dev/null)/cmdline"; }
+# macOS has no /proc, and a container may have no ps.
+command_of() { cat "/proc/$1/cmdline" || ps -ww -o args= -p "$1"; }
+runs() { command_of "$(cat "$1/pid" 2>/dev/null)" 2>/dev/null | grep -qF "$1/server.properties"; }
 
 for node in node-*; do
     runs "$node" && continue

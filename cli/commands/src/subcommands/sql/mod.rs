@@ -127,11 +127,12 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     if status.code() == Some(1) && duckdb.query.as_deref().is_some_and(has_dash_after_table) {
         remark("a name with a dash needs double quotes, as in: weir sql 'from \"page-views\"'");
     }
-    if let (Some(1), Some(hint)) = (status.code(), views.failure_hint) {
-        remark(&hint);
+    if let (Some(1), Some(hint)) = (status.code(), &views.failure_hint) {
+        remark(hint);
     }
     // The outcome may end the process by a signal.
     drop(scripts);
+    drop(views);
     duckdb::outcome(status)
 }
 

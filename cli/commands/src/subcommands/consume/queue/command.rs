@@ -249,8 +249,7 @@ impl RecordCommand {
         if let Some(run) = &mut self.run {
             run.is_interrupted = true;
             // Adopts the shell's orphans, because the first process of a container may never reap them.
-            #[cfg(target_os = "linux")]
-            let _ = rustix::process::set_child_subreaper(Some(rustix::process::getpid()));
+            let _ = weir_os::adopt_orphans();
             remark("waiting for the command to end; Ctrl-C again kills it");
         }
         self.signal(if kind == SignalKind::interrupt() { Signal::INT } else { Signal::TERM });

@@ -7,7 +7,7 @@ use std::path::Path;
 const LISTEN: &str = "0A";
 
 /// "process 1234 (java)"; `None` if no process listens there, or if this user may not see it.
-pub(super) fn of(port: u16) -> Option<String> {
+pub fn port_holder(port: u16) -> Option<String> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|table| fs::read_to_string(table).unwrap_or_default());
     let inodes = tables.iter().flat_map(|table| listening_inodes(table, port));
     let sockets: Vec<String> = inodes.map(|inode| format!("socket:[{inode}]")).collect();

@@ -1,0 +1,72 @@
+//! Files, disks and memory maps.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, IoSliceMut};
+use std::num::NonZeroU64;
+use std::ops::Range;
+use std::os::fd::AsFd;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use memmap2::{Mmap, MmapMut};
+use rustix::fs::{Advice, FallocateFlags, OFlags, fadvise, fallocate};
+use rustix::io::{Errno, ReadWriteFlags};
+
+/// Whether [`sync_file_system`] works.
+pub const CAN_SYNC_FILE_SYSTEM: bool = true;
+
+/// Makes everything on the file system of `handle` durable.
+pub fn sync_file_system(handle: &File) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(handle)?)
+}
+
+/// Opens a file for access that bypasses the page cache, if the file system can do that.
+pub fn open_direct(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
+    options.custom_flags(OFlags::DIRECT.bits() as i32).open(path)
+}
+
+/// Reads from the page cache, and fails with `EAGAIN` instead of waiting for the disk. May be unsupported.
+#[inline]
+pub fn read_cached_at(file: &File, buffers: &mut [IoSliceMut<'_>], position: u64) -> Result<usize, Errno> {
+    rustix::io::preadv2(file, buffers, position, ReadWriteFlags::NOWAIT)
+}
+
+/// Copies up to `most` bytes from `position` on to `out`. Returns their number; 0 at the end of the file.
+#[inline]
+pub fn send_file(out: impl AsFd, file: &File, mut position: u64, most: usize) -> Result<usize, Errno> {
+    rustix::fs::sendfile(out, file, Some(&mut position), most)
+}
+
+/// Extends a file to `bytes`, with disk space for all of them. May fail with `EOPNOTSUPP`.
+pub fn allocate(file: &File, bytes: u64) -> Result<(), Errno> {
+    fallocate(file, FallocateFlags::empty(), 0, bytes)
+}
+
+/// Like [`allocate`], but the file keeps its size.
+pub fn preallocate(file: &File, bytes: u64) -> Result<(), Errno> {
+    fallocate(file, FallocateFlags::KEEP_SIZE, 0, bytes)
+}
+
+/// Advises the kernel to begin writing a range to the disk, and does not wait for that.
+pub fn begin_write_back(file: &File, range: Range<u64>) {
+    // The kernel begins to write dirty pages when it is told that they are not needed (posix_fadvise(2)). An error
+    // only means that the next fsync has more to write.
+    let _ = fadvise(file, range.start, NonZeroU64::new(range.end - range.start), Advice::DontNeed);
+}
+
+/// The kernel's sequence number of the disk with the device number `MAJOR:MINOR`. A partition has that of its disk.
+pub fn disk_sequence(device: &str) -> Option<String> {
+    let read = |file| fs::read_to_string(format!("/sys/dev/block/{device}/{file}")).ok();
+    ["diskseq", "../diskseq"].into_iter().find_map(read).map(|line| line.trim().to_owned())
+}
+
+/// Advises the kernel to use huge pages for a map.
+pub fn prefer_huge_pages(map: &MmapMut) {
+    // A kernel without transparent huge pages rejects the advice, and uses ordinary pages.
+    let _ = map.advise(memmap2::Advice::HugePage);
+}
+
+/// Reads a range of a mapped file into memory. Unless this succeeds, an access to the range may cause SIGBUS.
+pub fn populate(map: &Mmap, position: usize, length: usize) -> io::Result<()> {
+    map.advise_range(memmap2::Advice::PopulateRead, position, length)
+}
