@@ -18,6 +18,7 @@ use weir_protocol::ids::TopicPartition;
 use super::checkpoints::{FoundOffsets, LastWritten};
 use super::flusher::FlushQueue;
 use super::forecast::{Forecast, TimeLeft};
+use super::letter_case;
 use super::spare_room::SpareRoom;
 use crate::context::StorageContext;
 use crate::faults::{self, Operation};
@@ -31,6 +32,8 @@ pub(super) struct Directory {
     pub(super) path: PathBuf,
     pub(super) id: Uuid,
     pub(super) last_stop: LastStop,
+    /// Whether names that differ only in case are one file.
+    pub(super) ignores_case: bool,
     pub(super) identity: Mutex<DirectoryIdentity>,
     pub(super) context: Arc<StorageContext>,
     pub(super) flushes: FlushQueue,
@@ -75,6 +78,7 @@ impl Directory {
             path: identity.path().to_owned(),
             id: identity.directory_id(),
             last_stop: identity.last_stop(),
+            ignores_case: letter_case::is_ignored_in(identity.path()),
             identity: Mutex::new(identity),
             context,
             flushes: FlushQueue::default(),

@@ -74,6 +74,16 @@ pub enum CreateError {
         /// The topic id of the partition to be created.
         wanted: TopicId,
     },
+    /// The file system ignores case, and another topic has this name in another case.
+    #[error(
+        "{partition} would share its folder with the topic {existing}, because the file system ignores case; choose another name, or put log.dirs on a case-sensitive volume"
+    )]
+    OtherCase {
+        /// The partition.
+        partition: TopicPartition,
+        /// The other topic.
+        existing: String,
+    },
     /// No directory is online.
     #[error("no log directory is online")]
     NoOnlineDirectory,

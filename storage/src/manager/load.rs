@@ -32,7 +32,7 @@ use crate::log::{DeletedFiles, Log, LogLoad, Shutdown};
 use crate::shortage::Shortage;
 
 /// Topic of the controller's Raft log, which is in a log directory but belongs to the controller.
-const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
+pub(super) const CLUSTER_METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// Whether a partition that was found belongs to this node.
 #[derive(Clone, Debug)]

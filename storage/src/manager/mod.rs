@@ -30,6 +30,7 @@ mod forecast;
 mod futures;
 mod housekeeping;
 mod identities;
+mod letter_case;
 mod load;
 mod lost_logs;
 mod metadata_log_record;

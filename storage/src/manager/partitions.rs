@@ -17,7 +17,7 @@ use super::directory::Directory;
 use super::error::{CreateError, DeleteError};
 use super::load::Assignment;
 use super::state::{DueFolder, Shared, Slot};
-use super::{load, partition_dir, partition_metadata};
+use super::{letter_case, load, partition_dir, partition_metadata};
 use crate::absent::if_there;
 use crate::config::LogConfig;
 use crate::faults::{self, Operation};
@@ -80,6 +80,7 @@ fn reserve(
     let mut logs = shared.logs.write();
     match logs.get(partition) {
         None if !shared.surveyed.load(Ordering::Acquire) => return Err(CreateError::Loading(partition.clone())),
+        None if shared.directories.iter().any(|it| it.ignores_case) => letter_case::check(partition, &logs)?,
         None => {}
         Some(Slot::Online { log, .. }) if log.topic_id() == topic_id => return Ok(Reserved::Exists(Arc::clone(log))),
         Some(Slot::Online { log, .. }) => {

@@ -134,6 +134,26 @@ fn open_error(config: &LogManagerConfig) -> String {
 }
 
 #[test]
+fn where_case_is_ignored_no_partition_takes_the_folder_of_another() {
+    let node = Node::new(1);
+    let manager = node.start();
+    for topic in ["orders", "events", "EVENTS"] {
+        append(&create(&manager, &partition(topic, 0)), 10);
+    }
+    drop(manager);
+    // Such a file system finds the lock file under this name too.
+    fs::write(node.path(0).join(".LOCK"), "").unwrap();
+    let manager = node.start();
+    for topic in ["Orders", "__CLUSTER_metadata"] {
+        let created = manager.create(&partition(topic, 0), TOPIC, Arc::default(), None);
+        assert!(matches!(created, Err(CreateError::OtherCase { .. })), "{topic}");
+    }
+    assert_eq!(create(&manager, &partition("orders", 0)).log_end_offset(), Offset(1));
+    manager.delete(&partition("orders", 0), TOPIC).unwrap();
+    assert_eq!(create(&manager, &partition("Orders", 0)).log_end_offset(), Offset(0));
+}
+
+#[test]
 fn before_the_directories_have_been_looked_through_no_partition_is_made() {
     let node = Node::new(2);
     let partition = partition("orders", 0);
