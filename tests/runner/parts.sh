@@ -155,6 +155,9 @@ install_arm() {
     from_debian gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user dpkg-dev
 }
 
+part macos micromamba "Rust with the standard library of macOS (conda-forge)"
+install_macos() { from_conda rust-macos rust=1.96.0 rust-std-aarch64-apple-darwin=1.96.0; }
+
 part testcontainers "java mvn python3 node npm" "the Kafka modules of Testcontainers (Maven, pip, npm)"
 install_testcontainers() {
   from_maven tests/testcontainers/java/pom.xml testcontainers-java && from_npm tests/testcontainers/node testcontainers-node &&

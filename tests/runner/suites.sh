@@ -202,6 +202,26 @@ run_package() { counted package tests/package/run; }
 suite arm run_arm arm
 run_arm() { counted arm tests/arm/run "${@:2}"; }
 
+suite macos run_macos macos
+run_macos() { counted macos check_for_macos; }
+
+# The binary depends on every crate of the product. Tests and examples need Linux.
+check_for_macos() {
+  PATH="$cache/rust-macos/bin:$PATH" cargo check --locked --keep-going --target aarch64-apple-darwin \
+    --target-dir target/macos --config tests/runner/macos.toml && echo "macos: 1 passed, 0 failed"
+}
+
+suite portable run_portable "${needs[clients]}" "${wants[clients]}"
+run_portable() {
+  local -x WEIR_BINARY="$PWD/target/portable/debug/weir"
+  # It shares the dependencies of the usual build, but has its own folder for programs.
+  CARGO_BUILD_BUILD_DIR="$PWD/target" build_targets --bin weir --features weir/portable --target-dir target/portable || return
+  say "portable: clients"
+  run_clients clients
+  say "portable: chaos"
+  run_rust chaos
+}
+
 suite bench run_bench "" applications
 run_bench() { counted bench tests/bench/run; }
 
