@@ -331,14 +331,14 @@ fn only_the_quorum_depends_on_openraft() {
 #[test]
 fn only_one_crate_depends_on_the_kind_of_unix() {
     const WORDS: &str = "libc target_os sendfile preadv2 pwritev2 fallocate fadvise syncfs fdatasync fcntl_lock \
-                         memfd_create prlimit nice setpriority_process set_child_subreaper \
+                         memfd_create prlimit setpriority_process set_child_subreaper \
                          set_parent_process_death_signal set_tcp_quickack Boottime NOSIGNAL RDHUP";
     /// The first is read only in the container image, and the second only by tests.
     const EXCEPTIONS: [&str; 2] = ["config/kafka_images/mod.rs", "process/kernel_thread.rs"];
     let words: BTreeSet<_> = WORDS.split(' ').collect();
     let is_specific = |tokens: &&[&str]| match tokens {
         ["\"", "/", "proc" | "sys"] | ["fs", "::", "fsync"] | ["OFlags", "::", "DIRECT"] => true,
-        ["os" | "weir_os", "::", "linux" | "portable"] => true,
+        ["os" | "weir_os", "::", "linux" | "portable"] | ["nice", "(", _] => true,
         _ => words.contains(tokens[0]),
     };
     let others = CRATES.into_iter().filter(|name| *name != "storage/os");
