@@ -9,7 +9,7 @@ use weir_client::{Admin, Client, ClientConfig};
 use super::files::Declaration;
 use super::item::Item;
 use super::plan::{Change, Options};
-use super::run::Run;
+use super::run::{Actor, Run};
 use crate::connection::RegistryAccess;
 use crate::error::{CommandError, Failure};
 use crate::registry::Registry;
@@ -39,12 +39,16 @@ pub(crate) async fn once(
     let admin = Admin::new(client.map_err(|error| CommandError::client("reach the cluster", error))?);
     let url = registry_url.filter(|_| declaration.has_schemas()).and_then(|url| url.parse().ok());
     let registry = url.map(|url| RegistryAccess::apart(url, None)).transpose()?.map(Registry::new);
-    let mut run = Run::prepare(&admin, registry.as_ref(), declaration, Options::default()).await?;
+    let run = Run::prepare(&admin, registry.as_ref(), declaration, Options::default()).await?;
     let is_new_delivery = |change: &Change| change.before.is_none() && matches!(change.item, Item::Delivery(_));
     if let Some(change) = run.plan.changes.iter().find(|it| !it.losses.is_empty() && !is_new_delivery(it)) {
         return Err(NeedsOperator(change.item.clone()).into());
     }
-    run.carry_out(None, &|change| tracing::info!(target: LOG_TARGET, change = change.to_string(), "applied")).await?;
+    run.carry_out(
+        Actor::StartingBroker,
+        &|change| tracing::info!(target: LOG_TARGET, change = change.to_string(), "applied"),
+    )
+    .await?;
     for warning in &declaration.warnings {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }

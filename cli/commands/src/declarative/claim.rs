@@ -4,18 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::item::{Instance, Item};
+use super::item::{Instance, Item, Wanted};
 
 /// The version of the stored claims.
 pub(super) const VERSION: u32 = 1;
 
 /// Its JSON is a stored format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Claim {
     pub(super) version: u32,
     pub(super) origin: Origin,
     /// The claim holds for no other instance. `None` for the kinds of item that have none.
     pub(super) instance: Option<Instance>,
+    /// The value that the set has last applied to a setting or a quota. The claim holds for no other value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) value: Option<String>,
     /// Whether a folder has declared the item. A single file is only a part of that set, and cannot prune the item.
     pub(super) of_folder: bool,
 }
@@ -23,7 +26,8 @@ pub(super) struct Claim {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Origin {
-    /// The request that creates the item is about to be sent, or its answer is lost.
+    /// The request that creates the item is about to be sent, or its answer is lost. Only that answer confirms the
+    /// claim, because another client may create an equal item.
     Pending,
     Created,
     /// The item existed before the set declared it. The claim only keeps other sets from pruning it.
@@ -43,7 +47,16 @@ pub(super) type ClaimUpdate = (Item, Option<Claim>);
 
 impl Claim {
     pub(super) fn new(origin: Origin, instance: Option<Instance>, of_folder: bool) -> Self {
-        Self { version: VERSION, origin, instance, of_folder }
+        Self { version: VERSION, origin, instance, value: None, of_folder }
+    }
+
+    pub(super) fn with_value(self, wanted: Option<&Wanted>) -> Self {
+        let value = match wanted {
+            Some(Wanted::Setting(value)) => Some(value.clone()),
+            Some(Wanted::Quota(value)) => Some(value.to_string()),
+            _ => None,
+        };
+        Self { value, ..self }
     }
 }
 

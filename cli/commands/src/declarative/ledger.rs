@@ -58,12 +58,11 @@ impl<'a> Ledger<'a> {
     }
 
     /// Reads all claims. Fails at an unknown record, which might forbid a deletion.
-    pub(super) async fn read(&mut self) -> Result<Claims, CommandError> {
+    pub(super) async fn read(&self) -> Result<Claims, CommandError> {
         let failed = |error| CommandError::client(format!("read topic {TOPIC}"), error);
         let mut claims = Claims::default();
         let Some(set) = self.set else { return Ok(claims) };
-        self.has_topic = lookup::find(self.admin, TOPIC).await.map_err(failed)?.is_some();
-        if !self.has_topic {
+        if lookup::find(self.admin, TOPIC).await.map_err(failed)?.is_none() {
             return Ok(claims);
         }
         let partition = TopicPartition::new(TOPIC, PARTITION);
@@ -90,6 +89,7 @@ impl<'a> Ledger<'a> {
         let Some(set) = self.set.filter(|_| !updates.is_empty()) else { return Ok(()) };
         if !self.has_topic {
             self.create_topic().await.map_err(|error| CommandError::client(format!("create topic {TOPIC}"), error))?;
+            self.has_topic = true;
         }
         let records: Result<Vec<_>, _> = updates.iter().map(|update| encode(set, update)).collect();
         let records = records.map_err(|error| CommandError::Output(error.into()))?;
@@ -99,7 +99,11 @@ impl<'a> Ledger<'a> {
         }
     }
 
-    async fn create_topic(&mut self) -> Result<(), ClientError> {
+    /// Needs no right to create a topic if it exists.
+    async fn create_topic(&self) -> Result<(), ClientError> {
+        if lookup::find(self.admin, TOPIC).await?.is_some() {
+            return Ok(());
+        }
         let brokers = self.admin.client().metadata().brokers.len();
         let topic = NewTopic {
             name: TOPIC.to_owned(),
@@ -117,7 +121,6 @@ impl<'a> Ledger<'a> {
             return Err(error);
         }
         lookup::until_usable(self.admin, TOPIC).await;
-        self.has_topic = true;
         Ok(())
     }
 }
@@ -134,5 +137,5 @@ fn encode(set: &str, (item, claim): &ClaimUpdate) -> serde_json::Result<NewRecor
 fn decode(record: &Record) -> Option<(String, ClaimUpdate)> {
     let (set, item) = serde_json::from_slice(record.key.as_ref()?).ok()?;
     let claim: Option<Claim> = record.value.as_deref().map(serde_json::from_slice).transpose().ok()?;
-    claim.is_none_or(|claim| claim.version == VERSION).then_some((set, (item, claim)))
+    claim.as_ref().is_none_or(|claim| claim.version == VERSION).then_some((set, (item, claim)))
 }

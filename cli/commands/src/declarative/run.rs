@@ -16,6 +16,7 @@ use super::steps::{Request, Step, steps};
 use super::{losses, subjects, survey};
 use crate::admin::moving::MoveOptions;
 use crate::error::CommandError;
+use crate::process::interrupted;
 use crate::registry::Registry;
 
 /// The longest wait until a broker shows the changes. They are made either way.
@@ -23,6 +24,16 @@ const VISIBLE_WITHIN: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(50);
 /// Validation reports no more errors than this: one cause often fails every topic.
 const MAX_FAILURES: usize = 20;
+/// The time that a creation gets after a signal. An item whose claim stays pending is never pruned.
+const SIGNAL_GRACE: Duration = Duration::from_secs(30);
+
+/// The process that applies the files.
+#[derive(Clone, Copy)]
+pub(crate) enum Actor {
+    Command(MoveOptions),
+    /// It moves no replicas, and handles its signals itself.
+    StartingBroker,
+}
 
 pub(crate) struct Run<'a> {
     pub(crate) plan: Plan,
@@ -30,7 +41,6 @@ pub(crate) struct Run<'a> {
     registry: Option<&'a Registry>,
     declaration: &'a Declaration,
     cluster: Cluster,
-    ledger: Ledger<'a>,
 }
 
 impl<'a> Run<'a> {
@@ -41,26 +51,25 @@ impl<'a> Run<'a> {
         declaration: &'a Declaration,
         options: Options,
     ) -> Result<Self, CommandError> {
-        let mut ledger = Ledger::new(admin, declaration.set.as_deref());
-        let claims = ledger.read().await?;
+        let claims = Ledger::new(admin, declaration.set.as_deref()).read().await?;
         let undeclared = claims.own.keys().filter(|item| !declaration.items.contains_key(item));
         let mut cluster = survey::of(admin, declaration, &Vec::from_iter(undeclared)).await?;
         subjects::add_declared(registry, declaration, &mut cluster).await?;
         let mut plan = plan(declaration, &cluster, &claims, options)
             .map_err(|mistakes| CommandError::Several(mistakes.into_iter().map(CommandError::from).collect()))?;
         losses::add(admin, &cluster, &mut plan).await?;
-        Ok(Self { plan, admin, registry, declaration, cluster, ledger })
+        Ok(Self { plan, admin, registry, declaration, cluster })
     }
 
-    /// Validates all steps, and then takes them until one fails. Without `moving`, a move of replicas is an error.
+    /// Validates all steps, and then takes them until one fails.
     /// `report` gets the changes of each step that has succeeded.
-    pub(crate) async fn carry_out(
-        &mut self,
-        moving: Option<MoveOptions>,
-        report: &dyn Fn(&Change),
-    ) -> Result<(), CommandError> {
+    pub(crate) async fn carry_out(&self, actor: Actor, report: &dyn Fn(&Change)) -> Result<(), CommandError> {
         let subjects = Vec::from_iter(subjects::in_order(self.declaration).into_iter().map(|(name, _)| name));
         let steps = steps(&self.plan.changes, &self.cluster, &subjects);
+        let moving = match actor {
+            Actor::Command(moving) => Some(moving),
+            Actor::StartingBroker => None,
+        };
         let mut executor = Executor {
             admin: self.admin,
             registry: self.registry,
@@ -78,13 +87,20 @@ impl<'a> Run<'a> {
         failures.truncate(MAX_FAILURES);
         CommandError::all(failures)?;
 
-        self.ledger.write(&self.plan.claims).await?;
+        let mut ledger = Ledger::new(self.admin, self.declaration.set.as_deref());
+        ledger.write(&self.plan.claims).await?;
         for step in &steps {
             let pending = self.claims_before(step);
-            self.ledger.write(&pending).await?;
-            let outcome = executor.take(step, Mode::Change).await;
-            let settled = Vec::from_iter(step.changes.iter().filter_map(|it| self.claim_after(step, it, &outcome)));
-            CommandError::both(CommandError::all(outcome.failures), self.ledger.write(&settled).await)?;
+            let taken = async {
+                ledger.write(&pending).await?;
+                let outcome = executor.take(step, Mode::Change).await;
+                let settled = Vec::from_iter(step.changes.iter().filter_map(|it| self.claim_after(step, it, &outcome)));
+                CommandError::both(CommandError::all(outcome.failures), ledger.write(&settled).await)
+            };
+            match actor {
+                Actor::Command(_) if !pending.is_empty() => interrupted::deferred(SIGNAL_GRACE, taken).await?,
+                _ => taken.await?,
+            }
             step.changes.iter().copied().for_each(report);
         }
         let deadline = Instant::now() + VISIBLE_WITHIN;
@@ -96,6 +112,7 @@ impl<'a> Run<'a> {
 
     fn claim(&self, origin: Origin, change: &Change) -> Claim {
         Claim::new(origin, self.cluster.instance_of(&change.item), self.declaration.folder.is_some())
+            .with_value(change.wanted())
     }
 
     fn claims_before(&self, step: &Step<'_>) -> Vec<ClaimUpdate> {
@@ -103,7 +120,7 @@ impl<'a> Run<'a> {
         creations.map(|change| (change.item.clone(), Some(self.claim(Origin::Pending, change)))).collect()
     }
 
-    /// `None` if the claim stays. The next run decides about a claim that stays pending.
+    /// `None` if the claim stays.
     fn claim_after(&self, step: &Step<'_>, change: &Change, outcome: &Outcome) -> Option<ClaimUpdate> {
         let created = self.claim(Origin::Created, change);
         let name = match step.request {

@@ -4,9 +4,11 @@
 //! The kernel ends a process at once, unless that has ever handled the signal or is the first process of a container. A
 //! thread ends those, even while the command is blocked.
 
+use std::pin::pin;
 use std::process;
 use std::sync::LazyLock;
 use std::thread;
+use std::time::Duration;
 
 use tokio::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -52,6 +54,27 @@ pub(crate) async fn signalled() -> SignalKind {
     // The sender lasts as long as the process.
     let _ = signals.changed().await;
     *signals.borrow()
+}
+
+/// Runs `work`. Ctrl-C or SIGTERM ends the process after it, or after `grace`. A second signal ends it at once.
+pub(crate) async fn deferred<T>(grace: Duration, work: impl Future<Output = T>) -> T {
+    let mut work = pin!(work);
+    let mut signals = SIGNALS.subscribe();
+    let outcome = tokio::select! {
+        outcome = &mut work => Some(outcome),
+        _ = signals.changed() => None,
+    };
+    match outcome {
+        Some(_) if signals.has_changed().unwrap_or(false) => end_by(*signals.borrow()),
+        Some(outcome) => outcome,
+        None => {
+            let signal = *signals.borrow();
+            drop(signals);
+            // The process ends however the work does.
+            let _ = tokio::time::timeout(grace, work).await;
+            end_by(signal)
+        }
+    }
 }
 
 /// Ends the process as this signal does where it is not handled. A shell then stops its loop too, which no exit status

@@ -11,7 +11,7 @@ use crate::admin::moving::MoveOptions;
 use crate::connection::ClusterOptions;
 use crate::declarative::files;
 use crate::declarative::plan::{Action, Options, Plan};
-use crate::declarative::run::Run;
+use crate::declarative::run::{Actor, Run};
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
@@ -83,14 +83,14 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let admin = Admin::new(arguments.cluster.connect().await?);
     let options = Options { prune: arguments.prune, reset_secrets: arguments.reset_secrets };
     let registry = declaration.has_schemas().then(|| arguments.cluster.registry()).transpose()?.map(Registry::new);
-    let mut run = Run::prepare(&admin, registry.as_ref(), &declaration, options).await?;
+    let run = Run::prepare(&admin, registry.as_ref(), &declaration, options).await?;
     print(&run.plan, arguments.cluster.output)?;
     let changes = run.plan.changes.len();
     if arguments.check {
         return if changes == 0 { Ok(()) } else { Err(CommandError::AnswerIsNo) };
     }
     confirm(&run.plan, arguments.confirmation)?;
-    run.carry_out(Some(arguments.moving), &|_| ()).await?;
+    run.carry_out(Actor::Command(arguments.moving), &|_| ()).await?;
     if changes > 0 && arguments.cluster.output == Format::Table {
         output::print(&format!("applied {}", counted(changes, "change")))?;
     }

@@ -41,7 +41,12 @@ fn a_queue_needs_its_topic_and_is_never_pruned() {
     site.apply(&format!("topics: [{{name: jobs}}]\n{queue}"), "").said(0, &["the queue drops records"]);
     site.weir("queue describe jobs").said(0, &[]);
     site.apply(queue, "--prune").failed(1, &["topic jobs would not exist"]);
-    site.apply("topics: [{name: jobs}]", "--prune").said(0, &["no changes", "`weir queue delete`"]);
+    let moved = "topics: [{name: jobs}, {name: b}]\nqueues: [{name: jobs, topics: b}]";
+    site.apply(moved, "--check").said(3, &["`weir group delete-offsets jobs --topic jobs`"]);
+    for options in ["", "--prune"] {
+        site.apply("topics: [{name: jobs}]", options)
+            .said(0, &["no changes", "`weir queue delete jobs --keep-topics`"]);
+    }
 }
 
 #[test]
@@ -88,7 +93,7 @@ fn schemas_follow_their_references_and_are_never_pruned() {
     apply("int64 cents = 1; string unit = 2;").said(0, &["update schema bill", "applied 2 changes"]);
     apply("int64 cents = 1; string unit = 2;").printed("no changes\n");
     apply("string cents = 1;").said(1, &["main.yaml:1: subject: cannot update schema money"]);
-    site.apply("topics: [{name: a}]", "--prune").said(0, &["`weir schema delete`", "applied 1 change"]);
+    site.apply("topics: [{name: a}]", "--prune").said(0, &["`weir schema delete bill", "applied 1 change"]);
 
     let exported = site.weir("export --schemas").said(0, &["subject: bill"]).out;
     let other = Site::start();

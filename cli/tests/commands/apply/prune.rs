@@ -54,7 +54,7 @@ fn a_topic_that_has_moved_to_another_set_stays() {
     site.apply(BOTH, "").said(0, &[]);
     site.write("other.yaml", "set: other\ntopics: [{name: a}]");
     site.weir("apply other.yaml --prune --yes").printed("no changes\n");
-    site.apply(KEPT, "--prune --yes").said(0, &["no changes", "the set other declares it"]);
+    site.apply(KEPT, "--prune --yes").said(0, &["no changes", "the set other has applied it too"]);
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn a_wrong_path_prunes_nothing() {
 
 /// The records are written by hand, so this test also fixes their format.
 #[test]
-fn a_repeated_run_owns_what_an_interrupted_run_has_created() {
+fn a_topic_that_was_created_by_hand_after_an_interrupted_run_stays() {
     let site = Site::start();
     let claim = |version: u32| {
         let value = format!(r#"{{"version":{version},"origin":"pending","instance":null,"of_folder":true}}"#);
@@ -88,7 +88,7 @@ fn a_repeated_run_owns_what_an_interrupted_run_has_created() {
     site.weir("topic create a").said(0, &[]);
     site.apply(KEPT, "--prune --check").said(0, &["interrupted"]);
     site.apply(BOTH, "").said(0, &[]);
-    site.apply(KEPT, "--prune").printed("delete topic a\napplied 1 change\n");
+    site.apply(KEPT, "--prune --yes").said(0, &["no changes", "interrupted"]);
     claim(2);
     site.apply(KEPT, "--prune").failed(1, &["not a claim of version 1"]);
 }
@@ -105,4 +105,22 @@ fn the_end_of_a_protection_needs_yes() {
         site.apply(KEPT, "--prune").said(1, &[sentence, "--yes"]);
         site.apply(KEPT, "--prune --yes").said(0, &["applied 1 change"]);
     }
+}
+
+#[test]
+fn a_setting_or_a_quota_is_pruned_only_with_the_value_that_the_set_has_applied() {
+    let site = Site::start();
+    let text = |value: u32| {
+        format!(
+            "topics: [{{name: kept, settings: {{max.message.bytes: {value}, flush.ms: {value}}}}}]\n\
+             quotas: [{{user: bob, limits: {{producer_byte_rate: {value}, consumer_byte_rate: {value}}}}}]"
+        )
+    };
+    site.apply(&text(5000), "").said(0, &[]);
+    site.apply(&text(6000), "").said(0, &["applied 4 changes"]);
+    site.weir("topic alter kept --set flush.ms=7000").said(0, &[]);
+    site.write("unnamed.yaml", "quotas: [{user: bob, limits: {producer_byte_rate: 7000}}]");
+    site.weir("apply unnamed.yaml").said(0, &[]);
+    site.apply(KEPT, "--prune").said(0, &["applied 2 changes", "differs from what this set has last applied"]);
+    site.weir("export").said(0, &["flush.ms: 7000", "producer_byte_rate: 7000"]);
 }

@@ -3,7 +3,7 @@
 use weir_delivery::api::{self, Alter, Create};
 use weir_delivery::settings::Settings;
 
-use super::{Executor, Mode, Outcome};
+use super::{Executor, Mode, Outcome, StepError};
 use crate::admin::deliveries::failed;
 use crate::declarative::item::{Actual, Instance, Wanted};
 use crate::declarative::plan::Change;
@@ -22,6 +22,11 @@ impl Executor<'_> {
         let failed = |error| failed(format!("{} {}", change.verb(), change.item), error);
         let Some(Wanted::Delivery(wanted)) = change.wanted() else {
             if mode == Mode::Change {
+                // The plan may have waited long for its confirmation, and a deletion goes by name.
+                let present = api::describe(client, name).await.map_err(failed)?;
+                if self.cluster.instance_of(&change.item) != Some(Instance::CreatedMs(present.created_ms)) {
+                    return Err(StepError::Recreated(change.item.clone()).into());
+                }
                 api::delete(client, name, false).await.map_err(failed)?.notes.iter().for_each(|note| remark(note));
             }
             return Ok(());

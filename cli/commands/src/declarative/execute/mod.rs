@@ -60,6 +60,8 @@ enum StepError {
     Copied(Item),
     #[error("the file in commandConfig has neither TLS nor a login")]
     PlainLogin,
+    #[error("another client has created {0} again since the plan was made")]
+    Recreated(Item),
     #[error("{place}: {error}")]
     Placed { place: String, error: CommandError },
 }
@@ -71,6 +73,7 @@ impl Failure for StepError {
             Self::QueueInUse(_) => Some("stop them, or let them subscribe to the topic".to_owned()),
             Self::Copied(_) => Some("exclude it from the link, or declare it after the promotion".to_owned()),
             Self::PlainLogin => Some("set security.protocol there, or remove the key".to_owned()),
+            Self::Recreated(_) => Some("run the command again".to_owned()),
             Self::Placed { error, .. } => error.hint(),
         }
     }

@@ -50,7 +50,7 @@ pub(super) fn between(
             let problem = "the cluster hides this value, because the key is secret or unknown";
             return Err(place.mistake(problem, "check the key, or remove it and use `weir config set`"));
         }
-        (Wanted::Setting(value), Actual::Setting(Some(present))) => !elements(value).eq(elements(present)),
+        (Wanted::Setting(value), Actual::Setting(Some(present))) => !is_same_value(value, present),
         (Wanted::Quota(value), Actual::Quota(present)) => value != present,
         (Wanted::Delivery(delivery), Actual::Delivery(present)) => {
             if delivery.topic != present.topic {
@@ -80,6 +80,10 @@ fn lifted_restriction(wanted: &WantedDelivery, present: &settings::Options) -> O
         .map(|field| format!("mask {field}"))
         .or_else(|| dropped(&["exclude-topic"]).map(|topic| format!("exclude {topic}")))
         .or_else(|| ["filter", "hash-key-file"].into_iter().find(is_removed).map(|name| format!("have a {name}")))
+}
+
+pub(crate) fn is_same_value(one: &str, other: &str) -> bool {
+    elements(one).eq(elements(other))
 }
 
 /// A list or a single value in one spelling. Brokers print numbers, booleans and lists in their own way.

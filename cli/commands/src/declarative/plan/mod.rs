@@ -53,7 +53,8 @@ pub(super) fn plan(
             None
         });
         let stored = claims.own.get(item);
-        let claim = ownership::of_declared(stored, cluster.instance_of(item), difference.is_none(), declaration);
+        let claim =
+            ownership::of_declared(stored, cluster.instance_of(item), declaration).with_value(Some(&declared.wanted));
         if stored != Some(&claim) {
             plan.claims.push((item.clone(), Some(claim)));
         }
@@ -91,6 +92,11 @@ impl Plan {
                 Fate::Prune => prunable.push(item),
                 Fate::OfFolder => of_folder += 1,
                 Fate::WithTopic => {}
+                Fate::Manual(advice) => {
+                    self.notes.push(format!("{item} is no longer declared, and is never pruned: {advice}"));
+                    // The claim stays until then, so that the run with --prune has this note too.
+                    self.claims.extend(options.prune.then(|| (item.clone(), None)));
+                }
                 Fate::Forget => self.claims.push((item.clone(), None)),
                 Fate::Release(reason) => {
                     self.notes.push(format!("{item} is no longer declared, and stays: {reason}"));

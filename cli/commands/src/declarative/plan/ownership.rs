@@ -2,9 +2,13 @@
 
 use std::fmt;
 
+use weir_admin::text::shell::quoted;
+use weir_protocol::sasl::ScramMechanism;
+
+use super::difference::is_same_value;
 use crate::declarative::claim::{Claim, Claims, Origin};
 use crate::declarative::files::Declaration;
-use crate::declarative::item::{Cluster, Instance, Item, Scope, topics_of_queue};
+use crate::declarative::item::{Actual, Cluster, Instance, Item, Scope, topics_of_queue};
 
 /// The decision about an item that a set claims and no longer declares.
 #[derive(Debug, PartialEq, Eq)]
@@ -15,6 +19,8 @@ pub(super) enum Fate {
     OfFolder,
     /// The item is a setting, which is deleted with its topic.
     WithTopic,
+    /// The item is of a kind that is never pruned. The text names the command that deletes it.
+    Manual(String),
     /// The claim is removed without a note.
     Forget,
     /// The claim is removed, and the item stays.
@@ -27,27 +33,16 @@ pub(super) enum Reason {
     Unconfirmed,
     Recreated,
     NoTopicId,
-    Queue,
-    Link,
-    Schema,
+    Changed,
     ClaimedBy(String),
 }
 
 /// The claim on an item that is declared and exists.
-pub(super) fn of_declared(
-    stored: Option<&Claim>,
-    instance: Option<Instance>,
-    is_as_declared: bool,
-    declaration: &Declaration,
-) -> Claim {
-    let is_created = stored.is_some_and(|claim| match claim.origin {
-        Origin::Created => claim.instance == instance,
-        // An interrupted run has found the item absent, and was sending the request for it.
-        Origin::Pending => is_as_declared && (claim.instance.is_none() || claim.instance == instance),
-        Origin::Adopted => false,
-    });
+pub(super) fn of_declared(stored: Option<&Claim>, instance: Option<Instance>, declaration: &Declaration) -> Claim {
+    let holds = |claim: &&Claim| claim.origin == Origin::Pending || claim.instance == instance;
+    let origin = stored.filter(holds).map_or(Origin::Adopted, |claim| claim.origin);
     let of_folder = declaration.folder.is_some() || stored.is_some_and(|claim| claim.of_folder);
-    Claim::new(if is_created { Origin::Created } else { Origin::Adopted }, instance, of_folder)
+    Claim::new(origin, instance, of_folder)
 }
 
 pub(super) fn of_undeclared(
@@ -60,10 +55,9 @@ pub(super) fn of_undeclared(
     if claim.of_folder && declaration.folder.is_none() {
         return Fate::OfFolder;
     }
-    if matches!(item, Item::Schema(_)) {
-        return Fate::Release(Reason::Schema);
-    }
-    if !cluster.items.contains_key(item) || item.topic().is_some_and(|it| declaration.unmanaged_topics.contains(it)) {
+    // The registry is asked only about declared subjects.
+    let is_gone = !cluster.items.contains_key(item) && !matches!(item, Item::Schema(_));
+    if is_gone || item.topic().is_some_and(|it| declaration.unmanaged_topics.contains(it)) {
         return Fate::Forget;
     }
     // A topic that stays must keep its settings: without its retention it could lose records.
@@ -81,31 +75,63 @@ pub(super) fn of_undeclared(
     {
         return Fate::Forget;
     }
+    if let Some(set) = claims.others.get(item).and_then(|sets| sets.first()) {
+        return Fate::Release(Reason::ClaimedBy(set.clone()));
+    }
+    if let Some(advice) = manual_deletion(item, declaration, cluster) {
+        return Fate::Manual(advice);
+    }
     match claim.origin {
-        _ if matches!(item, Item::Queue(..)) => Fate::Release(Reason::Queue),
-        _ if matches!(item, Item::Link(_)) => Fate::Release(Reason::Link),
         Origin::Adopted => Fate::Release(Reason::Adopted),
         Origin::Pending => Fate::Release(Reason::Unconfirmed),
         Origin::Created if item.topic().is_some() && claim.instance.is_none() => Fate::Release(Reason::NoTopicId),
         Origin::Created if claim.instance != cluster.instance_of(item) => Fate::Release(Reason::Recreated),
-        Origin::Created => {
-            let other = claims.others.get(item).and_then(|sets| sets.first());
-            other.map_or(Fate::Prune, |set| Fate::Release(Reason::ClaimedBy(set.clone())))
-        }
+        Origin::Created if !is_as_applied(claim, cluster.items.get(item)) => Fate::Release(Reason::Changed),
+        Origin::Created => Fate::Prune,
     }
+}
+
+/// Of a credential, a cluster tells only the iterations.
+fn is_as_applied(claim: &Claim, actual: Option<&Actual>) -> bool {
+    let is_claimed = |value: &str| claim.value.as_ref().is_some_and(|claimed| is_same_value(claimed, value));
+    match actual {
+        Some(Actual::Setting(value)) => value.as_deref().is_some_and(is_claimed),
+        Some(Actual::Quota(value)) => is_claimed(&value.to_string()),
+        Some(Actual::Credential { iterations }) => *iterations == ScramMechanism::MIN_ITERATIONS,
+        _ => true,
+    }
+}
+
+/// These kinds hold state that no file can bring back, and the cluster tells no id that would prove their origin.
+fn manual_deletion(item: &Item, declaration: &Declaration, cluster: &Cluster) -> Option<String> {
+    let reads_more =
+        |name| topics_of_queue(&cluster.items, name).len() + topics_of_queue(&declaration.items, name).len() > 1;
+    Some(match item {
+        Item::Queue(name, topic) if reads_more(name) => {
+            format!("`weir group delete-offsets {} --topic {topic}` deletes its progress in that topic", quoted(name))
+        }
+        Item::Queue(name, _) => {
+            format!("`weir queue delete {} --keep-topics` deletes it with its progress", quoted(name))
+        }
+        Item::Link(name) => {
+            format!("`weir link delete {name}` deletes it; copies that are not promoted need --with-topics")
+        }
+        Item::Schema(name) => {
+            format!("records may need it; `weir schema delete {} --if-exists` deletes it", quoted(name))
+        }
+        _ => return None,
+    })
 }
 
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Adopted => f.write_str("this set did not create it"),
-            Self::Unconfirmed => f.write_str("the run that was creating it was interrupted"),
+            Self::Unconfirmed => f.write_str("its creation was interrupted, so another client may have created it"),
             Self::Recreated => f.write_str("another client has created it again"),
             Self::NoTopicId => f.write_str("the cluster did not tell the topic's id"),
-            Self::Queue => f.write_str("only `weir queue delete` deletes a queue and its progress"),
-            Self::Link => f.write_str("only `weir link delete` deletes a link and its copies"),
-            Self::Schema => f.write_str("records may need it; `weir schema delete` deletes it"),
-            Self::ClaimedBy(set) => write!(f, "the set {set} declares it"),
+            Self::Changed => f.write_str("it differs from what this set has last applied"),
+            Self::ClaimedBy(set) => write!(f, "the set {set} has applied it too"),
         }
     }
 }

@@ -29,10 +29,9 @@ fn only_a_confirmed_creation_with_the_same_id_is_pruned() {
 }
 
 #[test]
-fn a_pending_claim_is_confirmed_only_for_the_declared_shape() {
-    let origin = |text| plan_for(text, TOPIC, Origin::Pending, None).claims[0].1.unwrap().origin;
-    assert_eq!(origin("topics: [{name: t, partitions: 2}]"), Origin::Created);
-    assert_eq!(origin("topics: [{name: t, partitions: 3}]"), Origin::Adopted);
+fn a_pending_claim_is_not_confirmed_by_an_equal_item() {
+    let plan = plan_for("topics: [{name: t, partitions: 2}]", TOPIC, Origin::Pending, None);
+    assert_eq!(plan.claims[0].1.as_ref().unwrap().origin, Origin::Pending);
 }
 
 #[test]
