@@ -8,6 +8,7 @@
 //! | `web` | connections, logins, the rules for browsers, requests and answers |
 //! | `pool` | the Kafka clients that act for users |
 //! | `registry` | the schema registry |
+//! | `local_registry` | its REST API for a client in this process |
 //! | `validation` | the check of records against the registry, for the broker |
 //! | `decoding` | records with a schema as JSON, for the broker's search |
 //! | `delivery_schemas` | the schemas of records, for deliveries |
@@ -32,6 +33,7 @@ mod catalog;
 mod console;
 mod decoding;
 mod delivery_schemas;
+mod local_registry;
 pub mod pool;
 pub mod registry;
 pub mod rest;
@@ -43,4 +45,5 @@ pub mod web;
 use weir_client::host;
 
 pub use console::{Console, NewConsole};
+pub use local_registry::LocalRegistry;
 pub use services::Services;

@@ -10,7 +10,8 @@ use crate::catalog::Catalog;
 use crate::console::{Console, NewConsole};
 use crate::decoding::Schemas;
 use crate::delivery_schemas::DeliverySchemas;
-use crate::host::{ConsoleSetup, DeliveryHost, DeliveryService, HTTP_CLIENT_ID, Host, WebListener};
+use crate::host::{Caller, ConsoleSetup, DeliveryHost, DeliveryService, HTTP_CLIENT_ID, Host, WebListener};
+use crate::local_registry::LocalRegistry;
 use crate::registry::Registry;
 use crate::rest::Rest;
 use crate::threads::{Threads, contain_thread};
@@ -50,6 +51,11 @@ impl Services {
     /// Makes the source of schemas for the broker's search.
     pub fn schemas(&self) -> Arc<dyn weir_private::search::Schemas> {
         Arc::new(Schemas { registry: self.registry.clone(), threads: self.threads.clone() })
+    }
+
+    /// Opens the registry to a client in this process, with the rights of `caller`.
+    pub fn local_registry(&self, caller: Arc<dyn Caller>) -> LocalRegistry {
+        LocalRegistry { registry: self.registry.clone(), threads: self.threads.clone(), caller }
     }
 
     /// Runs this node's deliveries as soon as the cluster has any. Until then, a task of the caller's runtime waits.

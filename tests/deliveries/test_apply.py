@@ -42,3 +42,24 @@ def test_a_restart_with_harmful_files_keeps_serving_all_records(new_cluster, tex
     node.launch("--apply", "files.yaml")
     eventually(lambda: logged in node.log())
     assert cluster.weir("export") == before
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_secured_broker_creates_schemas_and_deliveries_at_its_start(new_cluster, endpoint, nodes):
+    cluster = new_cluster(nodes=nodes, secured=True)
+    files = {
+        "set": "shop",
+        "topics": [{"name": "a"}],
+        "schemas": [{"subject": "b-value", "type": "json", "schema": "{}", "compatibility": "FULL"}],
+        "deliveries": [{"name": "a", "options": {"http": endpoint.url, "from": "beginning"}}],
+    }
+    node = cluster.nodes[1]
+    node.stop()
+    (node.folder / "files.yaml").write_text(json.dumps(files))
+    node.launch("--apply", "files.yaml")
+    eventually(lambda: "the files are applied" in node.log())
+    eventually(lambda: cluster.weir("apply", node.folder / "files.yaml", "--check"))
+    assert cluster.json("delivery", "list")[0]["owner"] == "CN=weir-node"
+    assert cluster.stranger().get("/subjects").status == 401
+    cluster.produce("a", ["record"])
+    eventually(lambda: endpoint.calls)

@@ -40,7 +40,6 @@ impl Body {
     }
 
     /// A body that has arrived.
-    #[cfg(test)]
     pub(crate) fn of(bytes: impl Into<Bytes>) -> Self {
         let source = http_body_util::Full::new(bytes.into()).map_err(|never| match never {});
         Self { source: source.boxed_unsync(), gunzip: None, memory: Memory::new(2 * MAX_BODY_BYTES) }

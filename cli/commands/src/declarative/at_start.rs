@@ -1,16 +1,21 @@
 //! `weir serve --apply`: a broker applies files as its own client. Nobody has seen the plan, so it never prunes,
 //! resets a password, moves a replica or shortens a retention.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use weir_broker::config::{Settings, key};
+use weir_broker::server::Node;
+use weir_client::host::Owner;
 use weir_client::{Admin, Client, ClientConfig};
+use weir_protocol::acl;
+use weir_services::Services;
 
 use super::files::Declaration;
 use super::item::Item;
 use super::plan::{Change, Options};
 use super::run::{Actor, Run};
-use crate::connection::RegistryAccess;
 use crate::error::{CommandError, Failure};
 use crate::registry::Registry;
 
@@ -19,6 +24,7 @@ const LOG_TARGET: &str = "weir::serve";
 /// The time that the other brokers of a new cluster get to join.
 const PATIENCE: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_secs(5);
+const ANONYMOUS: &str = "ANONYMOUS";
 
 #[derive(Debug, thiserror::Error)]
 #[error("a starting broker does not change {0}, because data could be lost")]
@@ -30,16 +36,45 @@ impl Failure for NeedsOperator {
     }
 }
 
-pub(crate) async fn once(
-    config: &ClientConfig,
-    registry_url: Option<&str>,
-    declaration: &Declaration,
-) -> Result<(), CommandError> {
-    let client = Client::connect(config.clone()).await;
+/// A broker's ways to its own cluster.
+pub(crate) struct Access {
+    client: ClientConfig,
+    registry: Option<Registry>,
+}
+
+impl Access {
+    /// Acts as `user`, or else as the node. `None` on a node that is only a controller.
+    pub(crate) fn new(
+        node: &mut Node,
+        services: &Services,
+        user: Option<String>,
+        registry_url: Option<&str>,
+    ) -> Option<Self> {
+        let mut client = node.host()?.0.own_client();
+        let name = user.clone().unwrap_or_else(|| ANONYMOUS.to_owned());
+        let caller = node.delivery_host()?.act_for(&Owner {
+            name,
+            address: (Ipv4Addr::LOCALHOST, 0).into(),
+            has_account: false,
+        });
+        if user.is_some() {
+            client = ClientConfig { client_id: "weir-apply".to_owned(), ..caller.client() };
+        }
+        let url = registry_url.and_then(|url| url.parse().ok());
+        Some(Self { client, registry: url.map(|url| Registry::local(services.local_registry(caller), url)) })
+    }
+}
+
+/// The first super user with a login. A delivery keeps acting for its creator, and a node is no user.
+pub(crate) fn user(settings: &Settings) -> Option<String> {
+    let mut names = acl::super_users(settings.text(key!("super.users"))).filter_map(|it| it.strip_prefix("User:"));
+    names.find(|name| *name != ANONYMOUS).map(str::to_owned)
+}
+
+pub(crate) async fn once(access: &Access, declaration: &Declaration) -> Result<(), CommandError> {
+    let client = Client::connect(access.client.clone()).await;
     let admin = Admin::new(client.map_err(|error| CommandError::client("reach the cluster", error))?);
-    let url = registry_url.filter(|_| declaration.has_schemas()).and_then(|url| url.parse().ok());
-    let registry = url.map(|url| RegistryAccess::apart(url, None)).transpose()?.map(Registry::new);
-    let run = Run::prepare(&admin, registry.as_ref(), declaration, Options::default()).await?;
+    let run = Run::prepare(&admin, access.registry.as_ref(), declaration, Options::default()).await?;
     let is_new_delivery = |change: &Change| change.before.is_none() && matches!(change.item, Item::Delivery(_));
     if let Some(change) = run.plan.changes.iter().find(|it| !it.losses.is_empty() && !is_new_delivery(it)) {
         return Err(NeedsOperator(change.item.clone()).into());
@@ -52,19 +87,18 @@ pub(crate) async fn once(
     for warning in &declaration.warnings {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
+    for note in &run.plan.notes {
+        tracing::info!(target: LOG_TARGET, "{note}");
+    }
     tracing::info!(target: LOG_TARGET, changes = run.plan.changes.len(), "the files are applied");
     Ok(())
 }
 
 /// Retries for a while. Returns the last error with its hint.
-pub(crate) async fn with_retries(
-    config: &ClientConfig,
-    registry_url: Option<&str>,
-    declaration: &Declaration,
-) -> Result<(), String> {
+pub(crate) async fn with_retries(access: &Access, declaration: &Declaration) -> Result<(), String> {
     let deadline = Instant::now() + PATIENCE;
     let mut logged = String::new();
-    while let Err(error) = once(config, registry_url, declaration).await {
+    while let Err(error) = once(access, declaration).await {
         let error = error.explained();
         if Instant::now() >= deadline {
             return Err(error);

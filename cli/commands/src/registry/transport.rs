@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep};
 use weir_client::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use weir_client::http::{HttpClient, HttpError, Limits, Method, Proxies, ProxySettings, Request, StatusCode, Url};
 use weir_protocol::backoff::Backoff;
+use weir_services::LocalRegistry;
 
 use super::RegistryError;
 use crate::connection::{RegistryAccess, RegistryLogin};
@@ -29,13 +30,19 @@ const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 /// The client of one registry.
 #[derive(Debug)]
 pub(crate) struct Registry {
-    http: HttpClient,
+    channel: Channel,
     urls: Vec<Url>,
     login: RegistryLogin,
     patience: Duration,
     /// Index of the URL that is asked first.
     preferred: AtomicUsize,
     has_answered: AtomicBool,
+}
+
+#[derive(Debug)]
+enum Channel {
+    Http(Box<HttpClient>),
+    Local(LocalRegistry),
 }
 
 /// A path below the registry's URL, with a query. Nothing in it is escaped yet.
@@ -93,7 +100,16 @@ impl Registry {
     pub(crate) fn new(access: RegistryAccess) -> Self {
         let RegistryAccess { urls, tls, login } = access;
         let http = HttpClient::new(tls, Proxies::new(ProxySettings::default()), LIMITS).keeping_idle(Self::AT_ONCE);
-        Self { http, urls, login, patience: PATIENCE, preferred: 0.into(), has_answered: false.into() }
+        Self::over(Channel::Http(Box::new(http)), urls, login)
+    }
+
+    /// The registry of the node in this process. Its `url` only appears in errors.
+    pub(crate) fn local(registry: LocalRegistry, url: Url) -> Self {
+        Self::over(Channel::Local(registry), vec![url], RegistryLogin::None)
+    }
+
+    fn over(channel: Channel, urls: Vec<Url>, login: RegistryLogin) -> Self {
+        Self { channel, urls, login, patience: PATIENCE, preferred: 0.into(), has_answered: false.into() }
     }
 
     /// Repeats each request for up to `patience`.
@@ -161,8 +177,11 @@ impl Registry {
 
     async fn attempt<T: DeserializeOwned>(&self, base: &Url, request: &Request) -> Result<T, RegistryError> {
         let url = || base.as_str().trim_end_matches('/').to_owned();
-        let answer =
-            self.http.send(request).await.map_err(|source| RegistryError::Unreachable { url: url(), source })?;
+        let answer = match &self.channel {
+            Channel::Http(http) => http.send(request).await,
+            Channel::Local(registry) => registry.send(request).await.map_err(HttpError::Connect),
+        };
+        let answer = answer.map_err(|source| RegistryError::Unreachable { url: url(), source })?;
         self.has_answered.store(true, Relaxed);
         let status = answer.status;
         let foreign = |_| RegistryError::Foreign { url: url(), status };

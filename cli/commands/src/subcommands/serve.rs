@@ -16,7 +16,7 @@ use weir_broker::process::{StartError, StartInterrupt};
 use weir_broker::server::Node;
 use weir_bucket::BucketConfig;
 use weir_client::host::ConsoleMode;
-use weir_client::{ClientConfig, one_thread_runtime};
+use weir_client::one_thread_runtime;
 use weir_protocol::ids::BrokerId;
 use weir_services::{NewConsole, Services};
 
@@ -179,6 +179,7 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     let folder = folder.transpose().map_err(|error| error.to_string())?;
     let (data, node_id) = (config.data_dirs(), config.node_id);
     let bucket = config.bucket.as_ref().map(|settings| settings.bucket.clone());
+    let applying_user = at_start::user(&config.settings);
     let Some(mut server) = start(config, &runtime, &mut told_to_stop)? else {
         drop(folder);
         hangup.pass_on();
@@ -196,11 +197,13 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     if std::env::var_os(DEFAULTS_VARIABLE).is_some() {
         say_ready_as_kafka(node_id, arguments.log_format);
     }
-    let own_client = server.host().map(|(host, _)| host.own_client());
     let urls = urls.unwrap_or_default();
+    let applying = services.as_ref().filter(|_| arguments.apply.is_some());
+    let access =
+        applying.and_then(|it| at_start::Access::new(&mut server, it, applying_user, urls.registry.as_deref()));
     let stopped = runtime.block_on(async {
         let finish_start = async {
-            match apply_files(arguments, own_client, urls.registry.as_deref()).await {
+            match apply_files(arguments, access).await {
                 // Its test needs the items. Any other broker has its partitions to serve.
                 Err(error) if arguments.temporary => return Err(error),
                 Err(error) => tracing::error!(target: LOG_TARGET, error, "the files cannot be applied"),
@@ -230,18 +233,14 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
 }
 
 /// Applies the files of `--apply`.
-async fn apply_files(
-    arguments: &Arguments,
-    client: Option<ClientConfig>,
-    registry_url: Option<&str>,
-) -> Result<(), String> {
+async fn apply_files(arguments: &Arguments, access: Option<at_start::Access>) -> Result<(), String> {
     let Some(path) = &arguments.apply else { return Ok(()) };
-    let client = client.ok_or("--apply needs a broker, and this node is only a controller")?;
+    let access = access.ok_or("--apply needs a broker, and this node is only a controller")?;
     let declaration = files::read(path).map_err(|error| error.explained())?;
     if arguments.temporary {
-        return at_start::once(&client, registry_url, &declaration).await.map_err(|error| error.explained());
+        return at_start::once(&access, &declaration).await.map_err(|error| error.explained());
     }
-    at_start::with_retries(&client, registry_url, &declaration).await
+    at_start::with_retries(&access, &declaration).await
 }
 
 /// Starts the services of a broker.
