@@ -72,3 +72,29 @@ def test_exclusions_are_split_at_commas_and_copied_queues_are_not_exported(weir,
     assert [it["name"] for it in link.until(lambda it: it["topics"] and it["queues"])["topics"]] == topics[:1]
     eventually(lambda: f"topics: [{topics[0]}]" in here.weir("export"))
     assert f"name: {topics[0]}\n" not in here.weir("export", "--links")
+
+
+def test_the_update_of_a_link_is_validated_before_any_change(weir, new_cluster):
+    here, other, topic = new_cluster(), new_cluster(), filled(weir)
+    link = Link(weir, here, topic)
+    apply(here, declared(link, without=["acls"]))
+    link.has_copied(topic)
+    for keys, cause in [
+        ({"excludeTopics": "*.tmp"}, "not a regular expression"),
+        ({"from": other.bootstrap}, "another cluster"),
+        ({"from": here.closed_url.removeprefix("http://")}, "cannot use the source"),
+    ]:
+        assert cause in refusal(here, "apply", "/dev/stdin", input=declared(link, {"topics": [{"name": "own"}]}, **keys))
+        assert "own" not in topic_names(here)
+    text = declared(link, without="none", **{"from": [weir.bootstrap, here.closed_url.removeprefix("http://")]})
+    assert "applied 1 change" in apply(here, text)
+    assert apply(here, text) == "no changes"
+
+
+def test_a_plan_says_that_a_link_resets_the_settings_of_its_copy(weir, here):
+    topic = filled(weir)
+    link = Link(weir, here, topic)
+    apply(here, declared(link))
+    link.has_copied(topic)
+    text = json.dumps({"topics": [{"name": topic, "settings": {"max.message.bytes": 5_000_000}}]})
+    assert f"a link copies {topic}" in here.weir("apply", "/dev/stdin", "--check", input=text, check=False).stderr

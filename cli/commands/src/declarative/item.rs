@@ -128,6 +128,8 @@ pub(crate) struct ActualTopic {
     pub(super) replication_factor: i16,
     /// Whether a change of the replication factor has begun, and has left moves or a throttle.
     pub(super) is_changing: bool,
+    /// Whether a link fills it, and it is not promoted.
+    pub(super) is_copy: bool,
 }
 
 /// The items that a survey has found.

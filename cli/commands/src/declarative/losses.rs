@@ -133,7 +133,7 @@ async fn add_of_settings(admin: &Admin, configured: BTreeMap<String, Vec<&mut Ch
     let mut described = topic_settings(admin, &asked).await?;
     for (name, changes) in configured {
         let values = changes.iter().filter_map(|change| change.setting()).collect();
-        let found = losses(&described.remove(&name).unwrap_or_default(), &values);
+        let found = losses(&described.remove(&name).unwrap_or_default().settings, &values);
         if let Some(change) = changes.into_iter().max_by_key(|change| change.action == Action::Delete) {
             change.losses.extend(found.into_iter().map(str::to_owned));
         }

@@ -12,8 +12,10 @@ use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
 use weir_controller::moves::REPLICAS_CONFIGS;
 use weir_controller::record::ConfigResourceType;
 use weir_delivery::api;
+use weir_private::numbers::PROVENANCE_TAG;
 use weir_protocol::acl::AclFilter;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::link::Provenance;
 use weir_protocol::messages::DescribeConfigsRequest;
 use weir_protocol::messages::describe_configs_request::DescribeConfigsResource;
 
@@ -162,10 +164,10 @@ async fn add_topics(admin: &Admin, interest: &Interest<'_>, cluster: &mut Cluste
     let asked = Vec::from_iter(asked.filter(|(_, keys)| keys.is_none_or(|keys| !keys.is_empty())));
     let mut described = topic_settings(admin, &asked).await?;
     for (name, metadata) in &topics {
-        let settings = described.remove(&**name).unwrap_or_default();
+        let Described { settings, is_copy } = described.remove(&**name).unwrap_or_default();
         let (throttles, settings): (Vec<_>, Vec<_>) = settings.into_iter().partition(is_throttle_of_move);
         let own_moves = Vec::from_iter(moves.iter().flatten().filter(|it| it.partition.topic == *name));
-        let mut topic = actual_topic(metadata, &own_moves);
+        let mut topic = actual_topic(metadata, &own_moves, is_copy);
         // While any partition moves, the throttle may belong to a later move of the same operation.
         topic.is_changing |= !throttles.is_empty() && moves.as_ref().is_some_and(Vec::is_empty);
         cluster.items.insert(Item::Topic(name.to_string()), Actual::Topic(topic));
@@ -174,7 +176,7 @@ async fn add_topics(admin: &Admin, interest: &Interest<'_>, cluster: &mut Cluste
     Ok(())
 }
 
-fn actual_topic(metadata: &TopicMetadata, moves: &[&Reassignment]) -> ActualTopic {
+fn actual_topic(metadata: &TopicMetadata, moves: &[&Reassignment], is_copy: bool) -> ActualTopic {
     let factors = metadata.partitions.iter().map(|(index, partition)| {
         let moving = moves.iter().find(|it| it.partition.partition == *index);
         moving.map_or(partition.replicas.len(), |it| it.replicas.len().saturating_sub(it.removing.len()))
@@ -185,6 +187,7 @@ fn actual_topic(metadata: &TopicMetadata, moves: &[&Reassignment]) -> ActualTopi
         partitions: metadata.partitions.len().try_into().unwrap_or(i32::MAX),
         replication_factor: highest.unwrap_or(0).try_into().unwrap_or(i16::MAX),
         is_changing: factors.min() != highest || moves.iter().any(|it| it.adding.len() != it.removing.len()),
+        is_copy,
     }
 }
 
@@ -205,11 +208,18 @@ fn add_settings(cluster: &mut Cluster, scope: &Scope, settings: Vec<Setting>) {
     }
 }
 
+/// The answer of DescribeConfigs about a topic.
+#[derive(Default)]
+pub(super) struct Described {
+    pub(super) settings: Vec<Setting>,
+    is_copy: bool,
+}
+
 /// The settings of many topics: for each topic those with the given keys, or all.
 pub(super) async fn topic_settings(
     admin: &Admin,
     topics: &[(&str, Option<&[&str]>)],
-) -> Result<BTreeMap<String, Vec<Setting>>, Failed> {
+) -> Result<BTreeMap<String, Described>, Failed> {
     let mut described = BTreeMap::new();
     for batch in topics.chunks(MAX_TOPICS_PER_REQUEST) {
         let resources = batch.iter().map(|(name, keys)| {
@@ -219,6 +229,7 @@ pub(super) async fn topic_settings(
                 .with_configuration_keys(keys.map(|keys| keys.iter().map(|key| (*key).to_owned().into()).collect()))
         });
         let request = DescribeConfigsRequest::default().with_resources(resources.collect()).with_include_synonyms(true);
+        let request = request.with_unknown_tagged_field(PROVENANCE_TAG, Default::default());
         let response = admin.client().ask_any(&request).await;
         for result in response.map_err(|error| Failed::new("get the settings of the topics", error))?.results {
             let name = result.resource_name.to_string();
@@ -227,7 +238,10 @@ pub(super) async fn topic_settings(
                 // The request for this topic alone succeeds, or yields the usual error with its hint.
                 _ => settings(admin, &ConfigResource::Topic(name.clone())).await?,
             };
-            described.insert(name, found);
+            let provenance = result.unknown_tagged_fields.get(&PROVENANCE_TAG);
+            let provenance = provenance.and_then(|json| serde_json::from_slice::<Provenance>(json).ok());
+            described
+                .insert(name, Described { settings: found, is_copy: provenance.is_some_and(|it| !it.is_promoted) });
         }
     }
     Ok(described)

@@ -1,12 +1,15 @@
 //! Creates and alters a link.
 
+use uuid::Uuid;
 use weir_admin::links;
+use weir_controller::decide::MAX_LINKS;
 use weir_private::links::{LinkDescription, LinkRequest};
-use weir_protocol::link::LinkSettings;
+use weir_protocol::link::{Extra, LinkSettings};
+use weir_protocol::sasl::Secret;
 
 use super::{Executor, Mode, StepError};
 use crate::admin::links::{change, encoded, failed};
-use crate::declarative::item::{Item, Wanted};
+use crate::declarative::item::{Actual, Item, Wanted};
 use crate::declarative::plan::Change;
 use crate::error::CommandError;
 use crate::output::remark;
@@ -37,6 +40,13 @@ impl Executor<'_> {
                     .find(|it| self.declaration.items.contains_key(it))
                     .map_or(Ok(()), |it| Err(StepError::Copied(it).into()))
             }
+            (Some(access), Some(Actual::Link(present))) if mode == Mode::Validate && self.has_room_for_link() => {
+                let reached = links::one(client, &trial_of(access)).await.map_err(failed)?;
+                if reached.source_cluster_id != present.source_cluster_id {
+                    return Err(StepError::OtherSource(name).into());
+                }
+                Ok(())
+            }
             _ if mode == Mode::Validate => Ok(()),
             (access, _) => {
                 let request = LinkRequest::Alter { name: name.clone(), access, settings: wanted.settings.clone() };
@@ -47,6 +57,17 @@ impl Executor<'_> {
             }
         }
     }
+
+    fn has_room_for_link(&self) -> bool {
+        self.cluster.items.keys().filter(|item| matches!(item, Item::Link(_))).count() < MAX_LINKS
+    }
+}
+
+/// Only a creation has a dry run. That of a link which selects nothing tests the addresses and the login.
+fn trial_of(access: Secret) -> LinkRequest {
+    let settings =
+        LinkSettings { exclude_topics: vec![".*".to_owned()], without: Extra::ALL.into(), ..LinkSettings::default() };
+    LinkRequest::Create { name: format!("trial-{}", Uuid::new_v4().simple()), access, settings, dry_run: true }
 }
 
 fn remark_on(link: &LinkDescription) {

@@ -62,6 +62,8 @@ enum StepError {
     PlainLogin,
     #[error("another client has created {0} again since the plan was made")]
     Recreated(Item),
+    #[error("`from` names another cluster than the source of link {0}")]
+    OtherSource(String),
     #[error("{place}: {error}")]
     Placed { place: String, error: CommandError },
 }
@@ -74,6 +76,7 @@ impl Failure for StepError {
             Self::Copied(_) => Some("exclude it from the link, or declare it after the promotion".to_owned()),
             Self::PlainLogin => Some("set security.protocol there, or remove the key".to_owned()),
             Self::Recreated(_) => Some("run the command again".to_owned()),
+            Self::OtherSource(_) => Some("correct it, or give the new link another name".to_owned()),
             Self::Placed { error, .. } => error.hint(),
         }
     }

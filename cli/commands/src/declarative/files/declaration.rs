@@ -93,7 +93,7 @@ impl Declaration {
                 return Err(setting.place.mistake("a secret setting cannot be declared", "use `weir config set`"));
             }
             let value = match &setting.content {
-                Content::List(elements) => elements.iter().map(Node::text).collect::<Result<Vec<_>, _>>()?.join(","),
+                Content::List(_) => setting.joined()?,
                 _ => quantity::value_of_setting(key, setting.text()?),
             };
             self.add(Item::Setting(scope.clone(), key.to_owned()), Wanted::Setting(value), setting)?;

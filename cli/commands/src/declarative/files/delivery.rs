@@ -34,7 +34,7 @@ fn add_option(delivery: &mut WantedDelivery, option: &Node) -> Result<(), Mistak
         return Ok(());
     }
     let values = match flag.takes {
-        Takes::Nothing if option.choice(&[("true", true), ("false", false)])? => Vec::new(),
+        Takes::Nothing if option.flag()? => Vec::new(),
         Takes::Nothing => return Ok(()),
         Takes::File if !option.text()?.contains('\n') => {
             return Err(option.place.mistake("the file's content is expected", "write | and indent the lines below"));

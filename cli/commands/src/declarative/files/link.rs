@@ -1,11 +1,12 @@
 //! An entry of `links`. Its keys are options of `weir link create`.
 
+use regex::bytes::RegexBuilder;
 use weir_protocol::link::{Extra, LinkSettingsChange};
 
 use super::declaration::Declaration;
 use super::mistake::Mistake;
 use super::node::{Content, Node};
-use crate::admin::links::{parse_throttle, split_patterns};
+use crate::admin::links::{NONE, parse_throttle, split_patterns};
 use crate::connection::SourceOptions;
 use crate::declarative::item::{Item, Wanted};
 use crate::declarative::links::WantedLink;
@@ -15,36 +16,43 @@ pub(super) fn add(declaration: &mut Declaration, entry: &Node) -> Result<(), Mis
     let invalid = |_| from.place.mistake("invalid address", "write host:port, with commas between several");
     let source = SourceOptions {
         from_context: None,
-        from: Some(from.text()?.parse().map_err(invalid)?),
+        from: Some(from.joined()?.parse().map_err(invalid)?),
         command_config: entry.get("commandConfig").map(Node::path).transpose()?,
-        iam_as_brokers: entry
-            .get("iamAsBrokers")
-            .map_or(Ok(false), |it| it.choice(&[("true", true), ("false", false)]))?,
+        iam_as_brokers: entry.flag_at("iamAsBrokers")?,
     };
-    let patterns = |key| {
-        let lists = list(entry, key, |node| node.name().map(split_patterns));
-        lists.map(|lists: Option<Vec<_>>| lists.map(|lists| lists.concat()))
-    };
+    let kinds = Vec::from_iter(Extra::ALL.map(|it| (it.name(), Some(it))).into_iter().chain([(NONE, None)]));
     let throttle =
         |node: &Node| parse_throttle(node.text()?).map_err(|cause| node.place.mistake("invalid rate", &cause));
     let settings = LinkSettingsChange {
-        topics: patterns("topics")?,
-        exclude_topics: patterns("excludeTopics")?,
-        exclude_groups: patterns("excludeGroups")?,
-        without: list(entry, "without", |kind| kind.choice(&Extra::ALL.map(|it| (it.name(), it))))?,
+        topics: list(entry, "topics", patterns)?,
+        exclude_topics: list(entry, "excludeTopics", patterns)?,
+        exclude_groups: list(entry, "excludeGroups", patterns)?,
+        without: list(entry, "without", |kind| kind.choice(&kinds))?,
         throttle: entry.get("throttle").map(throttle).transpose()?,
         ..LinkSettingsChange::default()
     };
     declaration.add(Item::Link(name.name()?.to_owned()), Wanted::Link(Box::new(WantedLink { source, settings })), name)
 }
 
+/// A cluster cannot validate the change of a link, so the syntax is checked here.
+fn patterns(node: &Node) -> Result<Vec<String>, Mistake> {
+    let patterns = split_patterns(node.name()?);
+    if let Some(invalid) = patterns.iter().find(|it| RegexBuilder::new(it).unicode(false).build().is_err()) {
+        return Err(node
+            .place
+            .mistake(&format!("{invalid} is not a regular expression"), ".* stands for any characters"));
+    }
+    Ok(patterns)
+}
+
 /// Only `[]` is an empty list. A key without a value is an error, because an empty list copies everything.
-fn list<T, List: FromIterator<T>>(
+fn list<T: IntoIterator, List: FromIterator<T::Item>>(
     entry: &Node,
     key: &str,
     read: impl Fn(&Node) -> Result<T, Mistake>,
 ) -> Result<Option<List>, Mistake> {
     let Some(node) = entry.get(key) else { return Ok(None) };
     let elements = if let Content::List(elements) = &node.content { elements } else { node.one_or_many() };
-    elements.iter().map(read).collect::<Result<_, _>>().map(Some)
+    let values: Vec<T> = elements.iter().map(read).collect::<Result<_, _>>()?;
+    Ok(Some(values.into_iter().flatten().collect()))
 }

@@ -169,11 +169,10 @@ fn add_acls(declaration: &mut Declaration, entry: &Node) -> Result<(), Mistake> 
         ResourceType::Cluster => resource.choice(&[("true", CLUSTER_NAME)])?,
         _ => resource.name()?,
     };
-    let patterns = [("true", PatternType::Prefixed), ("false", PatternType::Literal)];
     let principal = entry.require("principal")?.name()?;
     let acl = Acl {
         resource_type,
-        pattern_type: entry.get("prefix").map_or(Ok(PatternType::Literal), |it| it.choice(&patterns))?,
+        pattern_type: if entry.flag_at("prefix")? { PatternType::Prefixed } else { PatternType::Literal },
         name: name.into(),
         principal: if principal.contains(':') { principal.into() } else { format!("User:{principal}").into() },
         host: entry.text_at("host")?.unwrap_or(WILDCARD).into(),

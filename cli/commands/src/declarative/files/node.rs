@@ -61,6 +61,18 @@ impl Node {
         })
     }
 
+    pub(super) fn flag(&self) -> Result<bool, Mistake> {
+        self.choice(&[("true", true), ("false", false)])
+    }
+
+    /// A single value, or the elements of a list with commas between them.
+    pub(super) fn joined(&self) -> Result<String, Mistake> {
+        match &self.content {
+            Content::List(elements) => Ok(elements.iter().map(Node::text).collect::<Result<Vec<_>, _>>()?.join(",")),
+            _ => self.text().map(str::to_owned),
+        }
+    }
+
     /// A relative path begins at the folder of this node's file.
     pub(super) fn path(&self) -> Result<PathBuf, Mistake> {
         Ok(self.place.file.parent().unwrap_or(Path::new("")).join(self.name()?))
@@ -126,6 +138,11 @@ impl Node {
     /// The list under an optional key.
     pub(super) fn list_at(&self, key: &str) -> Result<&[Node], Mistake> {
         self.get(key).map_or(Ok(&[]), Node::list)
+    }
+
+    /// Whether an optional key is true.
+    pub(super) fn flag_at(&self, key: &str) -> Result<bool, Mistake> {
+        self.get(key).map_or(Ok(false), Node::flag)
     }
 
     /// The text under an optional key.

@@ -58,7 +58,7 @@ fn add_topic(declaration: &mut Declaration, resource: &Node) -> Result<(), Mista
         return Ok(());
     }
     if let Some(managed) = metadata.get("annotations").and_then(|it| it.get("strimzi.io/managed"))
-        && managed.text()? == "false"
+        && !managed.flag()?
     {
         declaration.warn(managed, "an unmanaged topic is skipped");
         declaration.unmanaged_topics.insert(name.text()?.to_owned());

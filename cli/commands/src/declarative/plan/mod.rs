@@ -65,11 +65,26 @@ pub(super) fn plan(
         plan.notes.push("existing secrets are not compared; --reset-secrets sets them again".to_owned());
     }
     plan.add_undeclared(declaration, cluster, claims, options);
+    plan.note_copies(cluster);
     mistakes.extend(plan.readers_without_topic(declaration, cluster));
     if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }
 }
 
 impl Plan {
+    fn note_copies(&mut self, cluster: &Cluster) {
+        let settings = self.changes.iter().map(|change| &change.item).filter(|item| matches!(item, Item::Setting(..)));
+        let of_copies = settings.filter(|item| cluster.topic_of(item).is_some_and(|topic| topic.is_copy));
+        let mut copies = Vec::from_iter(of_copies.filter_map(Item::topic));
+        copies.sort_unstable();
+        copies.dedup();
+        if !copies.is_empty() {
+            self.notes.push(format!(
+                "a link copies {}, and until the promotion resets most settings to the source's: change them there",
+                some(&copies)
+            ));
+        }
+    }
+
     /// The declared queues and deliveries whose topic will not exist after these changes.
     fn readers_without_topic(&self, declaration: &Declaration, cluster: &Cluster) -> Vec<Mistake> {
         let mistakes = declaration.items.iter().filter_map(|(item, declared)| {

@@ -7,7 +7,8 @@ use crate::declarative::item::{Actual, ActualTopic, Instance};
 use crate::declarative::steps::{Request, steps};
 
 const ID: TopicId = TopicId::from_u128(1);
-const TOPIC: ActualTopic = ActualTopic { id: Some(ID), partitions: 2, replication_factor: 3, is_changing: false };
+const TOPIC: ActualTopic =
+    ActualTopic { id: Some(ID), partitions: 2, replication_factor: 3, is_changing: false, is_copy: false };
 
 /// The plan with `--prune` for a cluster that has the topic `t`, which the set claims.
 fn plan_for(text: &str, topic: ActualTopic, origin: Origin, claimed_id: Option<TopicId>) -> Plan {
