@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 const ANONYMOUS: &str = "ANONYMOUS";
 
 #[derive(Debug, thiserror::Error)]
-#[error("a starting broker does not change {0}, because data could be lost")]
+#[error("a starting broker does not change {0}, because data could be lost or exposed")]
 struct NeedsOperator(Item);
 
 impl Failure for NeedsOperator {

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use weir_admin::access::quotas;
+use weir_admin::queues::dead_letters;
 use weir_admin::text::acl_words;
 use weir_client::ConfigResource;
 use weir_client::host::SCHEMAS_TOPIC;
@@ -203,6 +204,20 @@ impl Wanted {
             _ => None,
         };
         topic.filter(|topic| !is_internal(topic))
+    }
+
+    /// The topics to which `item` sends records or dead letters.
+    pub(super) fn target_topics(&self, item: &Item) -> Vec<String> {
+        match (item, self) {
+            (Item::Setting(Scope::Group(_), key), Self::Setting(topic)) if key == dead_letters::TOPIC_KEY => {
+                vec![topic.clone()]
+            }
+            (Item::Delivery(name), Self::Delivery(WantedDelivery { options, .. })) => {
+                let letters = options.get("dead-letters").map_or_else(|| format!("{name}.dead-letters"), str::to_owned);
+                options.get("to-topic").map(str::to_owned).into_iter().chain([letters]).collect()
+            }
+            _ => Vec::new(),
+        }
     }
 
     pub(super) fn has_secret(&self) -> bool {

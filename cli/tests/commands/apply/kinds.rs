@@ -60,11 +60,13 @@ fn a_delivery_is_altered_exported_without_secrets_and_pruned() {
         site.apply(&format!("{topic}\ndeliveries: [{{name: a, options: {{{options}}}}}]"), "")
     };
     apply("omit: card").said(0, &["create delivery a"]);
-    apply("omit: [card, mail]").printed("update delivery a: omit card mail\napplied 1 change\n");
+    apply("omit: [card, mail]").printed("update delivery a: omit card -> card mail\napplied 1 change\n");
     apply("omit: [card, mail]").printed("no changes\n");
+    apply("omit: card, hash: mail").failed(1, &["no longer omit mail"]);
     apply("omit: card").failed(1, &["no longer mask mail"]);
     apply(r#"omit: [card, mail], filter: '{"value": {"n": [1]}}'"#)
         .said(0, &["applied 1 change", "hides a part of the URL"]);
+    apply(r#"omit: [card, mail], filter: '{"value": {"n": [1, 2]}}'"#).said(0, &["data that it holds back now"]);
     apply("omit: [card, mail]").failed(1, &["no longer have a filter"]);
 
     let other = Site::start();

@@ -2,6 +2,7 @@
 
 mod at_start;
 mod kinds;
+mod losses;
 mod prune;
 
 use std::fs;
@@ -23,6 +24,10 @@ struct Site {
 
 impl Site {
     fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    fn start_with(more: &[&str]) -> Self {
         let home = TempDir::new().unwrap();
         fs::create_dir(home.path().join("set")).unwrap();
         let key = home.path().join("key");
@@ -37,7 +42,8 @@ impl Site {
             "offsets.topic.num.partitions=1",
             &format!("secrets.key.file={}", key.display()),
         ];
-        Self { broker: Broker::start_with(&settings.map(str::to_owned)), home }
+        let settings = Vec::from_iter(settings.iter().chain(more).map(ToString::to_string));
+        Self { broker: Broker::start_with(&settings), home }
     }
 
     fn write(&self, name: &str, text: &str) {

@@ -92,12 +92,17 @@ impl Change {
 
     fn options_in_words(&self, delivery: &WantedDelivery) -> String {
         let shown = delivery.options.shown();
-        let in_words = |name: &str| match shown.0.get(name).map(|values| values.join(" ")) {
-            Some(value) if !value.is_empty() && !value.contains('\n') => format!("{name} {value}"),
-            None if !delivery.secrets.contains_key(name) => format!("no {name}"),
+        let former = self.former_options();
+        let line = |options: &Options, name: &str| {
+            options.0.get(name).map(|values| values.join(" ")).filter(|it| !it.is_empty() && !it.contains('\n'))
+        };
+        let in_words = |name: &str| match (line(&former, name), line(&shown, name)) {
+            (Some(old), Some(new)) => format!("{name} {old} -> {new}"),
+            (None, Some(new)) => format!("{name} {new}"),
+            _ if !shown.has(name) && !delivery.secrets.contains_key(name) => format!("no {name}"),
             _ => name.to_owned(),
         };
-        Vec::from_iter(delivery.differences(&self.former_options()).into_iter().map(in_words)).join(", ")
+        Vec::from_iter(delivery.differences(&former).into_iter().map(in_words)).join(", ")
     }
 
     fn link_in_words(&self, link: &WantedLink) -> String {

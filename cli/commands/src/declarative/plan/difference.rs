@@ -78,6 +78,7 @@ fn lifted_restriction(wanted: &WantedDelivery, present: &settings::Options) -> O
         |name: &&str| present.has(name) && !wanted.options.has(name) && !wanted.secrets.contains_key(*name);
     dropped(&["omit", "hash"])
         .map(|field| format!("mask {field}"))
+        .or_else(|| dropped(&["omit"]).map(|field| format!("omit {field}")))
         .or_else(|| dropped(&["exclude-topic"]).map(|topic| format!("exclude {topic}")))
         .or_else(|| ["filter", "hash-key-file"].into_iter().find(is_removed).map(|name| format!("have a {name}")))
 }

@@ -9,6 +9,7 @@ mod ownership;
 mod tests;
 
 pub(crate) use change::{Action, Change};
+pub(super) use difference::is_same_value;
 use ownership::Fate;
 use weir_admin::finding::{counted, some};
 
@@ -66,7 +67,7 @@ pub(super) fn plan(
     }
     plan.add_undeclared(declaration, cluster, claims, options);
     plan.note_copies(cluster);
-    mistakes.extend(plan.readers_without_topic(declaration, cluster));
+    mistakes.extend(plan.users_without_topic(declaration, cluster));
     if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }
 }
 
@@ -85,13 +86,17 @@ impl Plan {
         }
     }
 
-    /// The declared queues and deliveries whose topic will not exist after these changes.
-    fn readers_without_topic(&self, declaration: &Declaration, cluster: &Cluster) -> Vec<Mistake> {
+    /// The declared queues and deliveries whose source will not exist after these changes, or whose target is pruned.
+    fn users_without_topic(&self, declaration: &Declaration, cluster: &Cluster) -> Vec<Mistake> {
+        let is_pruned = |topic: &Item| self.changes.iter().any(|it| it.action == Action::Delete && it.item == *topic);
+        let stays = |topic: &Item| {
+            declaration.items.contains_key(topic) || cluster.items.contains_key(topic) && !is_pruned(topic)
+        };
         let mistakes = declaration.items.iter().filter_map(|(item, declared)| {
-            let topic = Item::Topic(declared.wanted.source_topic(item)?.to_owned());
-            let is_pruned = || self.changes.iter().any(|it| it.action == Action::Delete && it.item == topic);
-            let stays = declaration.items.contains_key(&topic) || cluster.items.contains_key(&topic) && !is_pruned();
-            (!stays).then(|| declared.place.mistake(&format!("{topic} would not exist"), "declare it under `topics`"))
+            let source = declared.wanted.source_topic(item).map(|name| Item::Topic(name.to_owned()));
+            let mut targets = declared.wanted.target_topics(item).into_iter().map(Item::Topic);
+            let topic = source.filter(|topic| !stays(topic)).or_else(|| targets.find(is_pruned))?;
+            Some(declared.place.mistake(&format!("{topic} would not exist"), "declare it under `topics`"))
         });
         mistakes.collect()
     }
