@@ -63,3 +63,16 @@ def test_a_secured_broker_creates_schemas_and_deliveries_at_its_start(new_cluste
     assert cluster.stranger().get("/subjects").status == 401
     cluster.produce("a", ["record"])
     eventually(lambda: endpoint.calls)
+
+
+def test_an_export_has_no_pattern_without_the_mask_of_its_child(laptop):
+    topic = laptop.topic()
+    laptop.weir("delivery", "create", "shop", "--topic-pattern", f"{topic}*", "--files", "--wait", "0s")
+    eventually(lambda: laptop.weir("delivery", "pause", f"shop.{topic}"))
+    exported = laptop.weir("export", check=False)
+    assert "name: shop\n" in exported.stdout
+    assert exported.stderr.count("is left out") == 1 and "the pause of delivery shop" in exported.stderr
+    laptop.weir("delivery", "alter", f"shop.{topic}", "--omit", "card", "--yes")
+    exported = laptop.weir("export", check=False)
+    assert "name: shop\n" not in exported.stdout
+    assert f"the omit of its child shop.{topic}" in exported.stderr

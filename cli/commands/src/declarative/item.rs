@@ -108,6 +108,9 @@ pub(crate) struct ActualDelivery {
     /// With their secrets hidden.
     pub(super) options: Options,
     pub(super) created_ms: i64,
+    pub(super) is_paused: bool,
+    /// The deliveries that this pattern has created, by name. They are no items.
+    pub(super) children: BTreeMap<String, Self>,
 }
 
 /// Tells an item from a later item of the same name. Its JSON is a stored format.

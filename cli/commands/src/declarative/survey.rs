@@ -139,17 +139,27 @@ async fn read(admin: &Admin, interest: &Interest<'_>) -> Result<Cluster, Command
     Ok(cluster)
 }
 
-/// The deliveries that a pattern has created belong to that pattern, and are no items.
 async fn add_deliveries(admin: &Admin, interest: &Interest<'_>, cluster: &mut Cluster) -> Result<(), CommandError> {
     let client = admin.client();
     let listed = if interest.deliveries { api::list(client).await } else { api::list_unless_kafka(client).await };
     let listed = listed.map_err(|error| deliveries::failed("list the deliveries", error))?;
-    for delivery in listed.into_iter().filter(|it| it.parent.is_none()) {
-        let topic = (!delivery.options.is_pattern()).then_some(delivery.topic);
-        let actual = ActualDelivery { topic, options: delivery.options, created_ms: delivery.created_ms };
-        cluster.items.insert(Item::Delivery(delivery.name), Actual::Delivery(actual));
+    for delivery in listed.iter().filter(|it| it.parent.is_none()) {
+        cluster
+            .items
+            .insert(Item::Delivery(delivery.name.clone()), Actual::Delivery(actual_delivery(delivery, &listed)));
     }
     Ok(())
+}
+
+fn actual_delivery(delivery: &api::Description, all: &[api::Description]) -> ActualDelivery {
+    let children = all.iter().filter(|it| it.parent.as_ref() == Some(&delivery.name));
+    ActualDelivery {
+        topic: (!delivery.options.is_pattern()).then(|| delivery.topic.clone()),
+        options: delivery.options.clone(),
+        created_ms: delivery.created_ms,
+        is_paused: delivery.status == api::Status::Paused,
+        children: children.map(|child| (child.name.clone(), actual_delivery(child, &[]))).collect(),
+    }
 }
 
 async fn add_topics(admin: &Admin, interest: &Interest<'_>, cluster: &mut Cluster) -> Result<(), Failed> {
