@@ -26,6 +26,8 @@ pub(super) enum Request<'a> {
     /// With their settings.
     CreateTopics,
     Configure(&'a Scope),
+    /// The settings of all brokers that keep less. They follow the settings that exempt single topics from them.
+    RestrictCluster,
     AlterQuotas(&'a QuotaEntity),
     CreateDenials,
     CreateGrants,
@@ -78,6 +80,7 @@ fn request<'a>(change: &'a Change, cluster: &Cluster, subjects: &[&str]) -> Requ
         (Item::Topic(_), Action::Create(_)) => Request::CreateTopics,
         (Item::Topic(name), Action::Update(_)) => Request::Reshape(name),
         (Item::Topic(_), Action::Delete) => Request::DeleteTopics,
+        (Item::Setting(Scope::Cluster, _), _) if !change.losses.is_empty() => Request::RestrictCluster,
         (Item::Setting(Scope::Cluster, _), _) => Request::ConfigureCluster,
         (Item::Setting(Scope::Topic(_), _), _) if cluster.topic_of(&change.item).is_none() => Request::CreateTopics,
         (Item::Setting(scope, _), _) => Request::Configure(scope),

@@ -82,7 +82,11 @@ pub(super) async fn of(admin: &Admin, declaration: &Declaration, further: &[&Ite
     }
     for item in declaration.items.keys().chain(further.iter().copied()) {
         match item {
-            Item::Topic(name) => interest.topics.entry(name).or_default().extend(REPLICAS_CONFIGS),
+            Item::Topic(name) => interest
+                .topics
+                .entry(name)
+                .or_default()
+                .extend(REPLICAS_CONFIGS.into_iter().chain(["min.insync.replicas"])),
             Item::Setting(Scope::Topic(name), key) => interest.topics.entry(name).or_default().push(key),
             Item::Setting(scope, _) => interest.other_scopes.extend([scope.clone()]),
             Item::Credential(..) => interest.credentials = true,

@@ -95,12 +95,16 @@ impl Executor<'_> {
         let admin = self.admin;
         let changes = &step.changes[..];
         let Some(first) = changes.first() else { return Ok(()) };
-        let configure = async |scope: &Scope| {
+        let configure = async |scope: &Scope, changes: &[&Change]| {
             admin.alter_configs(&scope.resource(), &config_changes(changes), mode == Mode::Validate).await
         };
         let answer = match step.request {
-            Request::ConfigureCluster => configure(&Scope::Cluster).await,
-            Request::Configure(scope) => configure(scope).await,
+            // These settings meet those of the earlier step, with which they must agree.
+            Request::RestrictCluster if mode == Mode::Validate => {
+                configure(&Scope::Cluster, &self.changes_of(&Scope::Cluster)).await
+            }
+            Request::ConfigureCluster | Request::RestrictCluster => configure(&Scope::Cluster, changes).await,
+            Request::Configure(scope) => configure(scope, changes).await,
             Request::CreateTopics => self.create_topics(changes, mode, outcome).await,
             Request::Reshape(name) => return self.reshape(name, first, mode).await,
             Request::SetPassword(user, mechanism) => return self.set_password(user, mechanism, first, mode).await,
@@ -148,8 +152,16 @@ impl Executor<'_> {
         let Some(Wanted::Topic(shape)) = change.wanted() else { return Ok(()) };
         if let Some(factor) = shape.replication_factor {
             let moving = self.moving.ok_or_else(|| StepError::NoMoves(name.to_owned()))?;
-            let configs =
-                config_changes(&Vec::from_iter(self.changes.iter().filter(|it| it.item.topic() == Some(name))));
+            let mut configs = config_changes(&self.changes_of(&Scope::Topic(name.to_owned())));
+            if mode == Mode::Validate {
+                // The topic may inherit a new min.insync.replicas.
+                let is_inherited = |key: &String| {
+                    !self.cluster.items.contains_key(&Item::Setting(Scope::Topic(name.to_owned()), key.clone()))
+                };
+                configs.extend(
+                    config_changes(&self.changes_of(&Scope::Cluster)).into_iter().filter(|(key, _)| is_inherited(key)),
+                );
+            }
             let planned = ReplicationChange::plan(self.admin, name, factor.unsigned_abs().into(), &configs).await?;
             if mode == Mode::Change {
                 Mover::new(self.admin, moving).change_replication(&planned).await?;
@@ -193,6 +205,10 @@ impl Executor<'_> {
         let Some(Wanted::Schema(wanted)) = change.wanted() else { return Ok(()) };
         let changed = subjects::change(self.registry.ok_or(NoRegistry)?, name, wanted).await;
         changed.map_err(|error| error.at(format!("{} {}", change.verb(), change.item)))
+    }
+
+    fn changes_of(&self, scope: &Scope) -> Vec<&Change> {
+        self.changes.iter().filter(|change| matches!(&change.item, Item::Setting(of, _) if of == scope)).collect()
     }
 
     fn secret(&mut self, source: &SecretSource) -> Result<Secret, CommandError> {

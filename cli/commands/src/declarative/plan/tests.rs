@@ -70,3 +70,14 @@ fn a_topic_may_have_grown_by_itself() {
 fn a_deletion_does_not_wait_for_a_move() {
     assert!(Request::DeleteTopics.max(Request::DeleteGrants) < Request::Reshape(""));
 }
+
+#[test]
+fn brokers_keep_more_before_the_settings_of_topics_change_and_less_after_them() {
+    let text =
+        "settings: {log.retention.bytes: -1, log.retention.ms: 1}\ntopics: [{name: t, settings: {retention.ms: -1}}]";
+    let mut plan = plan_for(text, TOPIC, Origin::Adopted, None);
+    plan.changes[1].losses.push("Records may be lost.".to_owned());
+    let cluster = Cluster { items: [(Item::Topic("t".to_owned()), Actual::Topic(TOPIC))].into() };
+    let keys = Vec::from_iter(steps(&plan.changes, &cluster, &[]).iter().map(|it| it.changes[0].setting().unwrap().0));
+    assert_eq!(keys, ["log.retention.bytes", "retention.ms", "log.retention.ms"]);
+}
