@@ -35,6 +35,7 @@ def test_a_changed_option_does_not_restart_a_delivery(laptop, endpoint, start):
 def test_a_restart_with_harmful_files_keeps_serving_all_records(new_cluster, text, logged):
     cluster = new_cluster()
     cluster.weir("topic", "create", "a")
+    cluster.produce("a", ["record"])
     before = cluster.weir("export")
     node = cluster.nodes[1]
     node.stop()
@@ -76,3 +77,13 @@ def test_an_export_has_no_pattern_without_the_mask_of_its_child(laptop):
     exported = laptop.weir("export", check=False)
     assert "name: shop\n" not in exported.stdout
     assert f"the omit of its child shop.{topic}" in exported.stderr
+
+
+def test_an_empty_topic_does_not_block_the_files_at_the_start(new_cluster):
+    cluster = new_cluster()
+    cluster.weir("topic", "create", "a")
+    node = cluster.nodes[1]
+    node.stop()
+    (node.folder / "files.yaml").write_text("topics: [{name: a, settings: {cleanup.policy: compact}}]")
+    node.launch("--apply", "files.yaml")
+    eventually(lambda: "cleanup.policy: compact" in cluster.weir("export"))

@@ -1,5 +1,5 @@
 //! `weir serve --apply`: a broker applies files as its own client. Nobody has seen the plan, so it never prunes,
-//! resets a password, moves a replica or shortens a retention.
+//! resets a password, moves a replica or shortens the retention of existing records.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use weir_services::Services;
 
 use super::files::Declaration;
 use super::item::Item;
-use super::plan::{Change, Options};
+use super::plan::Options;
 use super::run::{Actor, Run};
 use crate::error::{CommandError, Failure};
 use crate::registry::Registry;
@@ -75,8 +75,7 @@ pub(crate) async fn once(access: &Access, declaration: &Declaration) -> Result<(
     let client = Client::connect(access.client.clone()).await;
     let admin = Admin::new(client.map_err(|error| CommandError::client("reach the cluster", error))?);
     let run = Run::prepare(&admin, access.registry.as_ref(), declaration, Options::default()).await?;
-    let is_new_delivery = |change: &Change| change.before.is_none() && matches!(change.item, Item::Delivery(_));
-    if let Some(change) = run.plan.changes.iter().find(|it| !it.losses.is_empty() && !is_new_delivery(it)) {
+    if let Some(change) = run.harmful_change().await? {
         return Err(NeedsOperator(change.item.clone()).into());
     }
     run.carry_out(

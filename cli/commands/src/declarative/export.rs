@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use weir_admin::access::quotas::DEFAULT;
 use weir_admin::text::acl_words::operation_word;
-use weir_delivery::settings::{Takes, flag, flags};
+use weir_delivery::settings::{Takes, flag};
 use weir_private::links::CopyState;
 use weir_protocol::acl::{Acl, PatternType, ResourceType, WILDCARD};
 use weir_protocol::quota::{CLIENT_ID, IP, QuotaEntity, USER};
@@ -17,10 +17,6 @@ use crate::registry::{Definition, Reference};
 
 /// Words that some YAML reader takes for a boolean or for null.
 const RESERVED_WORDS: [&str; 9] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null"];
-/// The options in which each child of a pattern differs from it.
-const DERIVED_OPTIONS: [&str; 4] = ["topic-pattern", "exclude-topic", "table-name", "to"];
-/// The options without which a delivery would pass on or keep more data.
-const RESTRICTIONS: [&str; 6] = ["omit", "hash", "hash-key-file", "filter", "fields", "keep-rows"];
 
 pub(crate) struct Export {
     pub(crate) yaml: String,
@@ -69,7 +65,7 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
                 queues.entry(queue_lines(name, cluster)).or_default();
             }
             (Item::Delivery(name), Actual::Delivery(delivery)) => {
-                if let Some((child, option)) = own_options(delivery).find(|(_, option)| RESTRICTIONS.contains(option)) {
+                if let Some((child, option)) = delivery.own_restrictions().next() {
                     omissions
                         .push(format!("{item} is left out: no file can declare the {option} of its child {child}"));
                     continue;
@@ -116,18 +112,11 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
     Export { yaml: sections.concat().trim_start().to_owned(), omissions }
 }
 
-/// Each child of a pattern with each option that was altered for that child alone.
-fn own_options(pattern: &ActualDelivery) -> impl Iterator<Item = (&String, &'static str)> {
-    pattern.children.iter().flat_map(move |(name, child)| {
-        let options = flags().map(|flag| flag.name).filter(|it| !DERIVED_OPTIONS.contains(it));
-        options.filter(move |it| child.options.0.get(*it) != pattern.options.0.get(*it)).map(move |it| (name, it))
-    })
-}
-
 fn omissions_of(name: &String, delivery: &ActualDelivery) -> Vec<String> {
     let children = delivery.children.iter().filter(|_| !delivery.is_paused);
     let pauses = children.chain([(name, delivery)]).filter(|(_, it)| it.is_paused).map(|(name, _)| (name, "pause"));
-    own_options(delivery)
+    delivery
+        .own_options()
         .chain(pauses)
         .map(|(name, part)| format!("the {part} of delivery {name} is left out"))
         .collect()

@@ -9,7 +9,7 @@ use weir_admin::queues::dead_letters;
 use weir_admin::text::acl_words;
 use weir_client::ConfigResource;
 use weir_client::host::SCHEMAS_TOPIC;
-use weir_delivery::settings::Options;
+use weir_delivery::settings::{Options, flags};
 use weir_private::links::LinkDescription;
 use weir_protocol::acl::Acl;
 use weir_protocol::ids::TopicId;
@@ -19,6 +19,11 @@ use weir_protocol::sasl::ScramMechanism;
 use super::links::WantedLink;
 use super::secret::SecretSource;
 use crate::registry::Definition;
+
+/// The options in which each child of a pattern differs from it.
+const DERIVED_OPTIONS: [&str; 4] = ["topic-pattern", "exclude-topic", "table-name", "to"];
+/// The options without which a delivery would pass on or keep more data.
+const RESTRICTIONS: [&str; 6] = ["omit", "hash", "hash-key-file", "filter", "fields", "keep-rows"];
 
 /// The name of an item. Its JSON is a stored format: it is a part of a claim's key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -185,7 +190,33 @@ impl fmt::Display for Item {
     }
 }
 
+impl ActualDelivery {
+    /// Each child with each option that was altered for that child alone.
+    pub(super) fn own_options(&self) -> impl Iterator<Item = (&String, &'static str)> {
+        self.children.iter().flat_map(move |(name, child)| {
+            let options = flags().map(|flag| flag.name).filter(|it| !DERIVED_OPTIONS.contains(it));
+            options.filter(move |it| child.options.0.get(*it) != self.options.0.get(*it)).map(move |it| (name, it))
+        })
+    }
+
+    /// Those of [`Self::own_options`] that hold data back.
+    pub(super) fn own_restrictions(&self) -> impl Iterator<Item = (&String, &'static str)> {
+        self.own_options().filter(|(_, option)| RESTRICTIONS.contains(option))
+    }
+}
+
 impl WantedDelivery {
+    /// Whether `other` takes the same topics to the same target. A URL that is a secret may be any.
+    pub(super) fn has_route_of(&self, other: &ActualDelivery) -> bool {
+        let shown = self.options.shown();
+        let is_same = |name: &str| self.secrets.contains_key(name) || shown.0.get(name) == other.options.0.get(name);
+        self.topic == other.topic
+            && other
+                .options
+                .kind()
+                .is_ok_and(|kind| [kind.name(), "topic-pattern", "to", "index"].into_iter().all(is_same))
+    }
+
     /// The names of the options that differ from those `present`. Of a secret, only its presence is compared.
     pub(super) fn differences<'a>(&'a self, present: &'a Options) -> Vec<&'a str> {
         let shown = self.options.shown();

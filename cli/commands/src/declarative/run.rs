@@ -61,6 +61,21 @@ impl<'a> Run<'a> {
         Ok(Self { plan, admin, registry, declaration, cluster })
     }
 
+    /// A change with a loss that concerns existing records. A client may have created a topic just before the files.
+    pub(super) async fn harmful_change(&self) -> Result<Option<&Change>, CommandError> {
+        for change in self.plan.changes.iter().filter(|change| !change.losses.is_empty()) {
+            let is_harmless = match (&change.item, change.item.topic()) {
+                (Item::Delivery(_), _) => change.before.is_none() && !change.is_repetition,
+                (_, Some(topic)) => losses::spans(self.admin, &self.cluster, &[topic]).await? == [Some(0)],
+                _ => false,
+            };
+            if !is_harmless {
+                return Ok(Some(change));
+            }
+        }
+        Ok(None)
+    }
+
     /// Validates all steps, and then takes them until one fails.
     /// `report` gets the changes of each step that has succeeded.
     pub(crate) async fn carry_out(&self, actor: Actor, report: &dyn Fn(&Change)) -> Result<(), CommandError> {

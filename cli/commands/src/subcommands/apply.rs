@@ -114,7 +114,7 @@ fn print(plan: &Plan, format: Format) -> Result<(), CommandError> {
 
 /// A loss that follows from an omission in the files stops a script too.
 fn confirm(plan: &Plan, confirmation: Confirmation) -> Result<(), CommandError> {
-    if plan.changes.iter().any(|it| it.action == Action::Delete && !it.losses.is_empty()) {
+    if plan.changes.iter().any(|it| it.is_repetition || it.action == Action::Delete && !it.losses.is_empty()) {
         confirmation.insist("apply this plan with these consequences?")
     } else if plan.changes.iter().any(|it| it.action == Action::Delete || !it.losses.is_empty()) {
         confirmation.ask("apply this plan?")

@@ -65,3 +65,15 @@ fn a_topic_is_not_pruned_silently_from_under_its_writers() {
     site.weir("delivery create a --to-topic b --wait 1ms").said(0, &[]);
     site.apply(TOPIC, "--prune").said(1, &["The delivery a writes to b", "--yes"]);
 }
+
+#[test]
+fn a_renamed_delivery_needs_yes() {
+    let site = Site::start();
+    let text = |name| {
+        format!(
+            "topics: [{{name: a}}, {{name: b}}]\ndeliveries: [{{name: {name}, topic: a, options: {{to-topic: b}}}}]"
+        )
+    };
+    site.apply(&text("old"), "").said(0, &[]);
+    site.apply(&text("new"), "").said(1, &["of delivery old, so records may be delivered twice", "--yes"]);
+}

@@ -9,9 +9,11 @@ use weir_admin::dependents;
 use weir_admin::failure::Failed;
 use weir_admin::finding::counted;
 use weir_admin::setting::settings;
+use weir_admin::text::quantity;
 use weir_admin::topics::losses::losses;
 use weir_client::{Admin, ConfigResource, Isolation, OffsetSpec};
 use weir_delivery::api;
+use weir_delivery::settings::{Options, flag};
 use weir_protocol::acl::Permission;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
@@ -43,6 +45,10 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
             Item::Topic(name) if change.action == Action::Delete => {
                 deleted.insert(name.clone(), change);
             }
+            Item::Topic(_) if matches!(&change.action, Action::Update(Wanted::Topic(it)) if it.replication_factor == Some(1)) =>
+            {
+                change.losses.push("With one replica, the loss of a disk will lose records.".to_owned());
+            }
             Item::Setting(Scope::Topic(name), _) if cluster.topic_of(&change.item).is_some() => {
                 configured.entry(name.clone()).or_default().push(change);
             }
@@ -50,7 +56,7 @@ pub(super) async fn add(admin: &Admin, cluster: &Cluster, plan: &mut Plan) -> Re
         }
     }
     if !deleted.is_empty() {
-        add_of_topics(admin, &mut deleted).await?;
+        add_of_topics(admin, cluster, &mut deleted).await?;
         add_of_dependents(admin, deleted).await;
     }
     add_of_settings(admin, &brokers, configured).await
@@ -63,11 +69,22 @@ async fn read_brokers(admin: &Admin) -> Brokers {
 }
 
 fn of_delivery(change: &Change) -> Vec<String> {
+    if let (Action::Delete, Some(Actual::Delivery(pattern))) = (&change.action, &change.before) {
+        return pattern
+            .own_restrictions()
+            .map(|(child, option)| format!("The own {option} of its child {child} will be deleted."))
+            .collect();
+    }
     let Some(Wanted::Delivery(delivery)) = change.wanted() else { return Vec::new() };
     let former = change.former_options();
     let mut losses = Vec::from_iter(delivery.options.row_loss(&former));
     if change.before.is_some() && delivery.differences(&former).iter().any(|name| SELECTING_OPTIONS.contains(name)) {
         losses.push("The delivery may pass on data that it holds back now, or skip data that it passes on.".to_owned());
+    }
+    let keep =
+        |options: &Options| quantity::duration(options.get("keep-snapshots").or(flag("keep-snapshots")?.default)?).ok();
+    if change.before.is_some() && keep(&delivery.options) < keep(&former) {
+        losses.push("Older snapshots of the table will be deleted.".to_owned());
     }
     losses
 }
@@ -113,23 +130,33 @@ async fn add_of_cluster(admin: &Admin, brokers: &Brokers, plan: &mut Plan) -> Re
     Ok(())
 }
 
-async fn add_of_topics(admin: &Admin, deleted: &mut BTreeMap<String, &mut Change>) -> Result<(), Failed> {
-    let partitions = |name: &str, change: &Change| {
-        let Some(Actual::Topic(topic)) = &change.before else { return Vec::new() };
-        Vec::from_iter((0..topic.partitions).map(|index| TopicPartition::new(name, PartitionIndex(index))))
+/// The number of offsets in each of the topics; `None` if a partition does not tell it.
+pub(super) async fn spans(admin: &Admin, cluster: &Cluster, topics: &[&str]) -> Result<Vec<Option<usize>>, Failed> {
+    let partitions = |name: &&str| {
+        let count = cluster.topic_of(&Item::Topic((*name).to_owned())).map_or(0, |topic| topic.partitions);
+        Vec::from_iter((0..count).map(|index| TopicPartition::new(*name, PartitionIndex(index))))
     };
-    let all = Vec::from_iter(deleted.iter().flat_map(|(name, change)| partitions(name, change)));
+    let all = Vec::from_iter(topics.iter().flat_map(partitions));
     let offsets = async |spec: OffsetSpec| {
         let wanted = Vec::from_iter(all.iter().map(|partition| (partition.clone(), spec)));
         let listed = admin.client().list_offsets(&wanted, Isolation::ReadUncommitted).await;
-        listed.map_err(|error| Failed::new("count the records of the topics to delete", error))
+        listed.map_err(|error| Failed::new("count the records of the topics", error))
     };
     let starts = offsets(OffsetSpec::Earliest).await?;
     let ends = offsets(OffsetSpec::Latest).await?;
     let span = |it: &TopicPartition| usize::try_from(ends.get(it)?.offset? - starts.get(it)?.offset?).ok();
-    for (name, change) in deleted {
+    Ok(topics.iter().map(|name| partitions(name).iter().map(span).sum()).collect())
+}
+
+async fn add_of_topics(
+    admin: &Admin,
+    cluster: &Cluster,
+    deleted: &mut BTreeMap<String, &mut Change>,
+) -> Result<(), Failed> {
+    let spans = spans(admin, cluster, &Vec::from_iter(deleted.keys().map(String::as_str))).await?;
+    for (change, span) in deleted.values_mut().zip(spans) {
         // Compaction and transaction markers leave offsets without a record.
-        let records = match partitions(name, change).iter().map(span).sum::<Option<usize>>() {
+        let records = match span {
             Some(0) => continue,
             Some(count) => format!("Up to {}", counted(count, "record")),
             None => "An unknown number of records".to_owned(),

@@ -16,6 +16,8 @@ pub(crate) struct Change {
     pub(crate) before: Option<Actual>,
     /// Sentences about the records that the change deletes or exposes.
     pub(crate) losses: Vec<String>,
+    /// Whether the item is a new delivery that repeats the work of an undeclared one.
+    pub(crate) is_repetition: bool,
 }
 
 #[derive(Debug, PartialEq)]
@@ -28,7 +30,7 @@ pub(crate) enum Action {
 
 impl Change {
     pub(super) fn new(item: &Item, action: Action, before: Option<&Actual>) -> Self {
-        Self { item: item.clone(), action, before: before.cloned(), losses: Vec::new() }
+        Self { item: item.clone(), action, before: before.cloned(), losses: Vec::new(), is_repetition: false }
     }
 
     pub(crate) fn verb(&self) -> &'static str {

@@ -15,7 +15,7 @@ use weir_admin::finding::{counted, some};
 
 use super::claim::{ClaimUpdate, Claims};
 use super::files::{Declaration, Mistake};
-use super::item::{Cluster, Item};
+use super::item::{Actual, Cluster, Item, Wanted};
 
 /// The changes that are made only on request.
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,12 +66,32 @@ pub(super) fn plan(
         plan.notes.push("existing secrets are not compared; --reset-secrets sets them again".to_owned());
     }
     plan.add_undeclared(declaration, cluster, claims, options);
+    plan.add_repetitions(declaration, cluster, claims);
     plan.note_copies(cluster);
     mistakes.extend(plan.users_without_topic(declaration, cluster));
     if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }
 }
 
 impl Plan {
+    /// Finds the deliveries that the files seem to have renamed.
+    fn add_repetitions(&mut self, declaration: &Declaration, cluster: &Cluster, claims: &Claims) {
+        for change in &mut self.changes {
+            let Action::Create(Wanted::Delivery(new)) = &change.action else { continue };
+            for (item, actual) in &cluster.items {
+                if let Actual::Delivery(old) = actual
+                    && !declaration.items.contains_key(item)
+                    && new.has_route_of(old)
+                    && (claims.own.contains_key(item) || old.options.0.get("filter") == new.options.0.get("filter"))
+                {
+                    change.is_repetition = true;
+                    change.losses.push(format!(
+                        "It takes over neither the position nor the masks of {item}, so records may be delivered twice."
+                    ));
+                }
+            }
+        }
+    }
+
     fn note_copies(&mut self, cluster: &Cluster) {
         let settings = self.changes.iter().map(|change| &change.item).filter(|item| matches!(item, Item::Setting(..)));
         let of_copies = settings.filter(|item| cluster.topic_of(item).is_some_and(|topic| topic.is_copy));
