@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::files::Declaration;
 use super::item::{Instance, Item, Wanted};
 
 /// The version of the stored claims.
@@ -21,6 +22,9 @@ pub(super) struct Claim {
     pub(super) value: Option<String>,
     /// Whether a folder has declared the item. A single file is only a part of that set, and cannot prune the item.
     pub(super) of_folder: bool,
+    /// The name of the single file that has last declared the item. No other file beside it prunes the item.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) file: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,8 +50,15 @@ pub(super) struct Claims {
 pub(super) type ClaimUpdate = (Item, Option<Claim>);
 
 impl Claim {
-    pub(super) fn new(origin: Origin, instance: Option<Instance>, of_folder: bool) -> Self {
-        Self { version: VERSION, origin, instance, value: None, of_folder }
+    pub(super) fn new(origin: Origin, instance: Option<Instance>, declaration: &Declaration) -> Self {
+        Self {
+            version: VERSION,
+            origin,
+            instance,
+            value: None,
+            of_folder: declaration.folder.is_some(),
+            file: declaration.file.clone(),
+        }
     }
 
     pub(super) fn with_value(self, wanted: Option<&Wanted>) -> Self {

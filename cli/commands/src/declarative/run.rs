@@ -54,6 +54,7 @@ impl<'a> Run<'a> {
         let claims = Ledger::new(admin, declaration.set.as_deref()).read().await?;
         let undeclared = claims.own.keys().filter(|item| !declaration.items.contains_key(item));
         let mut cluster = survey::of(admin, declaration, &Vec::from_iter(undeclared)).await?;
+        survey::check_visible(admin, &cluster, claims.own.keys()).await?;
         subjects::add_declared(registry, declaration, &mut cluster).await?;
         let mut plan = plan(declaration, &cluster, &claims, options)
             .map_err(|mistakes| CommandError::Several(mistakes.into_iter().map(CommandError::from).collect()))?;
@@ -126,8 +127,7 @@ impl<'a> Run<'a> {
     }
 
     fn claim(&self, origin: Origin, change: &Change) -> Claim {
-        Claim::new(origin, self.cluster.instance_of(&change.item), self.declaration.folder.is_some())
-            .with_value(change.wanted())
+        Claim::new(origin, self.cluster.instance_of(&change.item), self.declaration).with_value(change.wanted())
     }
 
     fn claims_before(&self, step: &Step<'_>) -> Vec<ClaimUpdate> {

@@ -102,6 +102,23 @@ pub(super) async fn of(admin: &Admin, declaration: &Declaration, further: &[&Ite
     read(admin, &interest).await
 }
 
+/// Fails if one of the `claimed` topics is missing only because the user may not see it. Its claim would be removed.
+pub(super) async fn check_visible(
+    admin: &Admin,
+    cluster: &Cluster,
+    claimed: impl Iterator<Item = &Item>,
+) -> Result<(), Failed> {
+    let missing = claimed.filter(|item| matches!(item, Item::Topic(_)) && !cluster.items.contains_key(item));
+    let failed = |error| Failed::new("find the topics of the set", error);
+    for batch in Vec::from_iter(missing.filter_map(Item::topic)).chunks(MAX_TOPICS_PER_REQUEST) {
+        let mut errors = admin.describe_topics(batch).await.map_err(failed)?.into_iter().filter_map(|(_, it)| it.err());
+        if let Some(error) = errors.find(|error| !error.is_unknown_topic()) {
+            return Err(failed(error));
+        }
+    }
+    Ok(())
+}
+
 async fn read(admin: &Admin, interest: &Interest<'_>) -> Result<Cluster, CommandError> {
     let mut cluster = Cluster::default();
     if interest.everything || !interest.topics.is_empty() {

@@ -124,3 +124,27 @@ fn a_setting_or_a_quota_is_pruned_only_with_the_value_that_the_set_has_applied()
     site.apply(KEPT, "--prune").said(0, &["applied 2 changes", "differs from what this set has last applied"]);
     site.weir("export").said(0, &["flush.ms: 7000", "producer_byte_rate: 7000"]);
 }
+
+#[test]
+fn a_file_prunes_nothing_of_another_file_of_its_set() {
+    let site = Site::start();
+    for name in ["a", "b"] {
+        site.write(&format!("{name}.yaml"), &format!("set: shop\ntopics: [{{name: {name}}}]"));
+        site.weir(&format!("apply {name}.yaml --prune")).said(0, &["applied 1 change"]);
+    }
+    std::fs::remove_file(site.home.path().join("a.yaml")).unwrap();
+    site.weir("apply b.yaml --prune").printed("delete topic a\napplied 1 change\n");
+}
+
+#[test]
+fn a_user_who_cannot_see_a_topic_leaves_its_claim() {
+    let site = Site::start();
+    site.apply(BOTH, "").said(0, &[]);
+    let acls = ["kept", "__weir_apply"].map(|topic| format!("{{principal: alice, topic: {topic}, allow: all}}"));
+    site.write("user.yaml", &format!("users: [{{name: alice}}]\nacls: [{}]", acls.join(", ")));
+    site.weir("apply user.yaml").said(0, &[]);
+    site.write("password", super::SECRET);
+    let login = format!("--bootstrap {} --user alice --password-file password", site.broker.listener("SASL_PLAINTEXT"));
+    site.apply(KEPT, &login).said(1, &["cannot find the topics of the set"]);
+    site.apply(KEPT, "--prune").said(0, &["delete topic a"]);
+}

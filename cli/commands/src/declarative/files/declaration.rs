@@ -20,6 +20,9 @@ pub(crate) struct Declaration {
     pub(crate) set: Option<String>,
     /// `None` if a single file was read.
     pub(crate) folder: Option<PathBuf>,
+    /// The name of that single file, and the names of the other files beside it.
+    pub(crate) file: Option<String>,
+    pub(crate) neighbours: BTreeSet<String>,
     pub(crate) items: BTreeMap<Item, Declared>,
     /// The topics that Strimzi's annotation exempts from changes and from deletion.
     pub(crate) unmanaged_topics: BTreeSet<String>,

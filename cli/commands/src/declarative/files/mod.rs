@@ -51,12 +51,22 @@ pub(crate) fn read(path: &Path) -> Result<Declaration, CommandError> {
         return Err(NoFiles(path.to_owned()).into());
     }
     let mut declaration = Declaration { folder, ..Declaration::default() };
+    note_neighbours(&mut declaration, path);
     let mut mistakes = Vec::new();
     for file in files {
         let bytes = contents(&file).map_err(|source| CommandError::File { path: file.clone(), source })?;
         mistakes.extend(add_file(&mut declaration, &file, &bytes).err().map(CommandError::from));
     }
     CommandError::all(mistakes).map(|()| declaration)
+}
+
+/// Has no effect for a folder or a pipe.
+fn note_neighbours(declaration: &mut Declaration, path: &Path) {
+    let Some(file) = path.canonicalize().ok().filter(|it| it.is_file()) else { return };
+    let name = |path: &Path| Some(path.file_name()?.to_string_lossy().into_owned());
+    let entries = file.parent().and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten().flatten();
+    declaration.neighbours = entries.map(|it| it.path()).filter(|it| *it != file).filter_map(|it| name(&it)).collect();
+    declaration.file = name(&file);
 }
 
 fn add_file(declaration: &mut Declaration, file: &Path, bytes: &[u8]) -> Result<(), Mistake> {

@@ -42,7 +42,7 @@ pub(super) fn of_declared(stored: Option<&Claim>, instance: Option<Instance>, de
     let holds = |claim: &&Claim| claim.origin == Origin::Pending || claim.instance == instance;
     let origin = stored.filter(holds).map_or(Origin::Adopted, |claim| claim.origin);
     let of_folder = declaration.folder.is_some() || stored.is_some_and(|claim| claim.of_folder);
-    Claim::new(origin, instance, of_folder)
+    Claim { of_folder, ..Claim::new(origin, instance, declaration) }
 }
 
 pub(super) fn of_undeclared(
@@ -52,7 +52,8 @@ pub(super) fn of_undeclared(
     cluster: &Cluster,
     claims: &Claims,
 ) -> Fate {
-    if claim.of_folder && declaration.folder.is_none() {
+    let is_of_neighbour = claim.file.as_ref().is_some_and(|file| declaration.neighbours.contains(file));
+    if is_of_neighbour || claim.of_folder && declaration.folder.is_none() {
         return Fate::OfFolder;
     }
     // The registry is asked only about declared subjects.

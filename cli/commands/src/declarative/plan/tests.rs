@@ -14,7 +14,7 @@ const TOPIC: ActualTopic =
 fn plan_for(text: &str, topic: ActualTopic, origin: Origin, claimed_id: Option<TopicId>) -> Plan {
     let item = Item::Topic("t".to_owned());
     let cluster = Cluster { items: [(item.clone(), Actual::Topic(topic))].into() };
-    let claim = Claim::new(origin, claimed_id.map(Instance::TopicId), false);
+    let claim = Claim::new(origin, claimed_id.map(Instance::TopicId), &Declaration::default());
     let claims = Claims { own: [(item, claim)].into(), ..Claims::default() };
     plan(&declare(text), &cluster, &claims, Options { prune: true, ..Options::default() }).unwrap()
 }
