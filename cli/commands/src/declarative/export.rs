@@ -28,7 +28,7 @@ pub(crate) struct Export {
 type Entries = BTreeMap<Vec<String>, Vec<String>>;
 
 pub(crate) fn export(cluster: &Cluster) -> Export {
-    let mut omissions = Vec::new();
+    let mut omissions = omissions_of_registry(cluster);
     let (mut schemas, mut links) = (Entries::new(), Entries::new());
     let mut settings = Vec::new();
     let [mut topics, mut groups, mut users, mut acls, mut quotas, mut queues, mut deliveries]: [Entries; 7] =
@@ -110,6 +110,23 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
         list("links", &links, &|_| String::new()),
     ];
     Export { yaml: sections.concat().trim_start().to_owned(), omissions }
+}
+
+fn omissions_of_registry(cluster: &Cluster) -> Vec<String> {
+    let level = cluster.registry_level.iter().filter(|level| *level != "BACKWARD");
+    let mut omissions =
+        Vec::from_iter(level.map(|level| format!("the compatibility {level} of the whole registry is left out")));
+    for (item, actual) in &cluster.items {
+        if let (Item::Setting(_, key), Actual::Setting(Some(value))) = (item, actual)
+            && matches!(key.as_str(), "schema.key.subject" | "schema.value.subject")
+            && let Some((subject, version)) = value.split('#').next().and_then(|it| it.rsplit_once(':'))
+            && version.parse::<u32>().is_ok()
+            && cluster.items.contains_key(&Item::Schema(subject.to_owned()))
+        {
+            omissions.push(format!("{item} names a version, and their numbers are left out: use `weir schema import`"));
+        }
+    }
+    omissions
 }
 
 fn omissions_of(name: &String, delivery: &ActualDelivery) -> Vec<String> {

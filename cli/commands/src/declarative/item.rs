@@ -18,6 +18,7 @@ use weir_protocol::sasl::ScramMechanism;
 
 use super::links::WantedLink;
 use super::secret::SecretSource;
+use super::subjects::Versions;
 use crate::registry::Definition;
 
 /// The options in which each child of a pattern differs from it.
@@ -145,6 +146,9 @@ pub(crate) struct ActualTopic {
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
     pub(super) items: BTreeMap<Item, Actual>,
+    pub(super) versions: Versions,
+    /// The level of compatibility of the whole registry.
+    pub(super) registry_level: Option<String>,
 }
 
 impl Cluster {

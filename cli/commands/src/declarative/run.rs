@@ -92,6 +92,7 @@ impl<'a> Run<'a> {
             declaration: self.declaration,
             cluster: &self.cluster,
             changes: &self.plan.changes,
+            versions: self.cluster.versions.clone(),
             moving,
             secrets: BTreeMap::new(),
         };

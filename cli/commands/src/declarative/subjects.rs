@@ -1,6 +1,6 @@
 //! Reads and changes the subjects of a schema registry. Only the registry can tell whether two texts are one schema.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::json;
 
@@ -8,6 +8,10 @@ use super::files::Declaration;
 use super::item::{Actual, Cluster, Item, Subject, Wanted};
 use crate::error::{CommandError, Failure};
 use crate::registry::{Definition, Reference, Registry, RegistryError, Setting, Version, found};
+
+/// The version that has the declared schema of each subject, or `None` until it is registered. After a revert of the
+/// files, that is not the latest version.
+pub(super) type Versions = BTreeMap<String, Option<i32>>;
 
 #[derive(Debug, thiserror::Error)]
 #[error("the files declare schemas, and this node serves no registry")]
@@ -22,6 +26,8 @@ impl Failure for NoRegistry {
 /// Adds the latest version of every subject. A reference to a latest version loses its number, which another registry
 /// would not share.
 pub(crate) async fn add_all(registry: &Registry, cluster: &mut Cluster) -> Result<(), RegistryError> {
+    // It needs a right on the cluster, and is only named as left out.
+    cluster.registry_level = level(registry, None).await.unwrap_or_default();
     let mut latest = BTreeMap::new();
     for name in registry.subjects(false).await? {
         let stored = registry.version(&name, Version::Latest).await?;
@@ -34,7 +40,7 @@ pub(crate) async fn add_all(registry: &Registry, cluster: &mut Cluster) -> Resul
                 reference.version = Reference::LATEST;
             }
         }
-        let subject = Subject { definition: Some(definition), level: level(registry, name).await? };
+        let subject = Subject { definition: Some(definition), level: level(registry, Some(name)).await? };
         cluster.items.insert(Item::Schema(name.clone()), Actual::Schema(subject));
     }
     Ok(())
@@ -46,47 +52,77 @@ pub(super) async fn add_declared(
     declaration: &Declaration,
     cluster: &mut Cluster,
 ) -> Result<(), CommandError> {
-    let mut outdated = BTreeSet::new();
     for (name, wanted) in in_order(declaration) {
-        let actual = compare(registry.ok_or(NoRegistry)?, name, wanted, &outdated).await;
+        let actual = compare(registry.ok_or(NoRegistry)?, name, wanted, &mut cluster.versions).await;
         let actual = actual.map_err(|error| error.at(format!("read subject {name}")))?;
-        if actual.as_ref().is_none_or(|it| it.definition.is_none()) {
-            outdated.insert(name);
-        }
         cluster.items.extend(actual.map(|it| (Item::Schema(name.to_owned()), Actual::Schema(it))));
     }
     Ok(())
 }
 
-/// The `outdated` subjects are about to get a version, and so is each subject that refers to their latest one.
+/// Adds the subject to `versions`. It needs a new version if it refers to a subject that is about to get one.
 async fn compare(
     registry: &Registry,
     name: &str,
     wanted: &Subject,
-    outdated: &BTreeSet<&str>,
+    versions: &mut Versions,
 ) -> Result<Option<Subject>, RegistryError> {
+    versions.insert(name.to_owned(), None);
     if found(registry.versions(name, false).await)?.is_none() {
         return Ok(None);
     }
-    let mut actual = Subject { definition: None, level: level(registry, name).await? };
-    let will_move = |it: &Reference| it.version == Reference::LATEST && outdated.contains(&*it.place(name).subject);
+    let mut actual = Subject { definition: None, level: level(registry, Some(name)).await? };
+    let will_move =
+        |it: &Reference| it.version == Reference::LATEST && versions.get(&it.place(name).subject) == Some(&None);
     if let Some(definition) = wanted.definition.as_ref().filter(|it| !it.references.iter().any(will_move))
-        && registry.look_up(name, &pinned(registry, name, definition).await?, false).await?.is_some()
+        && let Some(known) = registry.look_up(name, &pinned(registry, name, definition, versions).await?, false).await?
     {
+        versions.insert(name.to_owned(), known.version);
         actual.definition = Some(definition.clone());
     }
     Ok(Some(actual))
 }
 
-/// Sets the level first, so that it judges the new version.
-pub(super) async fn change(registry: &Registry, name: &str, wanted: &Subject) -> Result<(), RegistryError> {
-    if let Some(level) = &wanted.level {
-        registry.put(Setting::Config.route(Some(name)), &json!({ "compatibility": level })).await?;
+/// Sets the level first, so that it judges the new version. If that is rejected, the former level is put back.
+pub(super) async fn change(
+    registry: &Registry,
+    name: &str,
+    wanted: &Subject,
+    versions: &mut Versions,
+) -> Result<(), RegistryError> {
+    let Some(new) = &wanted.level else { return register(registry, name, wanted, versions).await };
+    let former = level(registry, Some(name)).await?;
+    set_level(registry, name, Some(new)).await?;
+    let registered = register(registry, name, wanted, versions).await;
+    if registered.is_err() {
+        // The first error is the one to report, and the next run sets the level again.
+        let _ = set_level(registry, name, former.as_deref()).await;
     }
-    if let Some(definition) = &wanted.definition {
-        registry.register(name, &pinned(registry, name, definition).await?, false).await?;
-    }
+    registered
+}
+
+async fn register(
+    registry: &Registry,
+    name: &str,
+    wanted: &Subject,
+    versions: &mut Versions,
+) -> Result<(), RegistryError> {
+    let Some(definition) = &wanted.definition else { return Ok(()) };
+    let registered = registry.register(name, &pinned(registry, name, definition, versions).await?, false).await?;
+    versions.insert(name.to_owned(), registered.version);
     Ok(())
+}
+
+/// A registry removes only a subject's whole config, so its other fields are set again.
+async fn set_level(registry: &Registry, name: &str, level: Option<&str>) -> Result<(), RegistryError> {
+    let route = Setting::Config.route(Some(name));
+    if let Some(level) = level {
+        return registry.put(route, &json!({ "compatibility": level })).await;
+    }
+    let mut others = registry.setting(Setting::Config, Some(name)).await?.unwrap_or_default();
+    others.remove("compatibilityLevel");
+    registry.unset(Setting::Config, Some(name)).await?;
+    if others.is_empty() { Ok(()) } else { registry.put(route, &others).await }
 }
 
 /// The declared subjects, each after those that it refers to. Subjects in a circle come last, for the registry to judge.
@@ -108,17 +144,25 @@ pub(super) fn in_order(declaration: &Declaration) -> Vec<(&str, &Subject)> {
     ordered
 }
 
-async fn level(registry: &Registry, name: &str) -> Result<Option<String>, RegistryError> {
-    let config = registry.setting(Setting::Config, Some(name)).await?;
+async fn level(registry: &Registry, subject: Option<&str>) -> Result<Option<String>, RegistryError> {
+    let config = registry.setting(Setting::Config, subject).await?;
     Ok(config.and_then(|it| Some(it.get("compatibilityLevel")?.as_str()?.to_owned())))
 }
 
-/// Not every registry resolves a reference to the latest version itself.
-async fn pinned(registry: &Registry, name: &str, definition: &Definition) -> Result<Definition, RegistryError> {
+/// Gives each reference without a number the declared version of its subject, or else the latest one.
+async fn pinned(
+    registry: &Registry,
+    name: &str,
+    definition: &Definition,
+    versions: &Versions,
+) -> Result<Definition, RegistryError> {
     let mut definition = definition.clone();
     for reference in definition.references.iter_mut().filter(|it| it.version == Reference::LATEST) {
-        let latest = registry.version(&reference.place(name).subject, Version::Latest).await?;
-        reference.version = latest.version.unwrap_or(Reference::LATEST);
+        let subject = reference.place(name).subject;
+        reference.version = match versions.get(&subject) {
+            Some(Some(declared)) => *declared,
+            _ => registry.version(&subject, Version::Latest).await?.version.unwrap_or(Reference::LATEST),
+        };
     }
     Ok(definition)
 }

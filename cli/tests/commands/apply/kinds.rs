@@ -102,3 +102,23 @@ fn schemas_follow_their_references_and_are_never_pruned() {
     other.apply(&exported, "").said(0, &[]);
     other.weir("export --schemas").printed(&exported);
 }
+
+#[test]
+fn a_reference_means_the_declared_version_and_a_rejected_schema_changes_no_level() {
+    let site = Site::start();
+    let apply = |field: &str, level: &str, more: &str| {
+        site.write(
+            "set/r.avsc",
+            &format!(r#"{{"type":"record","name":"R","fields":[{{"name":"a","type":"{field}"}}]}}"#),
+        );
+        site.apply(&format!("schemas: [{{subject: r, file: r.avsc, compatibility: {level}}}, {more}]"), "")
+    };
+    apply("int", "backward", "").said(0, &[]);
+    apply("long", "backward", "").said(0, &[]);
+    apply("mistyped", "none", "").said(1, &[]);
+    let referrer = r#"{subject: o, type: avro, schema: '["R"]', references: [R=r]}"#;
+    apply("int", "backward", referrer).said(0, &["applied 1 change"]);
+    apply("int", "backward", referrer).printed("no changes\n");
+    site.weir("topic create t -c schema.value.subject=r:2").said(0, &[]);
+    site.weir("export --schemas").said(0, &["R=r:1", "of topic t names a version"]);
+}

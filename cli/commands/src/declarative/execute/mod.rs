@@ -15,7 +15,7 @@ use super::item::{Actual, Cluster, Instance, Item, Scope, Wanted};
 use super::plan::Change;
 use super::secret::SecretSource;
 use super::steps::{Request, Step};
-use super::subjects::{self, NoRegistry};
+use super::subjects::{self, NoRegistry, Versions};
 use crate::admin::moving::{MoveOptions, Mover};
 use crate::admin::{queue_lookup, queue_start, topic_lookup};
 use crate::error::{CommandError, Failure};
@@ -34,6 +34,7 @@ pub(super) struct Executor<'a> {
     pub(super) declaration: &'a Declaration,
     pub(super) cluster: &'a Cluster,
     pub(super) changes: &'a [Change],
+    pub(super) versions: Versions,
     /// `None` forbids moves of replicas.
     pub(super) moving: Option<MoveOptions>,
     /// Each is read once, because its file may be a pipe.
@@ -201,9 +202,9 @@ impl Executor<'_> {
         queue_start::begin(self.admin, name, topic).await
     }
 
-    async fn change_subject(&self, name: &str, change: &Change) -> Result<(), CommandError> {
+    async fn change_subject(&mut self, name: &str, change: &Change) -> Result<(), CommandError> {
         let Some(Wanted::Schema(wanted)) = change.wanted() else { return Ok(()) };
-        let changed = subjects::change(self.registry.ok_or(NoRegistry)?, name, wanted).await;
+        let changed = subjects::change(self.registry.ok_or(NoRegistry)?, name, wanted, &mut self.versions).await;
         changed.map_err(|error| error.at(format!("{} {}", change.verb(), change.item)))
     }
 

@@ -13,7 +13,7 @@ const TOPIC: ActualTopic =
 /// The plan with `--prune` for a cluster that has the topic `t`, which the set claims.
 fn plan_for(text: &str, topic: ActualTopic, origin: Origin, claimed_id: Option<TopicId>) -> Plan {
     let item = Item::Topic("t".to_owned());
-    let cluster = Cluster { items: [(item.clone(), Actual::Topic(topic))].into() };
+    let cluster = Cluster { items: [(item.clone(), Actual::Topic(topic))].into(), ..Cluster::default() };
     let claim = Claim::new(origin, claimed_id.map(Instance::TopicId), &Declaration::default());
     let claims = Claims { own: [(item, claim)].into(), ..Claims::default() };
     plan(&declare(text), &cluster, &claims, Options { prune: true, ..Options::default() }).unwrap()
@@ -77,7 +77,7 @@ fn brokers_keep_more_before_the_settings_of_topics_change_and_less_after_them() 
         "settings: {log.retention.bytes: -1, log.retention.ms: 1}\ntopics: [{name: t, settings: {retention.ms: -1}}]";
     let mut plan = plan_for(text, TOPIC, Origin::Adopted, None);
     plan.changes[1].losses.push("Records may be lost.".to_owned());
-    let cluster = Cluster { items: [(Item::Topic("t".to_owned()), Actual::Topic(TOPIC))].into() };
+    let cluster = Cluster { items: [(Item::Topic("t".to_owned()), Actual::Topic(TOPIC))].into(), ..Cluster::default() };
     let keys = Vec::from_iter(steps(&plan.changes, &cluster, &[]).iter().map(|it| it.changes[0].setting().unwrap().0));
     assert_eq!(keys, ["log.retention.bytes", "retention.ms", "log.retention.ms"]);
 }
