@@ -21,6 +21,17 @@ use super::secret::SecretSource;
 use super::subjects::Versions;
 use crate::registry::Definition;
 
+/// The beginnings of the names of internal topics. Applications use `__` too, as in `__debezium-heartbeat`.
+const INTERNAL_TOPICS: [&str; 8] = [
+    "__amazon_msk_canary",
+    "__cluster_metadata",
+    "__consumer_offsets",
+    "__remote_log_metadata",
+    "__share_group_state",
+    "__strimzi",
+    "__transaction_state",
+    "__weir_",
+];
 /// The options in which each child of a pattern differs from it.
 const DERIVED_OPTIONS: [&str; 4] = ["topic-pattern", "exclude-topic", "table-name", "to"];
 /// The options without which a delivery would pass on or keep more data.
@@ -280,7 +291,7 @@ impl Scope {
 
 /// Whether the cluster or one of its services keeps its own state in a topic. Such a topic is no item.
 pub(super) fn is_internal(topic: &str) -> bool {
-    topic.starts_with("__") || topic == SCHEMAS_TOPIC
+    INTERNAL_TOPICS.iter().any(|start| topic.starts_with(start)) || topic == SCHEMAS_TOPIC
 }
 
 /// The topics that a group reads as a queue, among `items`.

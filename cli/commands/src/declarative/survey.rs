@@ -77,7 +77,9 @@ fn cannot_list_groups(error: &ClientError) -> bool {
 /// The declared and the `further` items that exist, and perhaps others of their kinds.
 pub(super) async fn of(admin: &Admin, declaration: &Declaration, further: &[&Item]) -> Result<Cluster, CommandError> {
     let mut interest = Interest::default();
-    for topic in declaration.items.iter().filter_map(|(item, declared)| declared.wanted.source_topic(item)) {
+    let targets = Vec::from_iter(declaration.items.iter().flat_map(|(item, it)| it.wanted.target_topics(item)));
+    let sources = declaration.items.iter().filter_map(|(item, it)| it.wanted.source_topic(item));
+    for topic in sources.chain(targets.iter().map(String::as_str)) {
         interest.topics.entry(topic).or_default();
     }
     for item in declaration.items.keys().chain(further.iter().copied()) {

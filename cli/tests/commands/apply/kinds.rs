@@ -122,3 +122,38 @@ fn a_reference_means_the_declared_version_and_a_rejected_schema_changes_no_level
     site.weir("topic create t -c schema.value.subject=r:2").said(0, &[]);
     site.weir("export --schemas").said(0, &["R=r:1", "of topic t names a version"]);
 }
+
+#[test]
+fn the_output_of_helm_is_read_as_kubernetes_reads_it() {
+    let site = Site::start();
+    let resource = |kind: &str, spec: &str| {
+        let text = format!("apiVersion: kafka.strimzi.io/v1\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}");
+        site.write(&format!("set/{kind}.yaml"), &text);
+    };
+    let config =
+        "retention.ms: 6.048e+08, flush.ms: 1_000, preallocate: no, leader.replication.throttled.replicas: '0:1'";
+    resource("KafkaTopic", &format!("topicName: __debezium-heartbeat.a, partitions: null, config: {{{config}}}"));
+    resource("KafkaUser", "authentication: null, quotas: {producerByteRate: 1.048576e+06}");
+    site.write("set/kustomization.yaml", "resources: [KafkaTopic.yaml]");
+    site.write("set/other.yaml", "apiVersion: kafka.example.com/v1\nkind: KafkaCluster");
+    site.weir("apply set").said(0, &[]);
+    site.weir("apply set").printed("no changes\n");
+    site.weir("export").said(0, &["__debezium", "ms: 604800000", "ms: 1000", "preallocate: false", "rate: 1048576"]);
+}
+
+#[test]
+fn files_that_miss_their_purpose_get_a_note_or_a_remedy() {
+    let site = Site::start();
+    for (text, code, words) in [
+        ("acls: [{principal: bob, topic: a, allow: [read, write]}]", 0, "applied 2 changes"),
+        ("acls: [{principal: bob, topic: a, allow: read}]", 0, "undeclared ACLs of User:bob stay"),
+        ("acls: [{principal: 'ann, bob', topic: a, deny: read}]", 0, "one entry for each principal"),
+        ("groups: [{name: g, settings: {errors.deadletterqueue.topic.name: dlq.x}}]", 0, "nor found: topic dlq.x"),
+        ("topics: [{name: a, settings: {message.format.version: '2.8'}}]", 1, "obsolete"),
+        ("settings: {num.network.threads: 3}", 1, "only at its start"),
+        ("settings: {log.retention.hours: 3}", 1, "use log.retention.ms"),
+    ] {
+        site.write("f.yaml", text);
+        site.weir("apply f.yaml").said(code, &[words]);
+    }
+}

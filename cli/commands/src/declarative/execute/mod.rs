@@ -6,8 +6,11 @@ mod link;
 use std::collections::BTreeMap;
 
 use weir_admin::moves::replication::ReplicationChange;
+use weir_broker::config::broker_keys::broker_key;
+use weir_broker::config::definition::Update;
 use weir_client::{Admin, ClientError, ConfigChange, NewTopic, TopicSelector};
 use weir_protocol::acl::Acl;
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
 use super::files::Declaration;
@@ -20,6 +23,10 @@ use crate::admin::moving::{MoveOptions, Mover};
 use crate::admin::{queue_lookup, queue_start, topic_lookup};
 use crate::error::{CommandError, Failure};
 use crate::registry::Registry;
+
+/// Keys of topics that Kafka 4.0 has removed.
+const OBSOLETE_KEYS: [&str; 3] =
+    ["message.format.version", "message.downconversion.enable", "message.timestamp.difference.max.ms"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mode {
@@ -141,7 +148,10 @@ impl Executor<'_> {
                 }
                 Err(error) => {
                     let own = Vec::from_iter(changes.iter().copied().filter(|it| it.item.topic() == Some(&name)));
-                    self.fail(outcome, &own, CommandError::client(format!("create topic {name}"), error));
+                    let exists = error.code() == Some(ErrorCode::TopicAlreadyExists);
+                    let hint = exists.then(|| "another client has just created it; run the command again".to_owned());
+                    let error = CommandError::client(format!("create topic {name}"), error);
+                    self.fail(outcome, &own, error.with_hint(hint));
                 }
             }
         }
@@ -226,12 +236,28 @@ impl Executor<'_> {
             message = source.to_string();
         }
         let mentioned = changes.iter().find(|it| it.setting().is_some_and(|(key, _)| message.contains(&key)));
+        let error = error.with_hint(mentioned.and_then(|it| remedy_for(&it.item)).map(str::to_owned));
         outcome.failures.push(
             match mentioned.or(changes.first()).and_then(|it| self.declaration.items.get(&it.item)) {
                 Some(declared) => StepError::Placed { place: declared.place.to_string(), error }.into(),
                 None => error,
             },
         );
+    }
+}
+
+/// The remedy for a rejected setting whose key is at fault, and not its value.
+fn remedy_for(item: &Item) -> Option<&'static str> {
+    let Item::Setting(scope, key) = item else { return None };
+    match (scope, key.as_str()) {
+        (Scope::Topic(_), key) if OBSOLETE_KEYS.contains(&key) => {
+            Some("remove the key: it is obsolete since Kafka 4.0")
+        }
+        (Scope::Cluster, "log.retention.hours" | "log.retention.minutes") => Some("use log.retention.ms, such as 7d"),
+        (Scope::Cluster, key) if broker_key(key).is_some_and(|it| matches!(it.update, Update::ReadOnly)) => {
+            Some("Weir reads this key only at its start: move it to the configuration file of the brokers")
+        }
+        _ => None,
     }
 }
 

@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use weir_admin::access::acls::{self, Fault, Selection};
 use weir_admin::access::quotas::{self, OwnerFault};
 use weir_admin::text::quantity;
-use weir_broker::config::broker_keys;
+use weir_broker::config::{broker_keys, group_keys, topic_keys};
+use weir_controller::moves::REPLICAS_CONFIGS;
 use weir_protocol::acl::Acl;
 use weir_protocol::quota::{QuotaEntity, QuotaKey};
 
@@ -97,8 +98,12 @@ impl Declaration {
             }
             let value = match &setting.content {
                 Content::List(_) => setting.joined()?,
-                _ => quantity::value_of_setting(key, setting.text()?),
+                _ => value_of(scope, key, setting.text()?),
             };
+            if REPLICAS_CONFIGS.contains(&key) && value.contains(':') {
+                self.warn(setting, "the throttle of a move is skipped; a lasting one is \"*\"");
+                continue;
+            }
             self.add(Item::Setting(scope.clone(), key.to_owned()), Wanted::Setting(value), setting)?;
         }
         Ok(())
@@ -130,9 +135,36 @@ impl Declaration {
             };
             node.place.mistake("the quota does not fit its owner", &format!("name the owner with {owner}"))
         })?;
-        let value = quotas::value(key, node.text()?).map_err(|remedy| node.place.mistake("invalid quota", &remedy))?;
+        let text = node.text()?;
+        let value = quotas::value(key, whole_number(text).as_deref().unwrap_or(text))
+            .map_err(|remedy| node.place.mistake("invalid quota", &remedy))?;
         self.add(Item::Quota(entity.clone(), key.name().to_owned()), Wanted::Quota(value), node)
     }
+}
+
+/// Reads units, and the numbers and booleans of YAML 1.1 where the key takes no such text.
+fn value_of(scope: &Scope, key: &str, text: &str) -> String {
+    let value = quantity::value_of_setting(key, text);
+    let definition = match scope {
+        Scope::Cluster => broker_keys::broker_key(key),
+        Scope::Topic(_) => topic_keys::topic_key(key).map(|it| &it.definition),
+        Scope::Group(_) => group_keys::group_key(key),
+    };
+    let Some(definition) = definition.filter(|it| it.check(&value).is_err()) else { return value };
+    let meant = match text.to_ascii_lowercase().as_str() {
+        "yes" | "on" => Some("true".to_owned()),
+        "no" | "off" => Some("false".to_owned()),
+        _ => whole_number(text),
+    };
+    meant.filter(|meant| definition.check(meant).is_ok()).unwrap_or(value)
+}
+
+/// The digits of `604_800_000`, or of `6.048e+08`, as Helm writes each number from a million on.
+fn whole_number(text: &str) -> Option<String> {
+    let text = text.replace('_', "");
+    let of_float =
+        || text.parse::<f64>().ok().filter(|it| text.contains("e+") && it.fract() == 0.0).map(|it| it as i64);
+    text.parse::<i64>().ok().or_else(of_float).map(|number| number.to_string())
 }
 
 /// The cluster never tells the value of such a setting, so no plan could compare it.
@@ -142,6 +174,9 @@ fn is_secret(key: &str) -> bool {
 }
 
 fn doubt_about(acl: &Acl) -> Option<String> {
+    if acl.principal.contains(',') && !acl.principal.contains('=') {
+        return Some("write one entry for each principal".to_owned());
+    }
     if let Ok(usual) = acls::principal(&acl.principal)
         && *usual != *acl.principal
     {

@@ -39,6 +39,7 @@ fn add_option(delivery: &mut WantedDelivery, option: &Node) -> Result<(), Mistak
         Takes::File if !option.text()?.contains('\n') => {
             return Err(option.place.mistake("the file's content is expected", "write | and indent the lines below"));
         }
+        Takes::One(_) if matches!(flag.name, "fields" | "partition-by") => vec![option.joined()?],
         _ => option.one_or_many().iter().map(|it| it.text().map(str::to_owned)).collect::<Result<_, _>>()?,
     };
     delivery.options.0.insert(flag.name.to_owned(), values);

@@ -45,6 +45,7 @@ impl Failure for NoFiles {
 
 /// Reports the first mistake of each file.
 pub(crate) fn read(path: &Path) -> Result<Declaration, CommandError> {
+    let path = if path == Path::new("-") { Path::new("/dev/stdin") } else { path };
     let folder = path.is_dir().then(|| path.to_owned());
     let files = if folder.is_some() { yaml_files(path, 0)? } else { vec![path.to_owned()] };
     if files.is_empty() {
@@ -74,9 +75,15 @@ fn add_file(declaration: &mut Declaration, file: &Path, bytes: &[u8]) -> Result<
     if documents.iter().all(|document| matches!(document.content, node::Content::Null)) {
         declaration.empty_file = Some(file.to_owned());
     }
-    for document in documents {
-        let add = if document.get("kind").is_some() { strimzi::add } else { native::add };
-        add(declaration, &document)?;
+    for mut document in documents {
+        if document.get("kind").is_some() {
+            document.drop_nulls();
+            strimzi::add(declaration, &document)?;
+        } else if file.file_stem().is_some_and(|stem| stem == "kustomization") {
+            declaration.warn(&document, "a file of Kustomize is skipped");
+        } else {
+            native::add(declaration, &document)?;
+        }
     }
     Ok(())
 }

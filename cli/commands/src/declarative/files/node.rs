@@ -34,6 +34,7 @@ impl Node {
         match &self.content {
             Content::Text(text) => Ok(text),
             Content::Null => Err(self.place.mistake("the value is missing", "write one; the text null needs quotes")),
+            Content::List(all) if all.is_empty() => Err(self.place.mistake("the list is empty", "write a value")),
             _ => Err(self.place.mistake("a single value is expected", "check the indentation, or quote the value")),
         }
     }
@@ -124,6 +125,16 @@ impl Node {
         unknown.check_separator()?;
         let meant = did_you_mean(&nearest(unknown.key(), keys.iter().copied()));
         Err(unknown.place.mistake(&format!("unknown key{meant}"), &format!("the keys here are {}", keys.join(", "))))
+    }
+
+    /// Removes the keys without a value at every level, as Kubernetes does.
+    pub(super) fn drop_nulls(&mut self) {
+        if let Content::Map(entries) = &mut self.content {
+            entries.retain(|entry| !matches!(entry.content, Content::Null));
+        }
+        if let Content::Map(children) | Content::List(children) = &mut self.content {
+            children.iter_mut().for_each(Self::drop_nulls);
+        }
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&Node> {

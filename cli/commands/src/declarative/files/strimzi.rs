@@ -38,9 +38,10 @@ pub(super) fn add(declaration: &mut Declaration, resource: &Node) -> Result<(), 
         }
         other => {
             // If a mistyped resource were skipped, its items would be pruned.
-            resource.require("apiVersion")?;
+            let group = resource.require("apiVersion")?.text()?.split_once('/');
+            let is_foreign = group.is_some_and(|(group, _)| !group.contains("strimzi"));
             let meant = did_you_mean(&nearest(other, ["KafkaTopic", "KafkaUser"]));
-            if !meant.is_empty() {
+            if !meant.is_empty() && !is_foreign {
                 return Err(kind.place.mistake(&format!("unknown kind{meant}"), "correct its spelling"));
             }
             declaration.warn(kind, &format!("{other} is skipped; only KafkaTopic and KafkaUser are read"));

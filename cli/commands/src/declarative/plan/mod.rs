@@ -1,9 +1,11 @@
 //! Decides the changes that give a cluster the declared items. Pure.
 //!
 //! `difference` compares one item, `ownership` decides about claims and deletions, and `change` is a line of the plan.
+//! `notes` has the remarks that change nothing.
 
 mod change;
 mod difference;
+mod notes;
 mod ownership;
 #[cfg(test)]
 mod tests;
@@ -67,7 +69,9 @@ pub(super) fn plan(
     }
     plan.add_undeclared(declaration, cluster, claims, options);
     plan.add_repetitions(declaration, cluster, claims);
-    plan.note_copies(cluster);
+    plan.notes.extend(notes::of_copies(&plan.changes, cluster));
+    plan.notes.extend(notes::of_dead_letters(&plan.changes, declaration, cluster));
+    plan.notes.extend(notes::of_further_acls(declaration, cluster));
     mistakes.extend(plan.users_without_topic(declaration, cluster));
     if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }
 }
@@ -89,20 +93,6 @@ impl Plan {
                     ));
                 }
             }
-        }
-    }
-
-    fn note_copies(&mut self, cluster: &Cluster) {
-        let settings = self.changes.iter().map(|change| &change.item).filter(|item| matches!(item, Item::Setting(..)));
-        let of_copies = settings.filter(|item| cluster.topic_of(item).is_some_and(|topic| topic.is_copy));
-        let mut copies = Vec::from_iter(of_copies.filter_map(Item::topic));
-        copies.sort_unstable();
-        copies.dedup();
-        if !copies.is_empty() {
-            self.notes.push(format!(
-                "a link copies {}, and until the promotion resets most settings to the source's: change them there",
-                some(&copies)
-            ));
         }
     }
 
