@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use weir_admin::finding::some;
 use weir_broker::config::{Settings, key};
 use weir_broker::server::Node;
 use weir_client::host::Owner;
@@ -13,7 +14,7 @@ use weir_protocol::acl;
 use weir_services::Services;
 
 use super::files::Declaration;
-use super::item::Item;
+use super::item::{Item, Wanted};
 use super::plan::Options;
 use super::run::{Actor, Run};
 use crate::error::{CommandError, Failure};
@@ -24,6 +25,9 @@ const LOG_TARGET: &str = "weir::serve";
 /// The time that the other brokers of a new cluster get to join.
 const PATIENCE: Duration = Duration::from_secs(600);
 const PAUSE: Duration = Duration::from_secs(5);
+/// The beginnings of the keys that need further brokers or a bucket.
+const KEYS_OF_LARGER_CLUSTERS: [&str; 7] =
+    ["min.insync.", "replication.path", "remote.", "local.retention.", "log.local.retention.", "backup.", "bucket."];
 const ANONYMOUS: &str = "ANONYMOUS";
 
 #[derive(Debug, thiserror::Error)]
@@ -47,9 +51,10 @@ impl Access {
     pub(crate) fn new(
         node: &mut Node,
         services: &Services,
-        user: Option<String>,
+        settings: &Settings,
         registry_url: Option<&str>,
     ) -> Option<Self> {
+        let user = user(settings);
         let mut client = node.host()?.0.own_client();
         let name = user.clone().unwrap_or_else(|| ANONYMOUS.to_owned());
         let caller = node.delivery_host()?.act_for(&Owner {
@@ -66,9 +71,32 @@ impl Access {
 }
 
 /// The first super user with a login. A delivery keeps acting for its creator, and a node is no user.
-pub(crate) fn user(settings: &Settings) -> Option<String> {
+fn user(settings: &Settings) -> Option<String> {
     let mut names = acl::super_users(settings.text(key!("super.users"))).filter_map(|it| it.strip_prefix("User:"));
     names.find(|name| *name != ANONYMOUS).map(str::to_owned)
+}
+
+/// Fits the files of a production cluster to a temporary broker.
+pub(crate) fn fit_to_temporary(declaration: &mut Declaration, settings: &Settings) {
+    let has_acls = !settings.text(key!("authorizer.class.name")).is_empty();
+    let mut skipped = Vec::new();
+    declaration.items.retain(|item, declared| {
+        if let Wanted::Topic(shape) = &mut declared.wanted {
+            shape.replication_factor = None;
+        }
+        let fits = match item {
+            Item::Acl(_) => has_acls,
+            Item::Setting(_, key) => !KEYS_OF_LARGER_CLUSTERS.iter().any(|start| key.starts_with(start)),
+            _ => true,
+        };
+        skipped.extend((!fits).then(|| item.clone()));
+        fits
+    });
+    if !skipped.is_empty() {
+        declaration
+            .warnings
+            .push(format!("skipped for lack of an authorizer, a bucket or further brokers: {}", some(&skipped)));
+    }
 }
 
 pub(crate) async fn once(access: &Access, declaration: &Declaration) -> Result<(), CommandError> {

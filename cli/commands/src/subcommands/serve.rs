@@ -179,7 +179,7 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     let folder = folder.transpose().map_err(|error| error.to_string())?;
     let (data, node_id) = (config.data_dirs(), config.node_id);
     let bucket = config.bucket.as_ref().map(|settings| settings.bucket.clone());
-    let applying_user = at_start::user(&config.settings);
+    let settings = config.settings.clone();
     let Some(mut server) = start(config, &runtime, &mut told_to_stop)? else {
         drop(folder);
         hangup.pass_on();
@@ -199,11 +199,10 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     }
     let urls = urls.unwrap_or_default();
     let applying = services.as_ref().filter(|_| arguments.apply.is_some());
-    let access =
-        applying.and_then(|it| at_start::Access::new(&mut server, it, applying_user, urls.registry.as_deref()));
+    let access = applying.and_then(|it| at_start::Access::new(&mut server, it, &settings, urls.registry.as_deref()));
     let stopped = runtime.block_on(async {
         let finish_start = async {
-            match apply_files(arguments, access).await {
+            match apply_files(arguments, &settings, access).await {
                 // Its test needs the items. Any other broker has its partitions to serve.
                 Err(error) if arguments.temporary => return Err(error),
                 Err(error) => tracing::error!(target: LOG_TARGET, error, "the files cannot be applied"),
@@ -233,11 +232,16 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
 }
 
 /// Applies the files of `--apply`.
-async fn apply_files(arguments: &Arguments, access: Option<at_start::Access>) -> Result<(), String> {
+async fn apply_files(
+    arguments: &Arguments,
+    settings: &Settings,
+    access: Option<at_start::Access>,
+) -> Result<(), String> {
     let Some(path) = &arguments.apply else { return Ok(()) };
     let access = access.ok_or("--apply needs a broker, and this node is only a controller")?;
-    let declaration = files::read(path).map_err(|error| error.explained())?;
+    let mut declaration = files::read(path).map_err(|error| error.explained())?;
     if arguments.temporary {
+        at_start::fit_to_temporary(&mut declaration, settings);
         return at_start::once(&access, &declaration).await.map_err(|error| error.explained());
     }
     at_start::with_retries(&access, &declaration).await

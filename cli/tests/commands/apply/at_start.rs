@@ -19,7 +19,9 @@ fn serve(home: &TempDir, text: &str) -> Command {
 #[test]
 fn a_temporary_broker_has_its_items_when_it_prints_its_addresses() {
     let home = TempDir::new().unwrap();
-    let text = "topics: [{name: orders}]\nqueues: [{name: orders}]\nschemas: [{subject: s, type: json, schema: '{}'}]";
+    let text = "topics: [{name: orders, replicationFactor: 3, settings: {remote.storage.enable: true}}]\n\
+                acls: [{principal: bob, topic: orders, allow: read}]\n\
+                queues: [{name: orders}]\nschemas: [{subject: s, type: json, schema: '{}'}]";
     let mut command = serve(&home, text);
     let mut broker = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let line = BufReader::new(broker.stdout.take().unwrap()).lines().next().unwrap().unwrap();
@@ -33,7 +35,7 @@ fn a_temporary_broker_has_its_items_when_it_prints_its_addresses() {
 #[test]
 fn a_temporary_broker_ends_if_its_files_cannot_be_applied() {
     let home = TempDir::new().unwrap();
-    for text in ["topic: []", "topics: [{name: a, replicationFactor: 2}]"] {
+    for text in ["topic: []", "topics: [{name: a, settings: {retention.ms: soon}}]"] {
         CommandOutput::from(serve(&home, text).output().unwrap()).failed(1, &["f.yaml:1"]);
     }
 }
