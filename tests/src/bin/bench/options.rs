@@ -124,6 +124,10 @@ pub(crate) enum Scenario {
     /// One topic of 1,000 partitions, and 1,000 topics: time until all have leaders, and until all have acknowledged a
     /// record.
     Topics,
+    /// `weir apply` of 5,000 topics and 20,000 ACLs: the first time, and without changes.
+    Apply,
+    /// `weir serve --temporary`: time until a group has read its first record.
+    Temporary,
     /// 1,000 logins/s with SCRAM, and records beside them.
     Logins,
     /// 100,000 ACLs and quotas against neither.

@@ -1,6 +1,7 @@
 //! The scenarios: each starts what it needs, measures, adds to the sheet, and leaves nothing behind.
 
 mod access;
+mod apply;
 mod bucket;
 mod catch_up;
 mod certificate;
@@ -25,6 +26,7 @@ mod queues;
 mod restart;
 mod search;
 mod serverless;
+mod temporary;
 mod throughput;
 mod tls;
 mod topics;
@@ -50,7 +52,7 @@ pub(crate) struct Bench<'a> {
 }
 
 /// The scenarios in their order, each with its title, its function and whether Apache Kafka is measured too.
-const SCENARIOS: [(Scenario, &str, Measure, bool); 74] = [
+const SCENARIOS: &[(Scenario, &str, Measure, bool)] = &[
     (Scenario::Idle, "start, stop and idle", idle::measure, true),
     // These three measure both brokers in turns.
     (Scenario::Loads, "loads", loads::plain, false),
@@ -66,6 +68,8 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 74] = [
     (Scenario::Handshakes, "mutual TLS handshakes", handshakes::measure, false),
     (Scenario::Certificate, "a certificate changed under load", certificate::measure, false),
     (Scenario::Topics, "creating topics", topics::measure, true),
+    (Scenario::Apply, "applying 5,000 topics and 20,000 ACLs", apply::measure, false),
+    (Scenario::Temporary, "a temporary broker", temporary::measure, false),
     (Scenario::Logins, "1,000 logins/s", access::logins::measure, false),
     (Scenario::Acls, "100,000 ACLs, and quotas", access::acls::measure, false),
     (Scenario::Partitions, "memory of a partition", partitions::measure, false),
@@ -142,7 +146,7 @@ const SCENARIOS: [(Scenario, &str, Measure, bool); 74] = [
 /// counted for each broker.
 pub(crate) fn run_all(bench: &Bench<'_>, sheet: &mut Sheet) -> usize {
     let mut ran = 0;
-    for (scenario, title, measure, kafka_too) in SCENARIOS {
+    for &(scenario, title, measure, kafka_too) in SCENARIOS {
         if !bench.options.asks_for(scenario) {
             continue;
         }
