@@ -303,6 +303,39 @@ def a_password_with_a_line_end(release: Release) -> None:
     release.settles()
 
 
+def files_are_applied_to_a_cluster_with_users(release: Release) -> None:
+    files = {
+        "set": "shop",
+        "topics": [{"name": name, "replicationFactor": 3} for name in ("invoices", "copies")],
+        "users": [{"name": "billing"}],
+        "acls": [{"principal": "billing", "topic": "invoices", "allow": ["read"]}],
+        "schemas": [{"subject": "notes-value", "type": "avro", "schema": '"string"'}],
+        "deliveries": [{"name": "invoices", "options": {"to-topic": "copies"}}],
+    }
+    file = release.folder / "shop.yaml"
+    file.write_text(json.dumps(files))
+    release.kubectl("create", "configmap", "files", "--from-file", file)
+    release.create_secret("users", {"node": "of-the-nodes", "admin": "secret"})
+    (release.folder / "password").write_text("secret")
+    release.options = ["--user", "admin", "--password-file", release.folder / "password"]
+    release.client = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512"}
+    release.client |= {"sasl.username": "admin", "sasl.password": "secret"}
+    variables = [{"name": "PASSWORD_BILLING", "value": "of-billing"}]
+    release.deploy(users={"secretName": "users"}, apply={"configMapName": "files"}, extraEnv=variables)
+    release.settles()
+    until("the files are applied", lambda: release.weir("apply", file, "--check"))
+    expect([it["owner"] for it in release.ask("delivery", "list")] == ["node"], "the delivery is not the nodes' own")
+    release.weir("produce", "invoices", "-v", "first")
+    until("the delivery works", lambda: "first" in release.weir("consume", "copies", "--from", "earliest", "--exit-at-end"))
+    release.start_load()
+    release.weir("user", "delete", "billing", "--yes")
+    release.kubectl("delete", "pod", "weir-0")
+    release.settles()
+    until("the restart has applied the files again", lambda: release.weir("apply", file, "--check"))
+    for pod in FIRST_NODES[1:]:
+        expect("the files are" not in (release.folder / f"{pod}.log").read_text(), f"{pod} applies the files too")
+
+
 def apply_the_manifest_over_the_earlier_one(release: Release) -> None:
     release.kubectl("apply", "--filename", Path(__file__).with_name("earlier.yaml"))
     release.settles()
@@ -332,5 +365,6 @@ CASES = [
     dedicated_controllers_and_two_disks,
     own_account_secrets_key_and_outside_certificate,
     a_password_with_a_line_end,
+    files_are_applied_to_a_cluster_with_users,
     apply_the_manifest_over_the_earlier_one,
 ]

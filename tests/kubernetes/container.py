@@ -103,6 +103,8 @@ class Container:
                 folder = self._folder / "volumes" / self._get("persistentvolumeclaims", name)["metadata"]["uid"]
             case {"secret": {"secretName": name}}:
                 files = self._secret(name)
+            case {"configMap": {"name": name}}:
+                files = self._get("configmaps", name)["data"]
             case {"projected": _}:
                 path = f"/api/v1/namespaces/{self._namespace}/serviceaccounts/{self._pod['spec']['serviceAccountName']}/token"
                 request = self._plane.call("POST", path, {"spec": {}})

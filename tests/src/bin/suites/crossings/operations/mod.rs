@@ -3,6 +3,7 @@
 //! An operation runs beside any other, so it expects refusals. Before it ends it takes back whatever would keep the
 //! cluster from being well. Its error is a finding.
 
+mod apply;
 mod bucket;
 mod certificates;
 mod cleaning;
@@ -87,6 +88,8 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     row("policy", 1, 2, configs::policy),
     row("retention", 1, 1, configs::retention),
     row("more-partitions", 1, 1, configs::more_partitions),
+    row("apply", 1, 1, apply::pruned),
+    row("apply-interrupted", 1, 2, apply::interrupted),
     row("recreate", 1, 1, deletion::recreate),
     fixed(row("recreate-before-rename", 1, 1, deletion::recreate_before_rename)),
     fixed(row("certificate", 1, 1, certificates::renew)),
