@@ -112,7 +112,8 @@ impl Presence {
 
     /// Whether it is certain that no other node has given this process up for being away.
     pub(crate) fn is_certain(&self) -> bool {
-        self.patience_ms == i64::MAX || (!self.was_away.load(Ordering::Acquire) && self.gap_ms() <= self.patience_ms)
+        // The gap is read first: `on_run` sets the flag before it closes the gap.
+        self.patience_ms == i64::MAX || (self.gap_ms() <= self.patience_ms && !self.was_away())
     }
 
     /// Waits until [`Presence::is_certain`].
@@ -175,6 +176,7 @@ impl Presence {
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+    use std::rc::Rc;
 
     use super::*;
 
@@ -187,6 +189,23 @@ mod tests {
         let [session, interval, wait] = [session, interval, wait].map(Duration::from_millis);
         let patience = Patience { away: session, ..Patience::new(session, interval, wait) };
         Presence::with_clock(Some(patience), || NOW_MS.get())
+    }
+
+    #[test]
+    fn it_stays_uncertain_if_the_heartbeat_thread_runs_during_the_check() {
+        thread_local! {
+            static RUNS_AT_NEXT_READING: Cell<Option<Rc<Presence>>> = const { Cell::new(None) };
+        }
+        let clock = || {
+            if let Some(presence) = RUNS_AT_NEXT_READING.take() {
+                presence.on_run();
+            }
+            NOW_MS.get()
+        };
+        let presence = Rc::new(Presence { clock, ..presence() });
+        NOW_MS.set(10_000);
+        RUNS_AT_NEXT_READING.set(Some(Rc::clone(&presence)));
+        assert!(!presence.is_certain());
     }
 
     #[test]
