@@ -14,7 +14,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering, fence};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -222,9 +222,10 @@ impl StorageContext {
     /// Sets the result of [`Self::is_stalled`].
     pub(crate) fn set_stalled(&self, stalled: bool) {
         self.stalled.store(stalled, Ordering::Release);
-        self.unavailable.store(stalled || self.is_offline(), Ordering::Release);
+        // A swap: if it overwrites the store of `take_offline`, the check below sees the reason.
+        self.unavailable.swap(stalled || self.is_offline(), Ordering::AcqRel);
         if self.is_offline() {
-            // The directory may have gone offline between the check and the store above.
+            // The directory may have gone offline between the check and the swap above.
             self.unavailable.store(true, Ordering::Release);
         }
     }
@@ -354,7 +355,10 @@ impl StorageContext {
 
     /// Returns [`Self::is_active`] and resets it.
     pub fn take_activity(&self) -> bool {
-        self.active.swap(false, Ordering::AcqRel)
+        let was_active = self.active.swap(false, Ordering::AcqRel);
+        // Pairs with the fence in `on_activity`.
+        fence(Ordering::SeqCst);
+        was_active
     }
 
     /// Notes that a log appended this many bytes.
@@ -374,6 +378,8 @@ impl StorageContext {
     /// Notes that a log changed something that a checkpoint records.
     #[inline]
     pub(crate) fn on_activity(&self) {
+        // Either this call sees the reset by `take_activity`, or the checkpoint after that reset sees the change.
+        fence(Ordering::SeqCst);
         // Load before the swap, so that the cache line stays shared between appending threads.
         if !self.active.load(Ordering::Relaxed)
             && !self.active.swap(true, Ordering::AcqRel)

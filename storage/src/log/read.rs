@@ -8,7 +8,7 @@
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{Ordering, fence};
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::BatchHeader;
@@ -131,6 +131,8 @@ impl Log {
         loop {
             let (generation, replacements) = (self.generation(), self.replacements.load(Ordering::Acquire));
             let outcome = look_up(self);
+            // An acquiring load alone could be done before the reads of the look-up.
+            fence(Ordering::Acquire);
             let is_replaced = self.replacements.load(Ordering::Acquire) != replacements;
             attempts += u32::from(outcome.is_err());
             match outcome {
