@@ -21,6 +21,9 @@ use super::{JOBS, text};
 
 pub(super) const VERSION: i16 = 2;
 
+/// The last version of Fetch that a follower does not serve (KIP-392).
+const LEADER_ONLY_FETCH: i16 = 10;
+
 pub(super) struct Member {
     pub(super) wire: Wire,
     pub(super) topic: Uuid,
@@ -49,8 +52,9 @@ impl Member {
     pub(super) fn of(site: &Site, group: &str, topic: &str, name: &str) -> Self {
         let (wire, topic) = site.wait_for("a leader", || {
             let mut wire = site.leader(topic)?;
-            // A new leader has taken its role once it answers this.
-            let leads = wire.fetch(topic, 0, 0, 1)?.error_code != ErrorCode::NotLeaderOrFollower.code();
+            // Metadata name a new leader before it has taken its role.
+            let fetched = wire.call(&wire::fetch_request(topic, 0, 0, 1), LEADER_ONLY_FETCH)?;
+            let leads = fetched.responses[0].partitions[0].error_code != ErrorCode::NotLeaderOrFollower.code();
             let topic = wire.topic_id(topic)?;
             Ok(leads.then_some((wire, topic)))
         });
