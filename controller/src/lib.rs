@@ -11,6 +11,7 @@
 
 pub mod autoscale;
 pub mod balance;
+pub mod balancer;
 pub mod decide;
 pub mod image;
 pub mod liveness;

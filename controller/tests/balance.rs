@@ -31,6 +31,7 @@ fn with(mut load: ClusterLoad, count: i32, replicas: &[i32], size_bytes: u64, wr
             replicas: ids(replicas),
             size_bytes,
             write_bytes_per_s,
+            read_bytes_per_s: 0,
             is_moving: false,
             removing: Vec::new(),
         });

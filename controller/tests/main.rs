@@ -2,6 +2,7 @@
 
 mod autoscale;
 mod balance;
+mod balancer;
 mod decide;
 mod image;
 mod liveness;

@@ -39,6 +39,7 @@ serverless:
 
 # Settings of every node by their keys, such as `log.retention.hours: 72`. A change restarts the brokers, one at a time.
 # With `users`, the lists super.users, sasl.enabled.mechanisms and config.providers are added to those of the chart.
+# A new fixed cluster balances itself, unless you set `balancer.enable: false`. An older one needs `balancer.enable: true`.
 settings: {}
 # Settings whose values lie in Secrets, such as `delegation.token.secret.key: {name: weir-tokens, key: secret}`.
 secretSettings: {}

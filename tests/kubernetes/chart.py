@@ -42,6 +42,8 @@ RENDERED = {
         {"apply": {"configMapName": "topics"}},
         ["set -- --apply /etc/weir/apply", '$advertised" "$@"', "mountPath: /etc/weir/apply", '"topics", optional: true'],
     ),
+    "the balancer of new clusters": ({}, ['WEIR_BALANCER_ENABLE, value: "if-new"']),
+    "no balancer": ({"settings": {"balancer.enable": False}}, ['WEIR_BALANCER_ENABLE, value: "false"']),
     "one node": ({"replicas": 1, "controllers": 1}, ['"1@weir-0.weir-nodes:9093"']),
     "five controllers": ({"replicas": 7, "controllers": 5}, ['5@weir-4.weir-nodes:9093"', "-lt 5", "replicas: 7"]),
     "a certificate for the names of all pods": (

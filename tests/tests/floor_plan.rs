@@ -259,7 +259,7 @@ fn services_are_only_clients_and_schemas_need_only_json() {
     assert_eq!(dependencies("services/table"), ["protocol", "json", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
     assert_eq!(dependencies("services/admin"), ["protocol", "json", "client", "controller", "private", "schema"]);
-    assert_eq!(dependencies("controller"), ["protocol"]);
+    assert_eq!(dependencies("controller"), ["protocol", "private"]);
     assert_eq!(dependencies("protocol/private"), ["protocol"]);
     assert_eq!(dependencies("services/schema"), ["json"]);
     assert_eq!(dependencies("protocol/json"), [""; 0]);

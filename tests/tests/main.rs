@@ -1,6 +1,7 @@
 //! Tests of real nodes and clusters, in one executable, because each executable is compiled and linked anew.
 
 mod bad_surroundings;
+mod balancer;
 mod cluster_admin;
 mod cluster_tls;
 mod committed_offsets;

@@ -191,6 +191,8 @@ macro_rules! private_api {
 static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(Accounts, security::accounts::handle, [Describe on Cluster, Alter on Cluster]),
     private_api!(Autoscale, cluster::autoscale::handle, [Describe on Cluster]),
+    private_api!(Balancer, cluster::balancer::describe, [Describe on Cluster]),
+    private_api!(Unpin, cluster::balancer::unpin, [Alter on Cluster]),
     private_api!(BucketUsage, copies::bucket_usage::handle, [Describe on Cluster]),
     private_api!(Usage, cluster::usage::handle, [DescribeConfigs on Cluster]),
     private_api!(Groups, consumers::group_lags::handle, [Describe on Group, Describe on Topic]),

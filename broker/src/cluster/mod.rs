@@ -6,6 +6,7 @@
 //! - `administration`: the parts that administration APIs use; `client_address`: the address that a client is told;
 //!   `survey`: figures that need a disk or other brokers.
 //! - `share_progress`: how far share groups have come; `retention_holds`: the records that retention keeps for them.
+//! - `balancer`: on the active controller, the loop that moves replicas without a command.
 //! - `deletion_hold`: the time after a recovery in which nothing is deleted.
 //! - `stored_secrets`: the key that encrypts the passwords of deliveries and links.
 //! - `uncreated_topics`: internal topics that the controller has rejected.
@@ -22,6 +23,7 @@
 //! 4. The client gets its answer once the broker that it asked has applied the change too, or 2 s later.
 
 pub mod administration;
+pub(crate) mod balancer;
 pub(crate) mod client_address;
 mod cordon;
 pub(crate) mod deletion_hold;

@@ -38,6 +38,9 @@ pub(crate) struct Publisher {
 impl MetadataPublisher for Publisher {
     fn on_delta(&self, delta: &MetadataDelta, image: &Arc<MetadataImage>) {
         self.departures.on_delta(delta, image, Instant::now());
+        if delta.balancer_changed {
+            self.reconfigurer.apply_throttles(image);
+        }
         let config_of = |topic: &str| topic_config(self.id, &self.settings, image, topic);
         let change = self.partitions.apply(delta, image, config_of);
         self.apply_configs(delta, image);

@@ -17,9 +17,8 @@ use crate::config::cleaner::{self, cleaner_config};
 use crate::config::connection_limits::{Host, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
 use crate::config::effective::Layers;
 use crate::config::in_metadata::layers;
-use crate::config::serverless;
 use crate::config::settings::listener_key;
-use crate::config::{Settings, key};
+use crate::config::{Settings, balancer, key, serverless};
 use crate::net::ConnectionQuota;
 use crate::partition::{PartitionTable, ReplicaSide};
 
@@ -52,9 +51,20 @@ impl Reconfigurer {
             Ok(config) => self.logs.set_cleaner_config(config),
             Err(error) => tracing::warn!(%error, "the settings of the log cleaner stay as they are"),
         }
+        self.apply_throttles(image);
+    }
+
+    /// Applies the rates of throttled replicas.
+    pub(crate) fn apply_throttles(&self, image: &MetadataImage) {
+        let layers = layers(self.id, &self.settings, image);
         let local = self.partitions.local();
-        let of_moves = layers.text(key!("serverless.move.bytes.per.second")).parse().ok();
-        let of_moves = of_moves.filter(|_| self.settings.flag(serverless::ENABLE));
+        let balancer_moves = image.balancer_moves();
+        let of_moves = if self.settings.flag(serverless::ENABLE) {
+            layers.text(key!("serverless.move.bytes.per.second")).parse().ok()
+        } else {
+            (!balancer_moves.is_empty()).then(|| balancer::policy(&self.settings, image).move_bytes_per_s)
+        };
+        local.throttles().set_balancer_moves(balancer_moves);
         for (side, key) in [
             (ReplicaSide::Leader, key!("leader.replication.throttled.rate")),
             (ReplicaSide::Follower, key!("follower.replication.throttled.rate")),

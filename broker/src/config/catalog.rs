@@ -221,6 +221,9 @@ fn validate_broker(
             Update::PerBroker if definition.is_read_only_at_start() => {
                 return Err(invalid_request(format!("Cannot update these configs of a listener that runs: [{name}]")));
             }
+            Update::ClusterWide if name.starts_with(super::balancer::PREFIX) && !resource.name.is_empty() => {
+                return Err(invalid_request(format!("Set {name} for the whole cluster, not for one broker")));
+            }
             Update::PerBroker | Update::ClusterWide => {}
         }
         definition.check(value).map_err(invalid_request)?;

@@ -5,6 +5,7 @@
 //! Kafka's. So is the set of keys, because tools expect all of them: a key without effect is marked in its row.
 //! `docs/reference/configuration.md` lists the defaults that differ.
 
+pub(crate) mod balancer;
 pub mod broker_config;
 pub mod broker_keys;
 pub mod bucket;

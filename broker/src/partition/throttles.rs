@@ -5,7 +5,10 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use arc_swap::ArcSwap;
 use parking_lot::Mutex;
+use weir_controller::image::PartitionSet;
+use weir_protocol::ids::BrokerId;
 
 use super::Partition;
 use crate::partition::decide::Throttle;
@@ -26,6 +29,8 @@ pub struct Throttles {
     follower: SharedThrottle,
     /// Whether every move is throttled, as in serverless mode, and not only the replicas that topics list.
     holds_for_moves: bool,
+    /// The partitions that the balancer moves.
+    balancer_moves: ArcSwap<PartitionSet>,
 }
 
 /// A rate limit, with the bytes it has counted.
@@ -39,12 +44,17 @@ impl Throttles {
     /// Without limits; once a limit is set, up to `burst_ms` worth of it may pass at once.
     pub fn new(burst_ms: u64) -> Self {
         let throttle = || SharedThrottle { throttle: Mutex::new(Throttle::new(burst_ms)), bytes: AtomicU64::new(0) };
-        Self { leader: throttle(), follower: throttle(), holds_for_moves: false }
+        Self { leader: throttle(), follower: throttle(), holds_for_moves: false, balancer_moves: ArcSwap::default() }
     }
 
     /// The same, for every move or only for the replicas that topics list.
     pub fn for_moves(self, holds_for_moves: bool) -> Self {
         Self { holds_for_moves, ..self }
+    }
+
+    /// Throttles the replicas that these moves add.
+    pub fn set_balancer_moves(&self, moves: PartitionSet) {
+        self.balancer_moves.store(moves.into());
     }
 
     /// The rate limit of one side.
@@ -91,6 +101,14 @@ impl Partition {
             ReplicaSide::Leader => !self.registration().adding_replicas().is_empty(),
             ReplicaSide::Follower => self.registration().adding_replicas().contains(&self.local.id()),
         };
-        throttled.contains(self.index, self.local.id()) || (self.local.throttles().holds_for_moves && is_moving())
+        throttled.contains(self.index, self.local.id())
+            || (self.local.throttles().holds_for_moves && is_moving())
+            || (side == ReplicaSide::Follower && self.is_added_by_balancer(self.local.id()))
+    }
+
+    /// Whether the balancer is copying the partition to this broker. Only that copy counts against the rates.
+    pub fn is_added_by_balancer(&self, broker: BrokerId) -> bool {
+        self.local.throttles().balancer_moves.load().contains(&self.key())
+            && self.registration().adding_replicas().contains(&broker)
     }
 }

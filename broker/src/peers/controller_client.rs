@@ -9,9 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep, timeout_at};
 use weir_controller::autoscale::Status;
 use weir_controller::decide::{ControllerRequest, ControllerResponse};
+use weir_private::balancer;
 use weir_private::numbers::PrivateApi;
 use weir_private::troubles::Trouble;
 use weir_protocol::clock::now_ms;
@@ -22,7 +24,7 @@ use weir_quorum::forward::{
 };
 use weir_quorum::{Controller, QuorumRequest, QuorumResponse, ReplicaState, SubmitError};
 
-use crate::peers::load_exchange::LoadExchange;
+use crate::peers::load_exchange::{LoadExchange, OF_BALANCER};
 use crate::peers::quorum::{Lane, PeerLinks};
 
 /// Time limit for a change, unless the caller sets another.
@@ -174,13 +176,26 @@ impl ControllerClient {
 
     /// The active controller's explanation of the cluster's size; `None` if none is given in time.
     pub(crate) async fn scaling_status(&self) -> Option<Status> {
-        let (links, deadline) = (self.links.as_ref()?, Instant::now() + STATUS_TIMEOUT);
+        self.status(LoadExchange::status, &[]).await
+    }
+
+    /// The same for the state of the balancer.
+    pub(crate) async fn balancer_status(&self) -> Option<balancer::Status> {
+        self.status(LoadExchange::balancer_status, OF_BALANCER).await
+    }
+
+    async fn status<S: DeserializeOwned>(
+        &self,
+        local: fn(&LoadExchange) -> Option<S>,
+        body: &'static [u8],
+    ) -> Option<S> {
+        let deadline = Instant::now() + STATUS_TIMEOUT;
         loop {
             let status = if self.controller.active_controller() == Some(self.controller.node_id()) {
-                self.exchange.status()
+                local(&self.exchange)
             } else {
-                let answer =
-                    self.call_active(links, Lane::Changes, PrivateApi::Autoscale, Bytes::new(), deadline).await;
+                let links = self.links.as_ref()?;
+                let answer = self.call_active(links, Lane::Changes, PrivateApi::Autoscale, body.into(), deadline).await;
                 answer.ok().and_then(|answer| serde_json::from_slice(&answer).ok())
             };
             if status.is_some() || timeout_at(deadline, sleep(RETRY_INTERVAL)).await.is_err() {

@@ -1,7 +1,7 @@
 //! The figures that ride on heartbeats: a broker's load to the active controller, and the other brokers' claims back.
 //!
-//! Every node has one exchange, which stays empty outside of serverless mode. Nothing in it is durable, and a lost
-//! report is not repeated: the next one follows a second later.
+//! Every node has one exchange, which stays empty without serverless mode or the balancer. Nothing in it is durable,
+//! and a lost report is not repeated: the next one follows a second later.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,8 +10,13 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use weir_controller::autoscale::{BrokerLoad, Claims, Status};
+use weir_private::balancer;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::ordered::Ordered;
+
+/// The body of an Autoscale request that asks the active controller for the balancer's state. An earlier release answers that
+/// it has none. At an unknown API it would close a connection that carries other requests.
+pub(crate) const OF_BALANCER: &[u8] = b"balancer";
 
 /// Age from which a report no longer counts.
 const MAX_AGE: Duration = Duration::from_secs(5);
@@ -31,6 +36,8 @@ pub struct LoadExchange {
     heard: Mutex<BTreeMap<BrokerId, (Instant, Arc<BrokerLoad>)>>,
     /// On the active controller: its explanation of the cluster's size.
     status: Mutex<Option<Status>>,
+    /// On the active controller: the state of the balancer.
+    balancer_status: Mutex<Option<balancer::Status>>,
 }
 
 impl LoadExchange {
@@ -93,6 +100,16 @@ impl LoadExchange {
     /// Replaces that explanation, and returns the one before.
     pub fn set_status(&self, status: Option<Status>) -> Option<Status> {
         std::mem::replace(&mut self.status.lock(), status)
+    }
+
+    /// The state of the balancer, if it runs on this node.
+    pub fn balancer_status(&self) -> Option<balancer::Status> {
+        self.balancer_status.lock().clone()
+    }
+
+    /// Replaces that state.
+    pub fn set_balancer_status(&self, status: Option<balancer::Status>) {
+        *self.balancer_status.lock() = status;
     }
 
     /// The reports that still count.

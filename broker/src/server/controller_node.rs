@@ -27,12 +27,14 @@ use crate::observe::http::{self, Harm, HttpServer, Monitored, Text};
 use crate::observe::metrics::render_controller;
 use crate::observe::restarts;
 use crate::peers::quorum::ControllerListener;
+use crate::process::lazy_thread::LazyThread;
 use crate::process::troubles::Troubles;
 use crate::process::{StartError, StartInterrupt};
 use crate::security::gate::Gate;
 use crate::security::settings as security_settings;
 use crate::security::tls::Certificates;
 use crate::server::data_dirs;
+use crate::server::tasks::balancer_thread;
 use crate::serverless::Scaling;
 
 /// A running controller without a broker.
@@ -43,6 +45,7 @@ pub struct ControllerNode {
     addresses: Vec<(Arc<str>, SocketAddr)>,
     http: HttpServer,
     scaling: Option<Scaling>,
+    balancer: LazyThread,
 }
 
 impl ControllerNode {
@@ -89,7 +92,8 @@ impl ControllerNode {
         }
         http.has_started(Arc::new(Monitor(administration.clone())));
         let scaling = Scaling::start(config, &administration)?;
-        Ok(Self { administration, network, logs, addresses, http, scaling })
+        let balancer = balancer_thread(&administration);
+        Ok(Self { administration, network, logs, addresses, http, scaling, balancer })
     }
 
     pub(super) fn addresses(&self) -> &[(Arc<str>, SocketAddr)] {
@@ -107,6 +111,7 @@ impl ControllerNode {
     /// Stops the node; an active controller hands over first.
     pub(super) fn shutdown(self) {
         drop(self.scaling);
+        self.balancer.abandon();
         drop(self.http);
         // An active controller hands over before it stops, and must stay reachable for that.
         self.administration.controller.shutdown();

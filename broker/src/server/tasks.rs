@@ -15,13 +15,14 @@ use weir_bucket::Bucket;
 use weir_controller::image::{MetadataDelta, MetadataImage, RELAY_VERSION_FEATURE};
 use weir_coordinator::transaction::Decided;
 use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
-use weir_quorum::MetadataPublisher;
+use weir_quorum::{Controller, MetadataPublisher};
 
 use super::own_clients::OwnClients;
 use super::recovery::spawn_files_thread;
 use crate::broker::Broker;
-use crate::cluster::{deletion_hold, retention_holds};
-use crate::config::BrokerConfig;
+use crate::cluster::administration::Administration;
+use crate::cluster::{balancer, deletion_hold, retention_holds};
+use crate::config::{self, BrokerConfig};
 use crate::console::history::Sampler;
 use crate::coordinators::transactions::{DiskThreads, abort_hanging_transactions, finish_transactions};
 use crate::durability::backup::Backups;
@@ -39,7 +40,7 @@ use crate::queues::{QueueParts, orphans};
 use crate::relay::{Relay, RelayParts, without_effect};
 use crate::replication::files::FileTask;
 use crate::serverless::usage::UsageWriter;
-use crate::serverless::{Scaling, Sensor};
+use crate::serverless::{Scaling, sensor};
 
 /// The tasks, in the order of their start. Within a stage they end in the reverse order.
 const TASKS: &[Task] = &[
@@ -63,6 +64,7 @@ const TASKS: &[Task] = &[
     Task { name: "history", ends: Stage::InService, start: history },
     Task { name: "zone periods", ends: Stage::InService, start: zone_periods },
     Task { name: "load sensor", ends: Stage::InService, start: sensor },
+    Task { name: "balancer", ends: Stage::InService, start: balancing },
     // Added processes stop while the controller can still let them go.
     Task { name: "scaling", ends: Stage::InService, start: scaling },
 ];
@@ -145,15 +147,19 @@ fn on_thread_with_topic(
     // A cluster creates each at the first use of its feature.
     let has_topic = move |image: &MetadataImage| topics.iter().any(|topic| image.topic_by_name(topic.name).is_some());
     let thread = LazyThread::with_task(name, task);
-    start_when(broker, &thread, has_topic);
+    start_when(broker.controller(), &thread, has_topic);
     Ok(Some(dropping(thread)))
 }
 
 /// Starts `thread` once the metadata show that it `is_needed`.
-fn start_when(broker: &Broker, thread: &LazyThread, is_needed: impl Fn(&MetadataImage) -> bool + Send + 'static) {
+fn start_when(
+    controller: &Controller,
+    thread: &LazyThread,
+    is_needed: impl Fn(&MetadataImage) -> bool + Send + 'static,
+) {
     let failed = Arc::new(Notify::new());
-    broker.controller().runtime().spawn(start_again(thread.handle().clone(), failed.clone()));
-    broker.controller().subscribe(Box::new(StartWhen { is_needed, thread: thread.handle().clone(), failed }));
+    controller.runtime().spawn(start_again(thread.handle().clone(), failed.clone()));
+    controller.subscribe(Box::new(StartWhen { is_needed, thread: thread.handle().clone(), failed }));
 }
 
 /// Repeats a start that has `failed`, as for lack of file handles. The metadata of a quiet cluster may not change for long.
@@ -258,7 +264,7 @@ fn relay(inputs: &mut TaskInputs<'_>) -> Started {
     let thread = LazyThread::with_task("weir-relay", async move {
         broker.replicas.set_relay(broker.relay.get_or_init(|| Relay::start(parts)).clone());
     });
-    start_when(inputs.broker, &thread, |image| image.feature_level(RELAY_VERSION_FEATURE) >= 1);
+    start_when(inputs.broker.controller(), &thread, |image| image.feature_level(RELAY_VERSION_FEATURE) >= 1);
     // Its tasks may wait for a store that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
@@ -274,7 +280,7 @@ fn queues(inputs: &mut TaskInputs<'_>) -> Started {
         client: inputs.own_clients.of_node(Purpose::Queues),
         thread: thread.handle().clone(),
     });
-    start_when(broker, &thread, |image| orphans::watched_groups(image).next().is_some());
+    start_when(broker.controller(), &thread, |image| orphans::watched_groups(image).next().is_some());
     // Its tasks may wait for a disk that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
@@ -301,7 +307,7 @@ fn links(inputs: &mut TaskInputs<'_>) -> Started {
     let watched = Arc::downgrade(&links);
     broker.administration.troubles.watch_all(move || watched.upgrade().map(|it| it.troubles()).unwrap_or_default());
     let _ = give.send(broker.links.get_or_init(|| links).clone());
-    start_when(broker, &thread, |image| image.links().iter().next().is_some());
+    start_when(broker.controller(), &thread, |image| image.links().iter().next().is_some());
     // Its tasks may wait for a disk that does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
@@ -312,7 +318,7 @@ fn holds(inputs: &mut TaskInputs<'_>) -> Started {
     administration.troubles.watch(move || deletion_hold::note(&node.upgrade()?.image()));
     let task = retention_holds::refresh(holds.clone(), administration.clone(), groups.clone(), inputs.peers.clone());
     let thread = LazyThread::with_task("weir-holds", task);
-    start_when(inputs.broker, &thread, |image| retention_holds::delaying_groups(image).next().is_some());
+    start_when(inputs.broker.controller(), &thread, |image| retention_holds::delaying_groups(image).next().is_some());
     // Its task may wait for a coordinator whose disk does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
 }
@@ -363,7 +369,25 @@ fn zone_periods(inputs: &mut TaskInputs<'_>) -> Started {
 }
 
 fn sensor(inputs: &mut TaskInputs<'_>) -> Started {
-    Ok(Sensor::start(inputs.broker, inputs.network.clone()).map_err(StartError::Thread)?.map(dropping))
+    let thread =
+        LazyThread::with_task("weir-sense", sensor::run(Arc::downgrade(inputs.broker), inputs.network.clone()));
+    let settings = inputs.config.settings.clone();
+    start_when(inputs.broker.controller(), &thread, move |image| sensor::is_needed(&settings, image));
+    // Its task may wait for a disk that does not answer.
+    Ok(Some(Box::new(|| thread.abandon())))
+}
+
+fn balancing(inputs: &mut TaskInputs<'_>) -> Started {
+    let thread = inputs.config.roles.controller.then(|| balancer_thread(&inputs.broker.administration));
+    Ok(thread.map(|thread| Box::new(|| thread.abandon()) as Stop))
+}
+
+/// The thread of the balancer, which a node without a broker has too. A stop abandons it, because a large plan takes long.
+pub(super) fn balancer_thread(node: &Arc<Administration>) -> LazyThread {
+    let thread = LazyThread::with_task("weir-balance", balancer::run(node.clone()));
+    let settings = node.settings.clone();
+    start_when(&node.controller, &thread, move |image| config::balancer::has_work(&settings, image));
+    thread
 }
 
 fn scaling(inputs: &mut TaskInputs<'_>) -> Started {

@@ -2,7 +2,7 @@
 //!
 //! | file | runs on | owns |
 //! |---|---|---|
-//! | `sensor` | each broker | the measurement of its load |
+//! | `sensor` | each broker | the measurement of its load, also for the balancer |
 //! | `binding_limits` | each broker | the notes on limits that hold clients back |
 //! | `stray_logs` | each broker | the count of its logs that the metadata do not know |
 //! | `driver` | each controller, while it is the active one | the loop that asks the core and does what it says |
@@ -32,7 +32,7 @@ mod orders;
 pub mod provisioner;
 pub(crate) mod published_ports;
 pub mod replayed;
-mod sensor;
+pub(crate) mod sensor;
 mod stray_logs;
 mod troubles;
 pub(crate) mod usage;
@@ -49,7 +49,6 @@ use crate::process::StartError;
 use crate::process::runtime_thread::RuntimeThread;
 use driver::Driver;
 use provisioner::{Customer, Provisioner};
-pub(crate) use sensor::Sensor;
 use troubles::ModeReminder;
 
 /// The part of a controller that scales the cluster. Dropping it stops the brokers that cannot outlive this node.

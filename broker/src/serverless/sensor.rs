@@ -5,15 +5,15 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
-use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::sync::atomic::Ordering;
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
-use weir_controller::autoscale::{BrokerLoad, Claims, FORECAST_MS, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use uuid::Uuid;
+use weir_controller::autoscale::{BrokerLoad, Claims, DiskLoad, FORECAST_MS, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use weir_controller::image::MetadataImage;
 use weir_storage::config::LogConfig;
 use weir_storage::manager::usable_bytes;
 
@@ -21,6 +21,7 @@ use super::binding_limits::BindingLimits;
 use super::stray_logs::StrayLogs;
 use crate::broker::Broker;
 use crate::config::serverless::ENABLE;
+use crate::config::{Settings, balancer};
 use crate::net::NetworkMetrics;
 use crate::partition::PartitionKey;
 
@@ -30,10 +31,8 @@ const BUSY_SHARD_WAIT: Duration = Duration::from_millis(20);
 /// The most partitions in a report: half of them the busiest, the others the largest.
 const MAX_REPORTED_PARTITIONS: usize = 1_000;
 
-/// The thread that measures. It ends when this is dropped.
-pub(crate) struct Sensor {
-    _running: Sender<()>,
-}
+/// Further partitions in a report for the balancer. They are drawn at random, so that it learns every size in time.
+const SAMPLED_PARTITIONS: usize = 250;
 
 /// The counters at one moment.
 struct Counters {
@@ -44,30 +43,34 @@ struct Counters {
     partitions: HashMap<PartitionKey, (u64, u64)>,
 }
 
-impl Sensor {
-    /// Starts to measure; `None` outside of serverless mode.
-    pub(crate) fn start(broker: &Arc<Broker>, network: Arc<NetworkMetrics>) -> io::Result<Option<Self>> {
-        if !broker.settings().flag(ENABLE) {
-            return Ok(None);
+/// Whether the active controller uses reports.
+pub(crate) fn is_needed(settings: &Settings, image: &MetadataImage) -> bool {
+    settings.flag(ENABLE) || balancer::has_work(settings, image)
+}
+
+/// Reports for as long as the broker exists.
+pub(crate) async fn run(broker: Weak<Broker>, network: Arc<NetworkMetrics>) {
+    let mut counters = Counters::of(&network);
+    let mut binding = BindingLimits::default();
+    let mut strays = StrayLogs::default();
+    let mut is_first = true;
+    loop {
+        tokio::time::sleep(Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs())).await;
+        let Some(broker) = broker.upgrade() else { return };
+        let node = &broker.administration;
+        if !is_needed(&node.settings, &node.image()) {
+            continue;
         }
-        let ((running, stopped), broker) = (channel(), Arc::downgrade(broker));
-        let interval = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs());
-        std::thread::Builder::new().name("weir-sense".into()).spawn(move || {
-            let (mut counters, mut binding) = (Counters::of(&network), BindingLimits::default());
-            let mut strays = StrayLogs::default();
-            while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-                let Some(broker) = Weak::upgrade(&broker) else { return };
-                let node = &broker.administration;
-                let load = measure(&broker, &network, &mut counters);
-                let count = strays.count(&broker, counters.time);
-                let load = BrokerLoad { stray_logs: count.unwrap_or(0), is_counting_strays: count.is_none(), ..load };
-                node.controller_client.exchange().report(load);
-                if let Some(limits) = &node.quotas.limits {
-                    binding.report(limits, &node.troubles, counters.time);
-                }
-            }
-        })?;
-        Ok(Some(Self { _running: running }))
+        let mut load = measure(&broker, &network, &mut counters);
+        if let Some(limits) = &node.quotas.limits {
+            let count = strays.count(&broker, counters.time);
+            load = BrokerLoad { stray_logs: count.unwrap_or(0), is_counting_strays: count.is_none(), ..load };
+            binding.report(limits, &node.troubles, counters.time);
+        } else if std::mem::take(&mut is_first) {
+            // The balancer may be switched on long after the start. This round has counted all traffic since then.
+            continue;
+        }
+        node.controller_client.exchange().report(load);
     }
 }
 
@@ -92,10 +95,12 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         connections: network.listeners.iter().map(|listener| listener.connections.load(Ordering::Relaxed)).sum(),
         wanted_replicas: broker.administration.controller_client.exchange().wanted_replicas(counters.time),
         claims: claims(broker),
+        release: env!("CARGO_PKG_VERSION").to_owned(),
         ..disks(broker)
     };
     let limits = broker.administration.quotas.limits.as_ref();
     let mut growth_bytes = 0_u64;
+    let mut unlisted = Vec::new();
     for (partition, registration) in broker.partitions.registered(&broker.image()) {
         let (produced, consumed) = (partition.traffic().produced.bytes(), partition.traffic().consumed.bytes());
         counters.partitions.insert(partition.key(), (produced, consumed));
@@ -111,6 +116,7 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         let (size_bytes, uploaded_bytes) =
             partition.opened_log().map_or((0, 0), |log| (log.size_bytes(), log.uploaded_bytes()));
         load.uploaded_bytes += uploaded_bytes;
+        count_as_free(&mut load.disks, registration.directory_of(broker.id()), uploaded_bytes);
         if registration.leader != broker.id() {
             continue;
         }
@@ -122,24 +128,41 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
             growth_bytes =
                 growth_bytes.saturating_add(each.saturating_mul(registration.target_replication_factor() as u64));
         }
-        if size_bytes > 0 || in_bytes_per_s > 0 || out_bytes_per_s > 0 {
-            let is_throttled = limits.is_some_and(|limits| limits.is_in_debt(partition.metered().rates, counters.time));
-            let partition = partition.topic_partition();
-            load.partitions.push(PartitionTraffic {
-                partition,
-                in_bytes_per_s,
-                out_bytes_per_s,
-                size_bytes: size_bytes.saturating_sub(uploaded_bytes),
-                is_throttled,
-            });
-        }
+        let is_used = size_bytes > 0 || in_bytes_per_s > 0 || out_bytes_per_s > 0;
+        let list = if is_used { &mut load.partitions } else { &mut unlisted };
+        list.push(PartitionTraffic {
+            partition: partition.topic_partition(),
+            in_bytes_per_s,
+            out_bytes_per_s,
+            size_bytes: size_bytes.saturating_sub(uploaded_bytes),
+            is_throttled: is_used
+                && limits.is_some_and(|limits| limits.is_in_debt(partition.metered().rates, counters.time)),
+        });
     }
-    if load.partitions.len() > MAX_REPORTED_PARTITIONS {
-        load.partitions.sort_unstable_by_key(|it| Reverse((it.is_throttled, it.in_bytes_per_s + it.out_bytes_per_s)));
-        load.partitions[MAX_REPORTED_PARTITIONS / 2..].sort_unstable_by_key(|it| Reverse(it.size_bytes));
-        load.partitions.truncate(MAX_REPORTED_PARTITIONS);
+    unlisted.extend(cut_to_heaviest(&mut load.partitions));
+    if limits.is_none() {
+        load.partitions.extend(fastrand::choose_multiple(unlisted, SAMPLED_PARTITIONS));
     }
     BrokerLoad { growth_bytes: Some(growth_bytes), ..load }
+}
+
+/// Keeps the busiest and the largest partitions, and returns the others.
+fn cut_to_heaviest(partitions: &mut Vec<PartitionTraffic>) -> Vec<PartitionTraffic> {
+    if partitions.len() <= MAX_REPORTED_PARTITIONS {
+        return Vec::new();
+    }
+    partitions.sort_unstable_by_key(|it| Reverse((it.is_throttled, it.in_bytes_per_s + it.out_bytes_per_s)));
+    partitions[MAX_REPORTED_PARTITIONS / 2..].sort_unstable_by_key(|it| Reverse(it.size_bytes));
+    partitions.split_off(MAX_REPORTED_PARTITIONS)
+}
+
+/// Segments that are in the bucket too leave a disk when it fills. On a full disk that has not helped.
+fn count_as_free(disks: &mut [DiskLoad], directory: Option<Uuid>, uploaded_bytes: u64) {
+    let disk = directory.and_then(|id| disks.iter_mut().find(|disk| disk.directories.contains(&id)));
+    if let Some(disk) = disk.filter(|disk| disk.free_bytes > 0) {
+        disk.used_bytes = disk.used_bytes.saturating_sub(uploaded_bytes);
+        disk.free_bytes += uploaded_bytes;
+    }
 }
 
 /// The most by which a log that is written at this rate grows within the forecast. Retention deletes whole segments.
@@ -164,13 +187,23 @@ fn disks(broker: &Broker) -> BrokerLoad {
     let dirs: Vec<_> = broker.logs.usage().into_iter().filter(|dir| !dir.offline).collect();
     // Directories on one disk share its space.
     let free = |path| Some((std::fs::metadata(path).ok()?.dev(), usable_bytes(path).ok()?));
-    let free: Option<BTreeMap<_, _>> = dirs.iter().map(|dir| free(&*dir.path)).collect();
+    let free: Vec<_> = dirs.iter().map(|dir| free(&*dir.path)).collect();
+    let mut disks: BTreeMap<_, DiskLoad> = BTreeMap::new();
+    for (dir, free) in dirs.iter().zip(&free) {
+        let Some((device, free_bytes)) = *free else { continue };
+        let disk = disks.entry(device).or_default();
+        disk.directories.push(dir.id);
+        disk.used_bytes += dir.size_bytes;
+        disk.free_bytes = if dir.full { 0 } else { free_bytes };
+    }
+    let free: Option<BTreeMap<_, _>> = free.into_iter().collect();
     let full_in_s =
         dirs.iter().filter_map(|dir| if dir.full { Some(0) } else { Some(dir.full_in?.0.as_secs().max(1)) });
     BrokerLoad {
         stored_bytes: dirs.iter().map(|dir| dir.size_bytes).sum(),
         free_bytes: free.map(|free| free.values().sum()),
         full_in_s: full_in_s.min(),
+        disks: disks.into_values().collect(),
         ..BrokerLoad::default()
     }
 }

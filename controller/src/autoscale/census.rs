@@ -31,17 +31,17 @@ pub(super) struct LastCensus {
 
 /// Figures that need a walk over all partitions.
 #[derive(Debug, Default)]
-pub(super) struct Replicas {
+pub(crate) struct Replicas {
     /// The number of replicas on each broker that has any.
-    pub(super) by_broker: BTreeMap<BrokerId, usize>,
+    pub(crate) by_broker: BTreeMap<BrokerId, usize>,
     /// The most replicas that a partition has, and its topic.
     pub(super) widest: (usize, Arc<str>),
     /// The most zones that the replicas of a partition are in, and its topic.
     pub(super) most_zones: (usize, Arc<str>),
     /// Partitions that are being moved.
-    pub(super) moving: BTreeSet<TopicPartition>,
+    pub(crate) moving: BTreeSet<TopicPartition>,
     /// A partition without a leader, or with a replica out of sync that is neither added nor removed.
-    pub(super) ailing: Option<TopicPartition>,
+    pub(crate) ailing: Option<TopicPartition>,
 }
 
 /// Since when each broker that is registered, added or expected has been out of service.
@@ -71,7 +71,7 @@ impl LastCensus {
 }
 
 impl Replicas {
-    fn of(image: &MetadataImage) -> Self {
+    pub(crate) fn of(image: &MetadataImage) -> Self {
         let mut found = Self::default();
         for topic in image.topics() {
             for (index, partition) in topic.partitions() {

@@ -1,6 +1,7 @@
 //! The load that a broker reports with its heartbeats. Soft state: it is never stored.
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 use weir_protocol::ids::TopicPartition;
 
 use crate::quota::Claims;
@@ -43,6 +44,34 @@ pub struct BrokerLoad {
     pub partitions: Vec<PartitionTraffic>,
     /// Its use of the cluster's limits.
     pub claims: Claims,
+    /// The version of its program; empty from an earlier release.
+    pub release: String,
+    /// Its disks, for the balancer.
+    pub disks: Vec<DiskLoad>,
+}
+
+/// The space on one disk that logs use or could use.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskLoad {
+    /// The log directories on it.
+    pub directories: Vec<Uuid>,
+    /// Bytes of logs, without those that are in the bucket too.
+    pub used_bytes: u64,
+    /// Free space and bytes that are in the bucket too; 0 while the disk refuses clients.
+    pub free_bytes: u64,
+}
+
+impl DiskLoad {
+    /// The share of the space that is used, rounded up.
+    pub fn percent(&self) -> u64 {
+        let total = self.used_bytes.saturating_add(self.free_bytes).max(1);
+        100 - (100.0 * self.free_bytes as f64 / total as f64) as u64
+    }
+
+    /// The bytes that are a share of the space.
+    pub fn bytes_at(&self, percent: u64) -> u64 {
+        (self.used_bytes.saturating_add(self.free_bytes) / 100).saturating_mul(percent)
+    }
 }
 
 /// The load of one partition at its leader.

@@ -53,16 +53,20 @@ mod traffic;
 mod words;
 
 pub use autoscaler::{Autoscaler, Now, Reports, SAMPLE_INTERVAL_MS, Steps};
+pub(crate) use census::Replicas;
 pub use demand::Measure;
 pub use disks::{FORECAST_MS, short_of_disk};
 pub use hot_topics::MAX_PARTITIONS;
 pub use instance::Instance;
-pub use load::{BrokerLoad, PartitionTraffic};
+pub use load::{BrokerLoad, DiskLoad, PartitionTraffic};
 pub use policy::{Capacity, Policy};
 pub use provisioning::{Outcome, ProvisionerCall};
 pub use replay::{Cluster as ReplayedCluster, Limited, MAX_TRACE_SECONDS, Replay, TracePoint, replay};
 pub use schedule::{Schedule, ScheduleError};
-pub use status::{BrokerStatus, Decision, Status, Use};
+pub use status::{BrokerStatus, Status, Use};
+pub(crate) use traffic::MAX_SIZE_BYTES;
+pub use weir_private::balancer::Decision;
+pub(crate) use words::span;
 
 pub use crate::image::{FLEET, Fleet, SHORT_OF_DISK, STARTING_ZONES, Stage, StartingZones};
 pub use crate::quota::Claims;

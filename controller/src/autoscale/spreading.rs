@@ -300,6 +300,7 @@ fn preferred_election(partitions: Vec<TopicPartition>) -> ControllerRequest {
 /// The request for these moves, if there are any. A move without replicas is called off.
 fn reassignments(moves: impl Iterator<Item = (TopicPartition, Option<Vec<BrokerId>>)>) -> Option<ControllerRequest> {
     let partitions: Vec<_> = moves.map(|(partition, replicas)| PartitionReassignment { partition, replicas }).collect();
-    let request = AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: false };
+    let request =
+        AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: false, is_planned: true };
     (!request.partitions.is_empty()).then(|| request.into())
 }

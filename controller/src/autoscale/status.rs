@@ -10,7 +10,7 @@ use super::census::Census;
 use super::demand::Demand;
 use super::target::History;
 use super::words::span;
-use super::{BrokerLoad, Measure, Reports, Stage, staffing};
+use super::{BrokerLoad, Decision, Measure, Reports, Stage, staffing};
 
 /// The state of scaling.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -70,17 +70,6 @@ pub struct BrokerStatus {
     pub connections: Option<u64>,
     /// Bytes of its logs.
     pub stored_bytes: Option<u64>,
-}
-
-/// A change that the cluster has decided on.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Decision {
-    /// Its time, in milliseconds since 1970.
-    pub time_ms: i64,
-    /// The change.
-    pub change: String,
-    /// The reason.
-    pub reason: String,
 }
 
 pub(super) fn load(census: &Census<'_>, reports: &Reports) -> Vec<Use> {

@@ -8,7 +8,7 @@ use super::{PartitionTraffic, Reports};
 use crate::image::MetadataImage;
 
 /// The largest size that is believed, so that sums of sizes fit their type.
-const MAX_SIZE_BYTES: u64 = 1 << 44;
+pub(crate) const MAX_SIZE_BYTES: u64 = 1 << 44;
 
 /// The load of one partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Times in explanations.
 
 /// A time in the largest unit of which it has two, rounded up: `90 s`, `10 min`, `4 h`.
-pub(super) fn span(ms: i64) -> String {
+pub(crate) fn span(ms: i64) -> String {
     match ms.max(0).unsigned_abs().div_ceil(1_000) {
         seconds @ ..120 => format!("{seconds} s"),
         seconds @ ..7_200 => format!("{} min", seconds.div_ceil(60)),

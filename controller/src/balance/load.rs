@@ -36,6 +36,8 @@ pub struct PartitionLoad {
     pub size_bytes: u64,
     /// The bytes that producers write to it in a second.
     pub write_bytes_per_s: u64,
+    /// The bytes that its leader sends to consumers in a second, if they are known.
+    pub read_bytes_per_s: u64,
     /// Whether a move is already under way. Such a partition counts as load, but the plan does not move it.
     pub is_moving: bool,
     /// The brokers that lose their replica when that move ends.
@@ -61,6 +63,7 @@ impl PartitionLoad {
             replicas: replicas.iter().copied().filter(stays).collect(),
             size_bytes: 0,
             write_bytes_per_s: 0,
+            read_bytes_per_s: 0,
             is_moving: removing.is_some(),
             removing: removing.unwrap_or_default().to_vec(),
         }

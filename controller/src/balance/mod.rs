@@ -2,7 +2,7 @@
 //!
 //! Pure: turns a picture of the cluster's load into a [`Plan`] of steps, each with its reason. The plan is a proposal;
 //! `moves` orders its reassignments and elections. [`plan_replication`] changes the number of a topic's replicas.
-//! Rules for every other plan:
+//! [`plan_relief`] frees disk space. Rules for every other plan:
 //!
 //! - No step puts a partition into fewer zones than before, or crowds it more in one, unless a drained broker leaves no
 //!   other choice. A partition that could be in more zones is spread first.
@@ -26,6 +26,7 @@ mod totals;
 
 pub use load::{BrokerCapacity, ClusterLoad, PartitionLoad};
 pub use plan::{BrokerSummary, Plan, PlannedMove, Reason, Step, Stuck};
+pub use planner::relief::plan_relief;
 pub use planner::replication::{Leadership, Obstacle, plan_replication};
 pub use planner::{Goals, MAX_STEPS, plan};
 pub use resource::Resource;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::Resource;
@@ -19,6 +20,8 @@ pub struct Plan {
     pub before: Vec<BrokerSummary>,
     /// The load of each broker after the plan.
     pub after: Vec<BrokerSummary>,
+    /// The decrease, by levelling, of the weighted squares of the brokers' distances from the tolerated loads.
+    pub gain: f64,
 }
 
 /// One change of one partition.
@@ -41,6 +44,13 @@ pub struct Step {
 pub enum Reason {
     /// A broker is to be emptied.
     Drained {
+        /// The broker.
+        broker: BrokerId,
+        /// The broker that gets its replica.
+        successor: BrokerId,
+    },
+    /// A broker's disks are filling up.
+    Filling {
         /// The broker.
         broker: BrokerId,
         /// The broker that gets its replica.
@@ -94,6 +104,13 @@ pub struct BrokerSummary {
     pub amounts: Vec<(Resource, f64)>,
 }
 
+impl BrokerSummary {
+    /// The amount of one resource.
+    pub fn amount(&self, resource: Resource) -> f64 {
+        self.amounts.iter().find(|(of, _)| *of == resource).map_or(0.0, |(_, amount)| *amount)
+    }
+}
+
 impl Plan {
     /// Whether the plan has no steps.
     pub fn is_empty(&self) -> bool {
@@ -128,7 +145,7 @@ impl Plan {
 }
 
 /// The combined steps of one partition.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlannedMove {
     /// The partition.
     pub partition: TopicPartition,
@@ -158,6 +175,9 @@ impl fmt::Display for Reason {
         match self {
             Self::Drained { broker, successor } => {
                 write!(f, "broker {broker} is drained and broker {successor} takes its place")
+            }
+            Self::Filling { broker, successor } => {
+                write!(f, "broker {broker} lacks disk space and broker {successor} has room")
             }
             Self::Crowded { zone, other } => {
                 write!(f, "zone {} has more replicas than it needs and zone {} too few", name(zone), name(other))

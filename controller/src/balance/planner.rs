@@ -1,6 +1,7 @@
 //! Makes a plan: empties drained brokers, spreads crowded partitions over zones, then levels uneven brokers, the best
 //! step first.
 
+pub(super) mod relief;
 pub(super) mod replication;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,10 +39,12 @@ pub fn plan(load: &ClusterLoad, goals: &Goals) -> Plan {
     let mut planner = Planner::new(load, goals);
     let before = planner.summary();
     planner.drain();
+    let mut gain = 0.0;
     if goals.is_levelled {
         // Draining may have given a leadership to a broker that takes no replicas, whose load no longer counts.
         // Measuring again gives the means that the next plan will find.
         (planner.totals, planner.busy) = measure(load, goals, &planner.replicas);
+        let strain = planner.totals.whole_strain();
         planner.spread();
         // Leaderships first, as they cost nothing. Steps of one kind may make room for the other; the loop ends because
         // every step reduces the excesses.
@@ -51,8 +54,9 @@ pub fn plan(load: &ClusterLoad, goals: &Goals) -> Plan {
             planner.level_leaders();
             planner.level_replicas();
         }
+        gain = strain - planner.totals.whole_strain();
     }
-    Plan { before, after: planner.summary(), steps: planner.steps, stuck: planner.stuck }
+    Plan { before, after: planner.summary(), steps: planner.steps, stuck: planner.stuck, gain }
 }
 
 struct Planner<'a> {
@@ -111,7 +115,9 @@ impl<'a> Planner<'a> {
         let candidates = self.totals.brokers().filter(|id| !stay.contains(id) && self.has_room(*id, partition));
         let best = candidates.min_by(|a, b| {
             let crowding = |id: BrokerId| self.crowding(&with(id));
-            crowding(*a).cmp(&crowding(*b)).then(cost(*a).total_cmp(&cost(*b)))
+            // Brokers within the tolerance all cost nothing. They take turns, so that they copy in parallel.
+            let bytes = |id: BrokerId| self.totals.amount(id, Resource::DiskBytes);
+            crowding(*a).cmp(&crowding(*b)).then(cost(*a).total_cmp(&cost(*b))).then(bytes(*a).total_cmp(&bytes(*b)))
         });
         let Some(successor) = best else { return false };
         let mut to = with(successor);
@@ -208,8 +214,9 @@ impl<'a> Planner<'a> {
     fn other_leaders(&self, spot: HotSpot, consider: &mut dyn FnMut(Candidate)) {
         for (index, replicas) in self.replicas.iter().enumerate() {
             let partition = self.partition(index);
-            let Some(&leader) = replicas.first().filter(|leader| self.totals.takes(**leader)) else { continue };
-            if partition.is_moving || !self.is_of(index, spot) || (spot.excess > 0.0) != (leader == spot.broker) {
+            let leader = replicas.first().filter(|leader| !partition.is_moving && self.totals.takes(**leader));
+            let Some(&leader) = leader else { continue };
+            if !self.is_of(index, spot) || (spot.excess > 0.0) != (leader == spot.broker) {
                 continue;
             }
             for (place, &other) in replicas.iter().enumerate().skip(1) {
@@ -229,8 +236,8 @@ impl<'a> Planner<'a> {
         let mean_bytes = self.totals.mean(Resource::DiskBytes).max(1.0);
         for (index, replicas) in self.replicas.iter().enumerate() {
             let partition = self.partition(index);
-            let is_there = replicas.contains(&spot.broker);
-            if partition.is_moving || !self.is_of(index, spot) || (spot.excess > 0.0) != is_there {
+            if partition.is_moving || !self.is_of(index, spot) || (spot.excess > 0.0) != replicas.contains(&spot.broker)
+            {
                 continue;
             }
             let crowding = self.crowding(replicas);
@@ -306,7 +313,7 @@ impl<'a> Planner<'a> {
     }
 
     fn has_room(&self, broker: BrokerId, partition: &PartitionLoad) -> bool {
-        self.room.get(&broker).is_none_or(|room| *room >= partition.size_bytes)
+        self.room.get(&broker).is_none_or(|room| *room >= partition.size_bytes.max(1))
     }
 
     fn zone(&self, broker: BrokerId) -> Option<Arc<str>> {
@@ -361,13 +368,13 @@ fn measure(load: &ClusterLoad, goals: &Goals, replicas: &[Vec<BrokerId>]) -> (To
 /// Load of a replica on its broker.
 fn replica_load(partition: &PartitionLoad, leads: bool) -> Load {
     let (size, rate) = (partition.size_bytes as f64, partition.write_bytes_per_s as f64);
-    let [leaders, leader_rate] = if leads { [1.0, rate] } else { [0.0, 0.0] };
+    let [leaders, leader_rate] = if leads { [1.0, rate + partition.read_bytes_per_s as f64] } else { [0.0, 0.0] };
     [1.0, size, rate, leaders, leader_rate]
 }
 
 /// Load that leading adds to that of the replica.
 fn leader_load(partition: &PartitionLoad) -> Load {
-    [0.0, 0.0, 0.0, 1.0, partition.write_bytes_per_s as f64]
+    [0.0, 0.0, 0.0, 1.0, partition.write_bytes_per_s as f64 + partition.read_bytes_per_s as f64]
 }
 
 /// Load of each replica, with its broker.

@@ -13,7 +13,7 @@ pub enum Resource {
     WriteRate,
     /// Partitions that prefer it as their leader.
     Leaders,
-    /// Bytes a second that producers send it as a leader, which it sends on to followers and consumers.
+    /// Bytes a second that it exchanges with clients as a leader.
     LeaderRate,
 }
 

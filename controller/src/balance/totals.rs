@@ -78,6 +78,11 @@ impl Totals {
         Resource::ALL.into_iter().map(of).sum()
     }
 
+    /// The strain of all brokers.
+    pub(super) fn whole_strain(&self) -> f64 {
+        self.brokers().map(|broker| self.strain(broker, &Load::default(), 0.0)).sum()
+    }
+
     /// Every broker and resource outside the tolerated range, the worst first.
     pub(super) fn hot_spots(&self) -> Vec<HotSpot> {
         let mut spots = Vec::with_capacity(self.loads.len() * RESOURCES);

@@ -9,6 +9,7 @@ use super::note_session_secret::SESSION_KEYS;
 use super::{ApiError, Context, Decision, HELD_FEATURES, REMOVED_VOTERS, config_effects};
 use crate::image::{
     ConfigResource, DELETION_HOLD, FLEET, MetadataImage, ResourceConfigs, SHORT_OF_DISK, STARTING_ZONES,
+    is_balancer_note,
 };
 use crate::record::ConfigRecord;
 use serde::{Deserialize, Serialize};
@@ -62,6 +63,7 @@ impl ResourceChanges for ResourceConfigValues {
         let is_own = |key: &str| {
             [REMOVED_VOTERS, HELD_FEATURES, FLEET, SHORT_OF_DISK, STARTING_ZONES, DELETION_HOLD].contains(&key)
                 || SESSION_KEYS.contains(&key)
+                || is_balancer_note(key)
         };
         let unset = existing.keys().filter(|key| !configs.contains_key(&**key) && !is_own(key));
         let records: Vec<_> = set.chain(unset.map(|key| config_changes::record(resource, key, None))).collect();

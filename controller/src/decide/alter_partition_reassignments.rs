@@ -20,7 +20,7 @@ use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use super::catalog::unclean_election_enabled;
 use super::election::{self, Election, ElectionRules, ElectionRulesByTopic, Target};
 use super::placement::default_directory;
-use super::{ApiError, Context, Decision, config_effects, manual_assignment};
+use super::{ApiError, Context, Decision, balancer, config_effects, manual_assignment};
 use crate::image::{DIRECTORY_UNASSIGNED, MetadataImage, PartitionRegistration, Topic};
 use crate::record::{MetadataRecord, PartitionChangeRecord};
 
@@ -31,6 +31,9 @@ pub struct AlterPartitionReassignmentsRequest {
     pub partitions: Vec<PartitionReassignment>,
     /// Whether the number of a partition's replicas may change (KIP-860).
     pub allow_replication_factor_change: bool,
+    /// Whether Weir's planner has chosen the replicas. Otherwise the partitions are pinned against the balancer.
+    #[serde(default)]
+    pub is_planned: bool,
 }
 
 /// The replicas that one partition should have.
@@ -78,6 +81,9 @@ pub(super) fn decide(
     });
     let response = AlterPartitionReassignmentsResponse { partitions: results.collect() };
     records.extend(config_effects::of_reassignments(image, &records, context));
+    let accepted = request.partitions.iter().zip(&response.partitions).filter(|(_, result)| result.outcome.is_ok());
+    let accepted: Vec<_> = accepted.map(|(asked, _)| asked).collect();
+    records.extend(balancer::taken_over(image, &accepted, request.is_planned));
     Decision { records, response }
 }
 
@@ -99,7 +105,11 @@ fn reassign(
         Some(replicas) => {
             manual_assignment::check(image, replicas, None)?;
             check_size(partition, replicas.len(), may_resize)?;
-            (start_target(image, partition, replicas), Election::Online)
+            let mut target = start_target(image, partition, replicas);
+            if partition.is_reassigning() && image.balancer_moves().contains(&(topic.id, *index)) {
+                target = balancer::without_unwanted_copy(partition, target);
+            }
+            (target, Election::Online)
         }
     };
     let acceptable = |id: BrokerId| election::is_acceptable_leader(image, partition, id);
@@ -109,7 +119,7 @@ fn reassign(
 
 /// Returns the state at the start of a move: the partition has the old and the new replicas until the new ones are in
 /// sync.
-fn start_target(image: &MetadataImage, partition: &PartitionRegistration, wanted: &[BrokerId]) -> Target {
+pub(super) fn start_target(image: &MetadataImage, partition: &PartitionRegistration, wanted: &[BrokerId]) -> Target {
     let is_original = |id: &BrokerId| partition.replicas.contains(id) && !partition.adding_replicas().contains(id);
     let mut removing = without(&partition.replicas, wanted);
     let mut adding: Vec<_> = wanted.iter().copied().filter(|id| !is_original(id)).collect();
@@ -133,7 +143,7 @@ fn start_target(image: &MetadataImage, partition: &PartitionRegistration, wanted
 
 /// Returns the state before a move, in order to cancel it. If none of the old replicas is in sync, the first of them
 /// leads without the records it missed, provided that unclean elections are allowed.
-fn cancel(
+pub(super) fn cancel(
     image: &MetadataImage,
     topic: &Topic,
     index: PartitionIndex,

@@ -141,8 +141,11 @@ fn elect(
     };
     let partition = given_up.as_ref().unwrap_or(partition);
     let acceptable = |id: BrokerId| election::is_acceptable_leader(image, partition, id);
-    let rules = ElectionRules { election, ..rules.of(registered) };
     let id = (registered.id, index);
+    // So are the replicas that the balancer is replacing: the election of its unfinished copy would delete them.
+    let spares = request.partitions.is_none() && partition.is_reassigning() && image.balancer_moves().contains(&id);
+    let acceptable = |id: BrokerId| acceptable(id) && !(spares && partition.adding_replicas().contains(&id));
+    let rules = ElectionRules { election, ..rules.of(registered) };
     let change = election::partition_change(partition, id, Target::unchanged(partition), rules, &acceptable);
     let mut change = change.filter(|change| change.leader != Some(BrokerId::NONE)).ok_or(unavailable)?;
     if given_up.is_some() && change.directories.is_none() {

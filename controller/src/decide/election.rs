@@ -35,6 +35,9 @@ pub(super) enum Election {
     Online,
     /// Like [`Election::Online`], but a replica outside the ISR if no other can lead.
     Unclean,
+    /// Like [`Election::Unclean`], but no replica that a move is adding. Its election would delete the old replica, and so
+    /// lose records that a cluster without the balancer keeps.
+    UncleanBesideBalancer,
     /// This replica: its log is the longest, and no replica is known to hold every committed record.
     Appointed(BrokerId),
 }
@@ -189,6 +192,9 @@ fn elect(
     let outsider = last_known.chain(settled).chain(&target.replicas).copied().find(|replica| is_acceptable(*replica));
     match outsider {
         Some(leader) if rules.election == Election::Unclean => Elected::Uncleanly(leader),
+        Some(leader) if rules.election == Election::UncleanBesideBalancer && !target.adding.contains(&leader) => {
+            Elected::Uncleanly(leader)
+        }
         _ => Elected::NoLeader,
     }
 }
@@ -380,7 +386,13 @@ pub(super) fn election_rules<'a>(
     context: ElectionContext<'a>,
 ) -> ElectionRules<'a> {
     let ElectionContext { catalog, full_log_dirs } = context;
-    let election = if unclean_election_enabled(image, topic, catalog) { Election::Unclean } else { Election::Online };
+    let election = if !unclean_election_enabled(image, topic, catalog) {
+        Election::Online
+    } else if image.balancer_moves().iter().any(|(id, _)| image.topic_id(topic) == Some(*id)) {
+        Election::UncleanBesideBalancer
+    } else {
+        Election::Unclean
+    };
     let min_isr = eligible::is_enabled(image).then(|| catalog.min_insync_replicas(image, topic));
     ElectionRules { election, min_isr, full_log_dirs }
 }

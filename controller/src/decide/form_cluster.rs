@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::{Context, Decision};
-use crate::image::MetadataImage;
+use crate::image::{MetadataImage, formed_with_balancer};
 use crate::record::{ClusterIdRecord, FeatureLevelRecord};
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ pub struct FormClusterResponse {
 pub(super) fn decide(
     image: &MetadataImage,
     request: &FormClusterRequest,
-    _context: &mut Context<'_>,
+    context: &mut Context<'_>,
 ) -> Decision<FormClusterResponse> {
     if let Some(cluster_id) = image.cluster_id() {
         return Decision::unchanged(FormClusterResponse { cluster_id: cluster_id.clone(), formed: false });
@@ -37,6 +37,7 @@ pub(super) fn decide(
     let cluster_id = request.cluster_id.clone();
     let features = request.features.iter();
     let features = features.map(|(name, level)| FeatureLevelRecord { name: name.clone(), level: *level }.into());
-    let records = std::iter::once(ClusterIdRecord { cluster_id: cluster_id.clone() }.into()).chain(features).collect();
+    let records = std::iter::once(ClusterIdRecord { cluster_id: cluster_id.clone() }.into()).chain(features);
+    let records = records.chain(context.defaults.balances_if_new.then(formed_with_balancer)).collect();
     Decision { records, response: FormClusterResponse { cluster_id, formed: true } }
 }

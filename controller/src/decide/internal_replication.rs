@@ -13,7 +13,7 @@ use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::own_topics::USAGE_TOPIC;
 
 use super::PartitionReassignment;
-use crate::image::{BrokerRegistration, Fleet, MetadataImage, PartitionRegistration, Topic};
+use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration, Topic};
 
 /// The topic of schema registries, and the key by which Weir's own marks it. With the mark, it grows as the usage topic does.
 const REGISTRY_MARK: (&str, &str) = ("_schemas", "schema.registry.format");
@@ -25,9 +25,7 @@ pub fn internal_replication_raises(
     wanted: &BTreeMap<Arc<str>, i16>,
     in_progress: usize,
 ) -> Vec<PartitionReassignment> {
-    let fleet = Fleet::of(image);
-    let takes_replicas = |it: &&BrokerRegistration| it.is_active() && !it.is_cordoned() && !fleet.is_departing(it.id);
-    let brokers: Vec<&BrokerRegistration> = image.brokers().map(|broker| &**broker).filter(takes_replicas).collect();
+    let brokers: Vec<_> = image.brokers().map(|broker| &**broker).filter(|it| image.takes_replicas(it.id)).collect();
     let (schemas, mark) = REGISTRY_MARK;
     let is_marked = image.topic_configs(schemas).is_some_and(|configs| configs.contains_key(mark));
     let of_registry = wanted.get(USAGE_TOPIC).filter(|_| is_marked).map(|count| (schemas, count));

@@ -21,6 +21,7 @@ mod api_error;
 mod assign_replicas_to_dirs;
 mod automatic_features;
 mod backups;
+mod balancer;
 mod broker_heartbeat;
 mod catalog;
 mod common_bucket;
@@ -67,7 +68,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
-use weir_protocol::ids::Offset;
+use weir_private::balancer::Unpin;
+use weir_protocol::ids::{Offset, TopicPartition};
 
 use crate::image::{DeletionHold, MetadataImage};
 use crate::quota::QuotaWindow;
@@ -95,6 +97,8 @@ pub use assign_replicas_to_dirs::{
 };
 pub use automatic_features::{HELD_FEATURES, first_feature_levels, is_held, pending_features};
 pub use backups::{BackupsRequest, BackupsResponse, Lineage};
+pub use balancer::RebalanceRequest;
+pub(crate) use balancer::can_cancel;
 pub use broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerState};
 pub use catalog::{AnyConfig, ConfigCatalog};
 pub use common_bucket::{bucket_feature, common_bucket};
@@ -198,6 +202,8 @@ pub struct Defaults {
     pub automatic_features: BTreeSet<Arc<str>>,
     /// `auto.finalize.features.enable`.
     pub auto_finalize_features: bool,
+    /// Whether `balancer.enable` is `if-new`.
+    pub balances_if_new: bool,
     /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
     pub mutation_window: QuotaWindow,
 }
@@ -213,6 +219,7 @@ impl Default for Defaults {
             supported_features: BTreeMap::new(),
             automatic_features: BTreeSet::new(),
             auto_finalize_features: true,
+            balances_if_new: false,
             mutation_window: QuotaWindow::default(),
         }
     }
@@ -311,6 +318,10 @@ requests! {
     /// Move partitions to other replicas.
     AlterPartitionReassignments(AlterPartitionReassignmentsRequest) -> AlterPartitionReassignmentsResponse
         = alter_partition_reassignments::decide;
+    /// Start and cancel moves of the balancer.
+    Rebalance(RebalanceRequest) -> Vec<TopicPartition> = balancer::rebalance;
+    /// Let the balancer move partitions that an operator has placed.
+    Unpin(Unpin) -> Result<usize, ApiError> = balancer::unpin;
     /// Record the log directories of a broker's replicas.
     AssignReplicasToDirs(AssignReplicasToDirsRequest) -> AssignReplicasToDirsResponse
         = assign_replicas_to_dirs::decide;

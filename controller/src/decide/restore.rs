@@ -23,7 +23,7 @@ use super::{
 };
 use crate::image::{
     BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, ConfigResource, DELETION_HOLD, DeletionHold, FLEET,
-    MetadataImage, SHORT_OF_DISK, STARTING_ZONES, Topic,
+    MetadataImage, SHORT_OF_DISK, STARTING_ZONES, Topic, is_balancer_note,
 };
 use crate::record::{
     BackupsRecord, BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord,
@@ -194,7 +194,9 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
     let mut records = features.collect::<Result<Vec<_>, _>>()?;
     records.extend(backup.to_records().filter(|record| match record {
         MetadataRecord::Config(config) => {
-            config.resource_type != ConfigResourceType::Topic && !LEFT_BEHIND.contains(&&*config.name)
+            config.resource_type != ConfigResourceType::Topic
+                && !LEFT_BEHIND.contains(&&*config.name)
+                && !is_balancer_note(&config.name)
         }
         MetadataRecord::ClusterId(_)
         | MetadataRecord::FeatureLevel(_)

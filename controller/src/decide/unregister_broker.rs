@@ -32,5 +32,7 @@ pub(super) fn decide(
     let departure = Departure { broker: broker.id, logs: Logs::MayBeLost };
     let mut records = election::departure_updates(image, context.of_elections(), departure, |_| true);
     records.push(UnregisterBrokerRecord { broker: broker.id, broker_epoch: broker.epoch }.into());
+    // A new broker with this id gets its share.
+    records.extend(image.record_of_emptied(&(&image.emptied_brokers() - &[broker.id].into())));
     Decision { records, response: Ok(()) }
 }

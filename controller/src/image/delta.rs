@@ -22,6 +22,8 @@ pub struct MetadataDelta {
     pub topics: BTreeMap<TopicId, TopicDelta>,
     /// Every resource whose configs were set or unset, also by the deletion of its topic.
     pub configs: BTreeSet<ConfigResource>,
+    /// Whether a record changed the balancer's notes. They are no settings, so `configs` leaves them out.
+    pub balancer_changed: bool,
     /// Every broker that registered, changed or left.
     pub brokers: BTreeSet<BrokerId>,
     /// Whether a feature level changed.
@@ -174,6 +176,7 @@ impl MetadataDelta {
             }
             // Any user can sign out, and a change of the brokers' configs has every topic configured again.
             MetadataRecord::Config(record) if *record.name == *SIGN_OUTS => {}
+            MetadataRecord::Config(record) if super::is_balancer_note(&record.name) => self.balancer_changed = true,
             MetadataRecord::Config(record) => {
                 self.configs.insert(ConfigResource::new(record.resource_type, record.resource_name.clone()));
             }

@@ -10,6 +10,7 @@
 
 mod accounts;
 mod acls;
+mod balancer;
 mod broker;
 mod bucket;
 mod client_quotas;
@@ -33,6 +34,8 @@ use weir_protocol::own_topics::DELIVERIES_TOPIC;
 
 pub use accounts::Accounts;
 pub use acls::{Acls, PatternAcls};
+pub use balancer::PartitionSet;
+pub(crate) use balancer::{formed_with_balancer, is_balancer_note};
 pub use broker::BrokerRegistration;
 pub use bucket::{
     BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, BucketImage, RELAY_VERSION_FEATURE, asks_for_relay,
@@ -162,6 +165,11 @@ impl MetadataImage {
     /// Whether a broker is registered and active: neither fenced nor in controlled shutdown.
     pub fn is_active(&self, id: BrokerId) -> bool {
         self.brokers.get(&id).is_some_and(|broker| broker.is_active())
+    }
+
+    /// Whether a broker may get new replicas: it is active, not cordoned, and not being removed.
+    pub fn takes_replicas(&self, id: BrokerId) -> bool {
+        self.broker(id).is_some_and(|it| it.is_active() && !it.is_cordoned()) && !Fleet::of(self).is_departing(id)
     }
 
     /// A topic by id.

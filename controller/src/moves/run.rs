@@ -18,6 +18,7 @@ pub struct MoveRun {
     unset_bytes_per_s: Option<u64>,
     total: Progress,
     moved: Progress,
+    is_planned: bool,
 }
 
 /// Something to do for a run.
@@ -53,7 +54,18 @@ impl MoveRun {
             max_under_way,
             under_way: BTreeMap::new(),
             waiting: moves.into(),
+            is_planned: true,
         }
+    }
+
+    /// The same run, for replicas that an operator has chosen. The balancer leaves those where they are.
+    pub fn pinning(self) -> Self {
+        Self { is_planned: false, ..self }
+    }
+
+    /// Whether the planner has chosen the replicas.
+    pub fn is_planned(&self) -> bool {
+        self.is_planned
     }
 
     /// Returns the next steps, in order; none while there is nothing to do but wait.

@@ -10,7 +10,11 @@ use crate::decide::cluster::{ORDERS, brokers};
 fn reassign(rig: &mut Rig, partition: i32, replicas: &[i32]) {
     let (partition, replicas) = (TopicPartition::new("orders", partition), Some(brokers(replicas)));
     let partitions = vec![PartitionReassignment { partition, replicas }];
-    rig.cluster.decide(AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: false });
+    rig.cluster.decide(AlterPartitionReassignmentsRequest {
+        partitions,
+        allow_replication_factor_change: false,
+        is_planned: true,
+    });
 }
 
 fn fill_disk(rig: &mut Rig, broker: i32) {
@@ -77,7 +81,8 @@ fn a_move_to_fewer_replicas_that_waits_for_a_lost_broker_is_called_off() {
     (rig.copies, rig.boots) = (false, false);
     let (partition, replicas) = (TopicPartition::new("orders", 0), Some(brokers(&[1, 5000])));
     let partitions = vec![PartitionReassignment { partition, replicas }];
-    let request = AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true };
+    let request =
+        AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true, is_planned: true };
     rig.fence(5000).cluster.decide(request);
     assert!(rig.run(119).moves.is_empty());
     assert_eq!(rig.run(10).cluster.partition(ORDERS, 0).removing_replicas(), [BrokerId(5000)]);

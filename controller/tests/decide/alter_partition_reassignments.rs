@@ -29,7 +29,11 @@ fn reassign_with(
 ) -> Result<(), ApiError> {
     let partition = TopicPartition::new(topic, index);
     let asked = PartitionReassignment { partition, replicas: replicas.map(brokers) };
-    let request = AlterPartitionReassignmentsRequest { partitions: vec![asked], allow_replication_factor_change };
+    let request = AlterPartitionReassignmentsRequest {
+        partitions: vec![asked],
+        allow_replication_factor_change,
+        is_planned: true,
+    };
     decided!(cluster, AlterPartitionReassignments(request)).1.partitions.remove(0).outcome
 }
 
@@ -287,7 +291,8 @@ fn a_partition_that_is_named_twice_moves_as_it_was_asked_first() {
         replicas: Some(brokers(replicas)),
     };
     let partitions = vec![asked(&[1, 2, 4]), asked(&[1, 2, 5])];
-    let request = AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true };
+    let request =
+        AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true, is_planned: true };
     let (_, response) = decided!(cluster, AlterPartitionReassignments(request));
     let outcomes: Vec<_> = response.partitions.into_iter().map(|partition| partition.outcome).collect();
     assert_eq!(outcomes, [Ok(()), Err(error(ErrorCode::InvalidRequest, "orders-0 is named twice."))]);

@@ -41,7 +41,8 @@ fn note(cluster: &mut Cluster, stage: Option<Stage>) -> bool {
 fn reassign(cluster: &mut Cluster, replicas: Option<&[i32]>) -> bool {
     let (partition, replicas) = (TopicPartition::new("orders", 0), replicas.map(brokers));
     let partitions = vec![PartitionReassignment { partition, replicas }];
-    let request = AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: false };
+    let request =
+        AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: false, is_planned: true };
     decided!(cluster, AlterPartitionReassignments(request)).1.partitions[0].outcome.is_ok()
 }
 

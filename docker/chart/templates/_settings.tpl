@@ -159,6 +159,8 @@ Settings stand in the pod itself: a change then restarts it, and cannot reach it
 {{- if ne $component "added-broker" }}
 {{- $settings = merge $settings (include "weir.restoreSettings" . | fromYaml) }}
 {{- end }}
+{{- /* A default, which `settings` may replace. It changes nothing in a cluster that began without it. */}}
+{{- if ne .Values.mode "serverless" }}{{ $_ := set $settings "balancer.enable" "if-new" }}{{ end }}
 {{- $given := deepCopy (.Values.settings | default dict) }}
 {{- range $key, $list := include "weir.lists" . | fromYaml }}
 {{- if hasKey $given $key }}

@@ -9,6 +9,7 @@
 pub mod accounts;
 pub mod act_for;
 pub mod backups;
+pub mod balancer;
 pub mod bucket_usage;
 pub mod clients;
 pub mod cost;

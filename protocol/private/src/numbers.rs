@@ -70,11 +70,15 @@ pub enum PrivateApi {
     Forwarded = 20_027,
     /// A broker waits for another before a client changes between a stand-in and a leader.
     HandOver = 20_028,
+    /// The state of the balancer.
+    Balancer = 20_029,
+    /// Lets the balancer move partitions that an operator has placed.
+    Unpin = 20_030,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 31] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -104,6 +108,8 @@ impl PrivateApi {
         Self::RelayLoad,
         Self::Forwarded,
         Self::HandOver,
+        Self::Balancer,
+        Self::Unpin,
     ];
 
     /// The API with this key.
@@ -179,6 +185,9 @@ tags! {
     /// Under the rules of [`TROUBLES_TAG`]: the age of the newest complete backup in milliseconds, as an int64. The answer
     /// lacks it if the broker knows of no backup.
     BACKUP_AGE_TAG = 10_001 in DescribeCluster;
+
+    /// Empty: Weir's planner has chosen the replicas, not an operator, so the partitions are not pinned.
+    PLANNED_TAG = 10_000 in AlterPartitionReassignments;
 
     /// Asks for the state of compaction, or for a pass: see [`crate::log_cleaning`].
     LOG_CLEANING_TAG = 20_001 in DescribeLogDirs, AlterReplicaLogDirs;

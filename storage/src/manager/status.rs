@@ -42,6 +42,8 @@ pub struct LogDirStatus {
 /// Size and health of a log directory, for metrics.
 #[derive(Clone, Debug)]
 pub struct LogDirUsage {
+    /// Its id.
+    pub id: Uuid,
     /// The directory.
     pub path: PathBuf,
     /// Whether the directory has failed or does not answer.
@@ -91,6 +93,7 @@ impl LogManager {
     /// The size and health of all directories. Waits for no disk and takes no log's lock, so it may be asked often.
     pub fn usage(&self) -> Vec<LogDirUsage> {
         let usage = |directory: &Arc<Directory>| LogDirUsage {
+            id: directory.id,
             path: directory.path.clone(),
             offline: !directory.context.is_available(),
             full: directory.context.is_full(),

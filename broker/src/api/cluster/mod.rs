@@ -2,6 +2,7 @@
 
 pub(super) mod api_versions;
 pub(super) mod autoscale;
+pub(super) mod balancer;
 pub(super) mod clients;
 pub(super) mod cost;
 pub(super) mod describe_cluster;

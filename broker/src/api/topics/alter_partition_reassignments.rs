@@ -5,6 +5,7 @@ use weir_controller::decide::{
     AlterPartitionReassignmentsRequest as Decide, ControllerResponse, PartitionReassignment,
     PartitionReassignmentResult,
 };
+use weir_private::numbers::PLANNED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::alter_partition_reassignments_response::{
@@ -34,7 +35,8 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: AlterPartition
         })
     });
     let allow_replication_factor_change = call.version() == 0 || request.allow_replication_factor_change;
-    let decide = Decide { partitions: partitions.collect(), allow_replication_factor_change };
+    let is_planned = request.unknown_tagged_fields.contains_key(&PLANNED_TAG);
+    let decide = Decide { partitions: partitions.collect(), allow_replication_factor_change, is_planned };
     call.later(async move |call| {
         let response = match call.node.submit(decide).await {
             Ok(ControllerResponse::AlterPartitionReassignments(response)) => answer(response.partitions),

@@ -3,6 +3,7 @@
 //! A key without any effect is marked so in its row, with the reason. The keys of other versions and of plugins are
 //! known too, so that an existing file can be used as it is: each is reported once at start and otherwise ignored.
 
+mod balancer;
 mod bucket;
 mod cluster;
 mod delivery;
@@ -36,7 +37,8 @@ use super::definition::Kind::{Boolean, List, Long, String};
 use super::definition::Update::{ClusterWide, ReadOnly};
 
 /// The tables of the listed keys.
-static FAMILIES: [&[Definition]; 20] = [
+static FAMILIES: [&[Definition]; 21] = [
+    balancer::KEYS,
     bucket::KEYS,
     cluster::KEYS,
     delivery::KEYS,

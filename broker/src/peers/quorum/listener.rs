@@ -26,7 +26,7 @@ use weir_quorum::{Controller, PeerRpcKind, PeerService};
 
 use super::session_calls::{SessionCalls, TakeCall};
 use crate::net::{Connection, ConnectionContext, Dispatch, Frame, Handler, Response};
-use crate::peers::load_exchange::LoadExchange;
+use crate::peers::load_exchange::{LoadExchange, OF_BALANCER};
 use crate::security::access::Access;
 use crate::security::gate::Gated;
 use crate::security::{Operation, Resource, Security, Session, WithSession};
@@ -150,7 +150,12 @@ impl<A: Handler<State: WithSession>> ControllerListener<A> {
             }
             PrivateApi::Accounts => Err("only brokers answer questions about users".to_owned()),
             PrivateApi::Autoscale => {
-                let status = serde_json::to_vec(&self.exchange.status()).map_err(|error| error.to_string())?;
+                let status = if *request.body == *OF_BALANCER {
+                    serde_json::to_vec(&self.exchange.balancer_status())
+                } else {
+                    serde_json::to_vec(&self.exchange.status())
+                };
+                let status = status.map_err(|error| error.to_string())?;
                 Ok(Dispatch::Ready(Response::private(correlation_id, status.into())))
             }
             PrivateApi::Usage => Err("only brokers answer questions about usage".to_owned()),

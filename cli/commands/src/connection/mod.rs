@@ -2,6 +2,7 @@
 //! Kafka client.
 
 pub(crate) mod backups;
+pub(crate) mod balancer;
 pub(crate) mod candidates;
 mod config_file;
 mod java_options;

@@ -60,7 +60,8 @@ pub(super) async fn raise_internal_topics(active: &mut ActiveController) {
     let count = partitions.len();
     let brokers = image.broker_count();
     let (answer, answered) = oneshot::channel();
-    let request = AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true };
+    let request =
+        AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true, is_planned: true };
     active.serve(VecDeque::from([Submission { request: request.into(), answer }])).await;
     match answered.await {
         Ok(Ok(_)) => {

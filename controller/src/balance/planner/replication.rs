@@ -67,7 +67,7 @@ pub fn plan_replication(
         let to = to.map_err(|obstacle| (it.partition.clone(), obstacle))?;
         resizer.planner.make(index, to, Reason::Resized { factor });
     }
-    Ok(Plan { before, after: resizer.planner.summary(), steps: resizer.planner.steps, stuck: Vec::new() })
+    Ok(Plan { before, after: resizer.planner.summary(), steps: resizer.planner.steps, ..Plan::default() })
 }
 
 struct Resizer<'a> {

@@ -1,6 +1,7 @@
 //! Moves of replicas (KIP-455) and elections of leaders (KIP-460).
 
 use futures_util::future::BoxFuture;
+use weir_private::numbers::PLANNED_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
@@ -45,6 +46,15 @@ impl Admin {
         &'a self,
         moves: &'a [(TopicPartition, Option<Vec<BrokerId>>)],
     ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
+        self.reassign(moves, false)
+    }
+
+    /// The same. Weir's balancer may later move the partitions again only if a planner has chosen the replicas.
+    pub fn reassign<'a>(
+        &'a self,
+        moves: &'a [(TopicPartition, Option<Vec<BrokerId>>)],
+        is_planned: bool,
+    ) -> BoxFuture<'a, Result<ItemResults<TopicPartition, ()>, ClientError>> {
         Box::pin(async move {
             let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
             for (partition, replicas) in moves {
@@ -57,9 +67,10 @@ impl Admin {
             let topics = topics.into_iter().map(|(name, partitions)| {
                 ReassignableTopic::default().with_name(topic_name(name)).with_partitions(partitions)
             });
-            let request = AlterPartitionReassignmentsRequest::default()
+            let mut request = AlterPartitionReassignmentsRequest::default()
                 .with_timeout_ms(self.timeout_ms())
                 .with_topics(topics.collect());
+            request.unknown_tagged_fields.extend(is_planned.then(|| (PLANNED_TAG, Default::default())));
             let code = |response: &AlterPartitionReassignmentsResponse| retry_code([response.error_code]);
             let response = self.client().ask_controller(&request, code).await?;
             let api = ApiKey::AlterPartitionReassignments;

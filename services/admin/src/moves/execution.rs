@@ -73,7 +73,7 @@ async fn take_steps(
                     observe(Event::Moved { moved: run.moved(), total: run.total() });
                 }
                 MoveStep::Reassign(moves) => {
-                    run.on_started(reassign(admin, moves, rejected).await?);
+                    run.on_started(reassign(admin, moves, run.is_planned(), rejected).await?);
                     observe(Event::Started { rejected });
                 }
             }
@@ -90,10 +90,11 @@ async fn take_steps(
 async fn reassign(
     admin: &Admin,
     moves: Vec<PlannedMove>,
+    is_planned: bool,
     rejected: &mut Vec<Failed>,
 ) -> Result<Vec<PlannedMove>, Failed> {
     let asked: Vec<_> = moves.iter().map(|it| (it.partition.clone(), Some(it.to.clone()))).collect();
-    let outcome = admin.move_partitions(&asked).await.map_err(|error| Failed::new("move partitions", error))?;
+    let outcome = admin.reassign(&asked, is_planned).await.map_err(|error| Failed::new("move partitions", error))?;
     let mut outcome = outcome.into_iter().into_map();
     let mut started = Vec::new();
     for it in moves {

@@ -126,6 +126,8 @@ pub(crate) enum Scenario {
     Topics,
     /// `weir apply` of 5,000 topics and 20,000 ACLs: the first time, and without changes.
     Apply,
+    /// A fourth broker joins a cluster that balances itself: bytes copied, spread of the writes, and later moves.
+    Balancer,
     /// `weir serve --temporary`: time until a group has read its first record.
     Temporary,
     /// 1,000 logins/s with SCRAM, and records beside them.

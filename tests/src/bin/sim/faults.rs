@@ -285,6 +285,7 @@ impl World {
         let request = AlterPartitionReassignmentsRequest {
             partitions: vec![PartitionReassignment { partition, replicas }],
             allow_replication_factor_change: false,
+            is_planned: true,
         };
         self.administer(|controller, _| controller.decide(request));
     }

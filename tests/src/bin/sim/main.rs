@@ -7,7 +7,7 @@
 //!
 //! [`transaction`] is the same world with other clients, and with real logs at the leaders. [`cleaning`] is another world,
 //! which has real logs and their cleaner, [`tiering`] has real logs and a bucket, [`scaling`] is that of serverless
-//! mode, [`queue`] that of share partitions, and [`relay`] that of zones. `--scene` runs only one of them.
+//! mode and the balancer, [`queue`] that of share partitions, and [`relay`] that of zones. `--scene` runs only one of them.
 
 mod broker;
 mod checker;
@@ -68,6 +68,8 @@ pub(crate) enum Scene {
     Cleaning,
     /// A cluster that adds and removes brokers through a provisioner that cannot be trusted.
     Scaling,
+    /// A fixed cluster that balances itself beside an operator.
+    Balancer,
     /// Replicas of real logs whose records move to a bucket, with unclean elections too.
     Tiering,
     /// Share partitions and their stored state, with members, leaders and a coordinator that fail.
@@ -119,6 +121,7 @@ fn trace(options: &Options) -> Result<(), String> {
     match options.scene {
         Some(Scene::Cleaning) => cleaning::trace(options.first).map(drop),
         Some(Scene::Scaling) => scaling::trace(options.first).map(drop),
+        Some(Scene::Balancer) => scaling::fixed::run(options.first, options.plant, true).map(drop),
         Some(Scene::Tiering) => tiering::trace(options.first).map(drop),
         Some(Scene::Queue) => queue::trace(options.first).map(drop),
         Some(Scene::Relay) => relay::run(options.first, options.plant, true).map(drop),
@@ -156,6 +159,11 @@ fn run_scene(scene: Scene, options: &Options, tally: &mut Tally) {
             let scaling::Outcome { faults, added, retired, moves, calls } = sum;
             println!("{how}: {faults} faults, {added} brokers added, {retired} retired, {moves} moves, {calls} calls");
             tally.count(replays(options.first, |seed| scaling::run(seed, None)));
+        }
+        Scene::Balancer => {
+            let (how, outcomes) = run_seeds(scene, options, |seed| scaling::fixed::run(seed, None, false), tally);
+            println!("{how}: {} moves started or cancelled", outcomes.iter().sum::<usize>());
+            tally.count(replays(options.first, |seed| scaling::fixed::run(seed, None, false)));
         }
         Scene::Tiering => {
             let (how, outcomes) = run_seeds(scene, options, |seed| tiering::run(seed, None), tally);
@@ -220,7 +228,7 @@ fn run_seeds<T: Send>(
     let seconds = match (options.scene, scene) {
         (None, Scene::Cleaning) => options.seconds / SECONDS_PER_CLEANING_SECOND,
         (None, Scene::Transactions) => options.seconds / SECONDS_PER_TRANSACTIONS_SECOND,
-        (None, Scene::Scaling) => options.seconds / SECONDS_PER_SCALING_SECOND,
+        (None, Scene::Scaling | Scene::Balancer) => options.seconds / SECONDS_PER_SCALING_SECOND,
         (None, Scene::Tiering) => options.seconds / SECONDS_PER_TIERING_SECOND,
         (None, Scene::Queue) => options.seconds / SECONDS_PER_QUEUE_SECOND,
         (None, Scene::Relay) => options.seconds / SECONDS_PER_RELAY_SECOND,
@@ -271,6 +279,7 @@ fn find(bug: Bug) -> Result<(), String> {
         scene @ (Scene::Cluster | Scene::Transactions) => world::run(scene, seed, Some(bug)).map(drop),
         Scene::Cleaning => cleaning::run(seed, Some(bug)).map(drop),
         Scene::Scaling => scaling::run(seed, Some(bug)).map(drop),
+        Scene::Balancer => scaling::fixed::run(seed, Some(bug), false).map(drop),
         Scene::Tiering => tiering::run(seed, Some(bug)).map(drop),
         Scene::Queue => queue::run(seed, Some(bug)).map(drop),
         Scene::Relay => relay::run(seed, Some(bug), false).map(drop),

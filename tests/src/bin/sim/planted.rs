@@ -92,6 +92,12 @@ pub(crate) enum Bug {
     RestartAfterFailure,
     /// Its problems are not shown.
     HideProblems,
+    /// An operator's moves are not pinned against the balancer.
+    ForgetPins,
+    /// Reports do not tell the balancer of an upgrade.
+    HideRelease,
+    /// The balancer takes every restart for a loss.
+    RebuildAtOnce,
     /// A leader uploads records that its followers do not have yet.
     UploadUncommitted,
     /// It uploads a part without its aborted transactions.
@@ -175,6 +181,7 @@ impl Bug {
                 Scene::Scaling
             }
             Bug::DropFailures | Bug::RestartAfterFailure | Bug::HideProblems => Scene::Scaling,
+            Bug::ForgetPins | Bug::HideRelease | Bug::RebuildAtOnce => Scene::Balancer,
             Bug::UploadUncommitted | Bug::ForgetAborted | Bug::CommitWhenDeposed => Scene::Tiering,
             Bug::LeadWithoutBucket | Bug::IgnoreUploadedEpochs | Bug::StartWithoutProducers => Scene::Tiering,
             Bug::DeleteBeforeUpload | Bug::KeepUntilUploaded | Bug::CountBytesTwice => Scene::Tiering,

@@ -245,7 +245,7 @@ impl Throttling {
             let max_bytes = tenancy.max_partition_bytes(partition.metered(), Instant::now().into_std());
             return max_bytes.map_or_else(Self::InDebt, Self::Limited);
         };
-        if !partition.is_throttled(ReplicaSide::Leader) {
+        if !partition.is_throttled(ReplicaSide::Leader) && !partition.is_added_by_balancer(*broker) {
             return Self::None;
         }
         if partition.registration().isr.contains(broker) {

@@ -72,9 +72,21 @@ impl<'a> Mover<'a> {
     /// Carries out the moves; returns when the last has ended. If the command is interrupted, the moves that have begun
     /// go on, and so does their throttle.
     pub(crate) async fn carry_out(&self, moves: Vec<PlannedMove>) -> Result<(), CommandError> {
-        let run = MoveRun::new(moves.clone(), self.options.at_a_time.into(), self.options.throttle);
+        self.follow(self.run_of(&moves), &moves).await
+    }
+
+    /// The same for replicas that the operator has chosen, which pins their partitions.
+    pub(crate) async fn place(&self, moves: &[PlannedMove]) -> Result<(), CommandError> {
+        self.follow(self.run_of(moves).pinning(), moves).await
+    }
+
+    fn run_of(&self, moves: &[PlannedMove]) -> MoveRun {
+        MoveRun::new(moves.to_vec(), self.options.at_a_time.into(), self.options.throttle)
+    }
+
+    async fn follow(&self, run: MoveRun, moves: &[PlannedMove]) -> Result<(), CommandError> {
         let bar = new_bar(run.total());
-        self.watch(&moves, execution::carry_out(self.admin, run, &mut |event| show(event, &bar)), None).await
+        self.watch(moves, execution::carry_out(self.admin, run, &mut |event| show(event, &bar)), None).await
     }
 
     /// The same for the moves of another replication factor. Fails unless each partition has it afterwards.

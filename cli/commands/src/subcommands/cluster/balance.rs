@@ -126,17 +126,13 @@ fn brokers(plan: &Plan) -> String {
     const SHOWN: [Resource; 4] = [Resource::Replicas, Resource::Leaders, Resource::DiskBytes, Resource::WriteRate];
     let row = |(before, after): (&BrokerSummary, &BrokerSummary)| {
         let [replicas, leaders, disk, writes] = SHOWN.map(|resource| {
-            let [before, after] = [before, after].map(|it| resource.figure(amount(it, resource)).to_string());
+            let [before, after] = [before, after].map(|it| resource.figure(it.amount(resource)).to_string());
             if before == after { before } else { format!("{before} -> {after}") }
         });
         [before.broker.to_string(), replicas, leaders, disk, writes]
     };
     let columns = [numbers("BROKER"), numbers("REPLICAS"), numbers("LEADERS"), numbers("DISK"), numbers("WRITES")];
     output::table(columns, plan.before.iter().zip(&plan.after).map(row))
-}
-
-fn amount(summary: &BrokerSummary, resource: Resource) -> f64 {
-    summary.amounts.iter().find(|(of, _)| *of == resource).map_or(0.0, |(_, amount)| *amount)
 }
 
 impl Shown {
@@ -169,7 +165,7 @@ impl Shown {
 
 impl Carried {
     fn of(summary: &BrokerSummary) -> Self {
-        let amount = |resource| amount(summary, resource) as u64;
+        let amount = |resource| summary.amount(resource) as u64;
         Self {
             replicas: amount(Resource::Replicas),
             disk_bytes: amount(Resource::DiskBytes),

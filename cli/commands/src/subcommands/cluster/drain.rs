@@ -251,6 +251,7 @@ mod tests {
                 replicas: ids(replicas),
                 size_bytes: 0,
                 write_bytes_per_s: 0,
+                read_bytes_per_s: 0,
                 is_moving: moves,
                 removing: ids(removing),
             };

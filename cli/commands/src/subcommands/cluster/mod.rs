@@ -2,6 +2,7 @@
 
 mod autoscale;
 mod balance;
+mod balancer;
 mod cost;
 mod describe;
 mod dirs;
@@ -47,6 +48,9 @@ enum Action {
     Autoscale(autoscale::Arguments),
     /// Spread replicas, leaders, disk and throughput evenly over brokers, without crowding zones.
     Balance(balance::Arguments),
+    /// Show whether the cluster balances itself, what it moves, and why.
+    #[command(after_help = examples!["weir cluster balancer"])]
+    Balancer,
     /// Move everything off a broker and stop placing new replicas on it.
     Drain(drain::DrainArguments),
     /// Let a drained broker accept replicas again.
@@ -73,6 +77,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         Action::AddVoter(add) => voter::add(&admin().await?, add, format).await,
         Action::RemoveVoter(remove) => voter::remove(&admin().await?, &remove, format).await,
         Action::Balance(balance) => balance::run(&admin().await?, &balance, format).await,
+        Action::Balancer => balancer::run(&arguments.cluster.connect().await?, format).await,
         Action::Drain(drain) => drain::drain(&admin().await?, &drain, format).await,
         Action::Undrain(undrain) => drain::undrain(&admin().await?, &undrain, format).await,
         Action::Unregister(unregister) => unregister::run(&admin().await?, &unregister, format).await,

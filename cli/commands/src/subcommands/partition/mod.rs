@@ -8,9 +8,10 @@ mod throttled;
 use clap::{Args, Subcommand};
 use weir_admin::moves::throttle::parse_rate;
 use weir_client::{Admin, Election, ItemResults};
+use weir_private::balancer::Unpin;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 
-use crate::connection::ClusterOptions;
+use crate::connection::{ClusterOptions, balancer};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
@@ -66,8 +67,18 @@ enum Action {
         #[arg(required = true, value_name = "PARTITION")]
         partitions: Vec<Named>,
     },
+    /// Let the balancer move partitions again that were moved, or whose move was cancelled, by hand.
+    #[command(after_help = examples!["weir partition unpin orders-0", "weir partition unpin --all"])]
+    Unpin {
+        /// The partitions, as TOPIC-PARTITION.
+        #[arg(required_unless_present = "all", conflicts_with = "all", value_name = "PARTITION")]
+        partitions: Vec<Named>,
+        /// Unpin every partition.
+        #[arg(long)]
+        all: bool,
+    },
     /// Remove the throttle of moves, for example after an interrupted command; moves under way continue as fast as they
-    /// can.
+    /// can, except the cluster's own.
     #[command(after_help = examples!["weir partition unthrottle"])]
     Unthrottle,
     /// Make the preferred replica of each partition its leader, where it is in sync.
@@ -107,6 +118,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             let ended: Vec<_> = outcome.iter().filter(|(_, done)| done.is_ok()).map(|(it, _)| it.clone()).collect();
             let each = each(outcome, format, "cancel the move of", "stays where it was");
             CommandError::both(each, throttled::clear_if_nothing_moves(&admin, &ended).await)
+        }
+        Action::Unpin { partitions, all } => {
+            let partitions = (!all).then(|| partitions.into_iter().map(|Named(partition)| partition).collect());
+            let count = balancer::ask(admin.client(), &Unpin { partitions }, "unpin", "Alter").await?;
+            output::done(format, &format!("unpinned {count} {}", if count == 1 { "partition" } else { "partitions" }))
         }
         Action::Unthrottle => throttled::clear(&admin, format).await,
         Action::Elect { partitions, unclean } => {

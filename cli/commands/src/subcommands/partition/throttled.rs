@@ -42,7 +42,7 @@ pub(super) async fn carry_out(
         planned.push(PlannedMove { partition, from: found.replicas.clone(), to: replicas, replica_bytes });
     }
     let options = MoveOptions { at_a_time: u16::MAX, throttle: Some(bytes_per_s) };
-    Mover::new(admin, options).carry_out(planned.clone()).await?;
+    Mover::new(admin, options).place(&planned).await?;
     let missed = missed(admin, &planned, |it, found| it.to.iter().into_set() == found.iter().into_set()).await?;
     let moved =
         planned.iter().filter(|it| !missed.contains(&it.partition)).map(|it| it.partition.to_string()).collect();

@@ -6,9 +6,10 @@
 //! | `findings`, `zones` | the checks of `weir health`; the picture of zones and brokers |
 //! | `rankings`, `scaling` | the busiest topics and the most lagging groups; the size of a serverless cluster |
 //! | `overview` | the first page, which is made of the four above |
-//! | `moves`, `cancel_move` | replicas on their way; the way back |
+//! | `moves`, `cancel_move`, `balancer` | replicas on their way; the way back; the balancer's decisions |
 //! | `cost` | the monthly cost of traffic between zones and of the bucket's requests |
 
+mod balancer;
 pub(crate) mod broker;
 pub(crate) mod brokers;
 pub(crate) mod cancel_move;

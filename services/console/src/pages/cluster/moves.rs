@@ -12,6 +12,7 @@ use weir_protocol::acl::Operation;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
+use super::balancer;
 use crate::problem::Problem;
 use crate::ui::{Column, Command, Listing, Page, Tone, figures, parts, text};
 use crate::visit::Visit;
@@ -30,7 +31,8 @@ type Sizes<'a> = BTreeMap<BrokerId, HashMap<&'a TopicPartition, u64>>;
 
 pub(crate) async fn list(visit: &Visit) -> Result<Page, Problem> {
     let admin = visit.admin();
-    let (reassignments, dirs) = tokio::join!(admin.list_reassignments(), directories(visit));
+    let (reassignments, dirs, status) =
+        tokio::join!(admin.list_reassignments(), directories(visit), balancer::ask(visit));
     let (reassignments, dirs) = (reassignments?, dirs?);
     let sizes = sizes(&dirs);
     let mut moves = Vec::from_iter(reassignments.into_iter().map(|it| between_brokers(it, &sizes)));
@@ -43,7 +45,11 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, Problem> {
     }));
     moves.retain(|it| visit.caller.may(Operation::Describe, Resource::Topic(&it.partition.topic)));
     moves.sort_by(|one, other| one.partition.cmp(&other.partition));
-    Ok(Page::new("Moves").remark(figures::count(moves.len())).refreshed().content(table(visit, &moves)))
+    let content = html! {
+        (table(visit, &moves))
+        @if let Some(status) = &status { (balancer::section(visit, status)) }
+    };
+    Ok(Page::new("Moves").remark(figures::count(moves.len())).refreshed().content(content))
 }
 
 async fn directories(visit: &Visit) -> Result<BTreeMap<BrokerId, Vec<LogDir>>, Problem> {

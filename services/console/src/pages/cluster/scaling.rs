@@ -18,12 +18,6 @@ pub(super) async fn ask(visit: &Visit) -> Option<Status> {
 
 pub(super) fn section(visit: &Visit, status: &Status, past: &Past) -> Markup {
     let target = format!("{}: {}", figures::counted(status.target, "broker"), status.reason);
-    let decisions = Vec::from_iter(status.decisions.iter().rev().cloned());
-    let decisions = Listing::new(visit, "decisions", &decisions)
-        .column(Column::text("When", |it: &Decision| figures::ago(it.time_ms)))
-        .column(Column::text("Change", |it: &Decision| text::sentence(&it.change.replace("->", "→"))))
-        .column(Column::text("Reason", |it: &Decision| text::sentence(&it.reason)))
-        .empty(html! { small { "The active controller has not changed the size since its election." } });
     let content = html! {
         @for problem in &status.problems { (parts::notice(Tone::Warning, problem, "")) }
         div.columns {
@@ -38,7 +32,18 @@ pub(super) fn section(visit: &Visit, status: &Status, past: &Past) -> Markup {
                 }
             }
         }
-        (decisions)
+        (decisions(visit, &status.decisions, "The active controller has not changed the size since its election."))
     };
     parts::section_with("Size", html! { code { "weir cluster autoscale" } }, content)
+}
+
+/// A table of the cluster's own decisions, newest first.
+pub(super) fn decisions(visit: &Visit, decisions: &[Decision], if_empty: &str) -> Markup {
+    let decisions = Vec::from_iter(decisions.iter().rev().cloned());
+    let listing = Listing::new(visit, "decisions", &decisions)
+        .column(Column::text("When", |it: &Decision| figures::ago(it.time_ms)))
+        .column(Column::text("Change", |it: &Decision| text::sentence(&it.change.replace("->", "→"))))
+        .column(Column::text("Reason", |it: &Decision| text::sentence(&it.reason)))
+        .empty(html! { small { (if_empty) } });
+    html! { (listing) }
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod apply;
+mod balancer;
 mod bucket;
 mod catch_up;
 mod certificate;
@@ -69,6 +70,7 @@ const SCENARIOS: &[(Scenario, &str, Measure, bool)] = &[
     (Scenario::Certificate, "a certificate changed under load", certificate::measure, false),
     (Scenario::Topics, "creating topics", topics::measure, true),
     (Scenario::Apply, "applying 5,000 topics and 20,000 ACLs", apply::measure, false),
+    (Scenario::Balancer, "a fourth broker joins under load", balancer::measure, false),
     (Scenario::Temporary, "a temporary broker", temporary::measure, false),
     (Scenario::Logins, "1,000 logins/s", access::logins::measure, false),
     (Scenario::Acls, "100,000 ACLs, and quotas", access::acls::measure, false),

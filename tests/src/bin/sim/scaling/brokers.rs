@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use uuid::Uuid;
-use weir_controller::autoscale::{BrokerLoad, PartitionTraffic, Reports};
+use weir_controller::autoscale::{BrokerLoad, DiskLoad, PartitionTraffic, Reports};
 use weir_controller::decide::{
     AlterPartitionRequest, BrokerHeartbeatRequest, IsrMember, LogState, PartitionIsrChange, RegisterBrokerRequest,
     TopicIsrChanges,
@@ -152,6 +152,7 @@ impl Brokers {
             let is_full = machine.full_until_ms > now_ms;
             let (free_bytes, full_in_s) = if is_full { (0, Some(0)) } else { (DISK_BYTES - stored_bytes, None) };
             let mut load = BrokerLoad { stored_bytes, free_bytes: Some(free_bytes), full_in_s, ..Default::default() };
+            load.disks.push(DiskLoad { directories: Vec::new(), used_bytes: stored_bytes, free_bytes });
             for (partition, rate) in metadata.partitions.iter().zip(rates).filter(|(it, _)| it.state.leader == *id) {
                 load.written_bytes_per_s += rate * partition.state.target_replication_factor() as u64;
                 load.partitions.push(PartitionTraffic {

@@ -129,8 +129,11 @@ impl World {
                 let replicas = self.rng.random_bool(0.8).then(|| self.any_brokers(count));
                 let partitions = vec![PartitionReassignment { partition, replicas }];
                 let allow_replication_factor_change = false;
-                self.metadata
-                    .decide(AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change });
+                self.metadata.decide(AlterPartitionReassignmentsRequest {
+                    partitions,
+                    allow_replication_factor_change,
+                    is_planned: true,
+                });
             }
             Fault::DeleteTopic => {
                 let later = self.metadata.image.topics().skip(1).choose(&mut self.rng);

@@ -12,6 +12,7 @@
 mod brokers;
 mod driver;
 mod faults;
+pub(crate) mod fixed;
 mod healed;
 mod load;
 mod metadata;

@@ -90,7 +90,7 @@ fn brokers(brokers: &[BrokerStatus]) -> String {
     output::table([broker, words("ZONE"), words("STAGE"), replicas, load, connections, disk], brokers.iter().map(row))
 }
 
-fn decisions(decisions: &[Decision], time: impl Fn(i64) -> String) -> String {
+pub(super) fn decisions(decisions: &[Decision], time: impl Fn(i64) -> String) -> String {
     let row = |it: &Decision| [time(it.time_ms), it.change.clone(), it.reason.clone()];
     output::table([words("TIME"), words("DECISION"), words("REASON")], decisions.iter().map(row))
 }

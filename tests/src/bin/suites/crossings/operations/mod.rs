@@ -4,6 +4,7 @@
 //! cluster from being well. Its error is a finding.
 
 mod apply;
+mod balancer;
 mod bucket;
 mod certificates;
 mod cleaning;
@@ -81,6 +82,8 @@ pub(crate) const OPERATIONS: &[Operation] = &[
     fixed(row("move-away-and-back", 3, 1, move_replicas::away_and_back)),
     row("replication-factor", 3, 2, move_replicas::replication_factor),
     fixed(row("elect", 3, 2, move_replicas::elect)),
+    with_loads(fixed(row("balancer-rebuild", 3, 1, balancer::rebuild))),
+    fixed(row("balancer-level", 3, 1, balancer::level)),
     row("drain", 1, 1, drain::taken_back),
     row("clean", 1, 2, cleaning::forced),
     fixed(row("clean-overtaken", 1, 2, cleaning::overtaken)),

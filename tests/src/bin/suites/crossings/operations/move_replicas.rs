@@ -21,19 +21,19 @@ const STEP_PATIENCE: Duration = Duration::from_secs(5);
 const AWAY_MAX: Duration = Duration::from_secs(8);
 
 /// The command that gives a partition these replicas.
-fn command(partition: &Drawn, replicas: &[i32]) -> String {
+pub(super) fn command(partition: &Drawn, replicas: &[i32]) -> String {
     let replicas: Vec<String> = replicas.iter().map(i32::to_string).collect();
     format!("partition move {}={}", partition.name(), replicas.join(","))
 }
 
 /// Whether the partition soon has exactly these replicas.
-fn arrives(stage: &Stage, partition: &Drawn, replicas: &[i32]) -> bool {
+pub(super) fn arrives(stage: &Stage, partition: &Drawn, replicas: &[i32]) -> bool {
     let present = || stage.partition(&partition.topic, partition.state.partition).map(|state| state.replicas);
     try_until(STEP_PATIENCE, || require(present()? == replicas, String::new)).is_ok()
 }
 
 /// All brokers but one.
-fn without(stage: &Stage, broker: i32) -> Vec<i32> {
+pub(super) fn without(stage: &Stage, broker: i32) -> Vec<i32> {
     stage.sites.iter().map(|site| site.id).filter(|id| *id != broker).collect()
 }
 
