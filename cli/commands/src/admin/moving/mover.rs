@@ -144,7 +144,7 @@ fn show(event: Event<'_>, bar: &ProgressBar) {
         Event::NotElected(error) => output::remark(&format!("the preferred leaders were not elected yet: {error}")),
         Event::Moved { moved, total } if bar.is_hidden() => {
             output::remark(&format!(
-                "{} partitions moved, {} of {}",
+                "{} moves have ended, {} of {}",
                 counted(moved, total),
                 bytes(moved),
                 bytes(total)
