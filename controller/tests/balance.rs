@@ -20,7 +20,7 @@ fn cluster(brokers: &[(i32, &str)]) -> ClusterLoad {
     let broker = |&(id, rack): &(i32, &str)| {
         (BrokerId(id), BrokerCapacity { rack: Some(rack.into()), takes_replicas: true, free_bytes: None })
     };
-    ClusterLoad { brokers: brokers.iter().map(broker).collect(), partitions: Vec::new() }
+    ClusterLoad { brokers: brokers.iter().map(broker).collect(), ..ClusterLoad::default() }
 }
 
 fn with(mut load: ClusterLoad, count: i32, replicas: &[i32], size_bytes: u64, write_bytes_per_s: u64) -> ClusterLoad {

@@ -55,7 +55,7 @@ impl BusyTopics {
             let mut total = Load::default();
             total[Resource::Replicas as usize] = replicas;
             total[Resource::Leaders as usize] = leaders;
-            let totals = Totals::new(totals.brokers(), &total);
+            let totals = Totals::new(totals.brokers(), &total, totals.tolerance);
             (share >= MIN_SHARE).then(|| BusyTopic { name: name.clone(), share, totals })
         });
         let topics: Vec<_> = busy.collect();

@@ -12,6 +12,8 @@ pub struct ClusterLoad {
     pub brokers: BTreeMap<BrokerId, BrokerCapacity>,
     /// Every partition.
     pub partitions: Vec<PartitionLoad>,
+    /// The part of the mean by which a broker's load may differ from it, unless that is a tenth.
+    pub tolerance: Option<f64>,
 }
 
 /// Capacity of a broker for replicas.

@@ -14,7 +14,7 @@ use super::busy_topics::BusyTopics;
 use super::load::{ClusterLoad, PartitionLoad};
 use super::plan::{BrokerSummary, Plan, Reason, Step, Stuck};
 use super::resource::{Load, Resource};
-use super::totals::{HotSpot, Totals};
+use super::totals::{HotSpot, TOLERANCE, Totals};
 
 /// Number of steps at which a plan stops levelling a cluster; the next plan does the rest.
 pub const MAX_STEPS: usize = 1_000;
@@ -354,7 +354,8 @@ fn measure(load: &ClusterLoad, goals: &Goals, replicas: &[Vec<BrokerId>]) -> (To
             }
         }
     }
-    let mut totals = Totals::new(load.brokers.keys().copied().filter(takes), &total);
+    let mut totals =
+        Totals::new(load.brokers.keys().copied().filter(takes), &total, load.tolerance.unwrap_or(TOLERANCE));
     let mut busy = BusyTopics::of(&load.partitions, replicas, is_spread, &totals);
     for (index, (partition, replicas)) in load.partitions.iter().zip(replicas).enumerate() {
         for (replica, id) in loads(partition, replicas) {

@@ -8,21 +8,22 @@ use weir_protocol::ordered::Ordered;
 use super::resource::{Load, RESOURCES, Resource};
 
 /// Tolerated difference of a broker from the mean, as a part of the mean.
-const TOLERANCE: f64 = 0.1;
+pub(super) const TOLERANCE: f64 = 0.1;
 
 /// The loads of the brokers that take replicas, and their means.
 #[derive(Clone, Debug)]
 pub(super) struct Totals {
     loads: BTreeMap<BrokerId, Load>,
     means: Load,
+    pub(super) tolerance: f64,
 }
 
 impl Totals {
     /// Starts with no load on `brokers`, over which `total` is to be spread.
-    pub(super) fn new(brokers: impl Iterator<Item = BrokerId>, total: &Load) -> Self {
+    pub(super) fn new(brokers: impl Iterator<Item = BrokerId>, total: &Load, tolerance: f64) -> Self {
         let loads = brokers.map(|broker| (broker, Load::default())).into_map();
         let count = loads.len().max(1) as f64;
-        Self { loads, means: total.map(|amount| amount / count) }
+        Self { loads, means: total.map(|amount| amount / count), tolerance }
     }
 
     /// Whether replicas may be put on this broker.
@@ -56,7 +57,7 @@ impl Totals {
         if mean <= 0.0 {
             return 0.0;
         }
-        let tolerated = (TOLERANCE * mean).max(resource.slack());
+        let tolerated = (self.tolerance * mean).max(resource.slack());
         let distance = amount - mean;
         (distance.abs() - tolerated).max(0.0).copysign(distance) / mean
     }

@@ -13,9 +13,12 @@ use crate::balance::{
 };
 use crate::image::PartitionSet;
 
-/// The least [`Plan::gain`] for which the load is levelled: that of one broker with a fifth more bytes than the mean. A plan
-/// ends within a tenth of the mean, so noise starts no further one.
-const WORTHWHILE_GAIN: f64 = 0.02;
+/// The part of the mean within which levelling ends. A new broker gets about that much less than its share.
+const TOLERANCE: f64 = 0.05;
+
+/// The least [`Plan::gain`] for which the load is levelled: that of one broker with a fifth more bytes than the mean. That is far
+/// from the tolerance, so noise starts no further plan.
+const WORTHWHILE_GAIN: f64 = 0.045;
 
 /// The partitions that one plan may level, besides unusually heavy ones. The planner weighs each of them for every step.
 const MAX_CANDIDATES: usize = 4_000;
@@ -107,6 +110,7 @@ impl Proposal {
     /// Evens out replicas, leaderships, bytes and traffic.
     pub(super) fn level(survey: Survey<'_>, seed: u64) -> (Self, Need) {
         let mut load = survey.load(&survey.image.pins(), survey.target_percent());
+        load.tolerance = Some(TOLERANCE);
         limit_candidates(&mut load, seed);
         let plan = plan(&load, &Goals { is_levelled: true, ..Goals::default() });
         let mut brokers = plan.before.iter().zip(&plan.after);

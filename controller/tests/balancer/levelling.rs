@@ -39,7 +39,11 @@ fn a_hot_broker_sheds_partitions_if_its_load_lasts() {
     assert_eq!(rig.run(30), 0);
     heat(&mut rig, 5 * MB);
     rig.run(15);
-    assert_eq!((0..24).step_by(3).filter(|index| rig.replicas(*index) == [1]).count(), 3);
+    let written =
+        |id| (0..).zip(&rig.writes).filter(|(index, _)| rig.replicas(*index) == [id]).map(|(_, it)| it / MB).sum();
+    let written: [u64; 3] = [1, 2, 3].map(written);
+    // It was 40, 8 and 8.
+    assert!(written.iter().all(|it| *it <= 22), "{written:?}");
 }
 
 #[test]
