@@ -42,8 +42,8 @@ fn a_hot_broker_sheds_partitions_if_its_load_lasts() {
     let written =
         |id| (0..).zip(&rig.writes).filter(|(index, _)| rig.replicas(*index) == [id]).map(|(_, it)| it / MB).sum();
     let written: [u64; 3] = [1, 2, 3].map(written);
-    // It was 40, 8 and 8.
-    assert!(written.iter().all(|it| *it <= 22), "{written:?}");
+    // It was 40, 8 and 8. The planner swaps no partitions, so it may end one hot partition above the mean.
+    assert!(written.iter().all(|it| *it <= 56 / 3 + 5), "{written:?}");
 }
 
 #[test]
