@@ -71,7 +71,7 @@ fn a_broker_gets_its_share_under_load_and_is_replaced_when_it_stays_down() {
 
     cluster.node(3).kill().unwrap();
     until("a pause", || matching(run(&cluster, "cluster balancer"), |it| it.contains("paused: broker 4 is down")));
-    run(&cluster, "config set cluster balancer.broker.lost.ms=1000");
+    run(&cluster, "config set brokers balancer.broker.lost.ms=1000");
     until("rebuilt replicas", || matching(settled_count(&cluster, 3, 4)?, |count| *count == 0));
     let mut verdict = Verdict::new("balancer");
     load.end(&mut verdict).unwrap();
@@ -91,7 +91,7 @@ fn an_existing_cluster_is_balanced_once_that_is_switched_on_and_keeps_an_operato
     assert_eq!(status(&cluster)["state"], "off");
     assert_eq!(status(&cluster)["pinned"], json!(["orders-0", "orders-1", "orders-2"]));
 
-    run(&cluster, "config set cluster balancer.enable=true");
+    run(&cluster, "config set brokers balancer.enable=true");
     until("the one free partition has moved", || matching(settled_count(&cluster, 1, 2)?, |count| *count == 1));
     until("a rest", || matching(status(&cluster), |it| it["state"] == "idle"));
     assert_eq!(settled_count(&cluster, 1, 1).unwrap(), 3);

@@ -14,12 +14,12 @@ const IF_NEW: &str = "if-new";
 
 /// Whether a cluster that this node forms has `balancer.enable=if-new`.
 pub(crate) fn is_on_if_new(settings: &Settings) -> bool {
-    settings.text(key!("balancer.enable")).eq_ignore_ascii_case(IF_NEW)
+    settings.text(key!("balancer.enable")) == IF_NEW
 }
 
 /// Whether the balancer is on. Serverless mode moves replicas without it.
 pub(crate) fn is_on(settings: &Settings, image: &MetadataImage) -> bool {
-    let value = layers(BrokerId::NONE, settings, image).text(key!("balancer.enable")).to_ascii_lowercase();
+    let value = layers(BrokerId::NONE, settings, image).text(key!("balancer.enable"));
     (value == "true" || value == IF_NEW && image.was_formed_with_balancer()) && !settings.flag(serverless::ENABLE)
 }
 

@@ -222,7 +222,7 @@ fn validate_broker(
                 return Err(invalid_request(format!("Cannot update these configs of a listener that runs: [{name}]")));
             }
             Update::ClusterWide if name.starts_with(super::balancer::PREFIX) && !resource.name.is_empty() => {
-                return Err(invalid_request(format!("Set {name} for the whole cluster, not for one broker")));
+                return Err(invalid_request(format!("Set {name} for all brokers, not for one")));
             }
             Update::PerBroker | Update::ClusterWide => {}
         }

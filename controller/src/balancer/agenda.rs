@@ -53,9 +53,12 @@ impl Agenda {
                 self.plan_levelling(now, survey);
             }
         }
-        if is_moving || !self.waiting.is_empty() {
-            let reason = self.waiting.first().map_or("its last moves are under way", |next| &next.reason);
-            self.tell(State::Moving, reason.to_owned());
+        if let Some(next) = self.waiting.first() {
+            self.tell(State::Moving, next.reason.clone());
+        } else if is_moving {
+            if self.state != State::Moving {
+                self.tell(State::Moving, "moves of an earlier plan are under way".to_owned());
+            }
         } else if let Some(reason) = disturbance {
             self.tell(State::Paused, reason);
         } else if self.uneven_plans > 0 {

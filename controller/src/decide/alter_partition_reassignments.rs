@@ -154,7 +154,11 @@ pub(super) fn cancel(
         return Err(ApiError::bare(ErrorCode::NoReassignmentInProgress));
     }
     let refuse = |message: String| Err(ApiError::new(ErrorCode::InvalidReplicaAssignment, message));
-    let replicas = without(&partition.replicas, partition.adding_replicas());
+    let replicas = if image.balancer_moves().contains(&(topic.id, index)) {
+        balancer::former_replicas(partition)
+    } else {
+        without(&partition.replicas, partition.adding_replicas())
+    };
     let mut isr = without(&partition.isr, partition.adding_replicas());
     let Some(first) = replicas.first() else {
         return refuse("Invalid replica assignment: addingReplicas contains all replicas.".to_owned());

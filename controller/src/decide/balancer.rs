@@ -53,7 +53,7 @@ pub(super) fn rebalance(
             && let Ok((target, _)) = cancel(image, topic, name.partition, partition, context)
             && own.remove(&(topic.id, name.partition))
         {
-            change(name, topic, partition, Target { replicas: former_replicas(partition), ..target });
+            change(name, topic, partition, target);
         }
     }
     for planned in &request.moves {
@@ -77,7 +77,7 @@ pub(crate) fn can_cancel(partition: &PartitionRegistration) -> bool {
 }
 
 /// The replicas before a move of the balancer: the removed replica gets the place of the added one again.
-fn former_replicas(partition: &PartitionRegistration) -> Vec<BrokerId> {
+pub(super) fn former_replicas(partition: &PartitionRegistration) -> Vec<BrokerId> {
     let mut removed = partition.removing_replicas().iter();
     let wanted = partition.replicas.iter().filter(|id| !partition.removing_replicas().contains(id));
     wanted

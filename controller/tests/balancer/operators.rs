@@ -98,3 +98,13 @@ fn a_move_that_replaces_the_balancers_and_is_cancelled_keeps_the_replication_fac
     rig.place(index, None);
     assert_eq!(rig.replicas(index), [1]);
 }
+
+#[test]
+fn an_operator_who_cancels_a_move_of_the_balancer_keeps_the_preferred_leader() {
+    let mut rig = Rig::of("aaaa", &[&[1, 2, 3]]);
+    rig.copies = false;
+    rig.fence(1);
+    assert_eq!(rig.run(31), 1);
+    rig.place(0, None);
+    assert_eq!(rig.replicas(0), [1, 2, 3]);
+}

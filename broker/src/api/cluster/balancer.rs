@@ -34,7 +34,7 @@ async fn status(call: &PrivateCall) -> Outcome<DescribeBalancer> {
         let silence = "there is no active controller, or it runs an earlier release or has another balancer.enable";
         node.controller_client.balancer_status().await.ok_or_else(|| Refused::new(ErrorCode::NotController, silence))?
     } else {
-        off("`weir config set cluster balancer.enable=true` switches it on")
+        off("`weir config set brokers balancer.enable=true` switches it on")
     };
     let image = node.image();
     let name = |(topic, index)| Some(TopicPartition::new(image.topic(topic)?.name.clone(), index));

@@ -118,7 +118,7 @@ impl ReplicationChange {
 impl Rejected {
     fn cause(&self) -> String {
         match &self.cause {
-            Cause::Partition(it, Obstacle::Moving) => format!("{it} is moving to another number of replicas"),
+            Cause::Partition(it, Obstacle::Moving) => format!("{it} is being reassigned"),
             Cause::Partition(it, Obstacle::Offline) => format!("{it} has no leader"),
             Cause::Partition(it, Obstacle::FewInSync(count)) => format!("{it} has only {count} in sync"),
             Cause::Partition(it, Obstacle::FewBrokers(count)) => {
@@ -135,7 +135,10 @@ impl Rejected {
         let Self { topic, factor, cause } = self;
         match cause {
             Cause::Partition(it, Obstacle::Moving) => {
-                format!("wait for that move, or cancel it with `weir partition cancel {it}`")
+                format!(
+                    "wait for that move, or cancel it with `weir partition cancel {it}`; `weir cluster balancer` shows \
+                     whether the cluster has started it"
+                )
             }
             Cause::Partition(_, Obstacle::Offline | Obstacle::FewInSync(_)) => {
                 "start the brokers that `weir health` names, and let them catch up".to_owned()

@@ -13,8 +13,8 @@ use crate::crossings::loads::{PLAIN, WINDOW};
 use crate::crossings::site::held;
 use crate::crossings::stage::{Drawn, Stage, require};
 
-const ON: &str = "config set cluster balancer.enable=true balancer.interval.ms=1000 balancer.broker.lost.ms=1000";
-const OFF: &str = "config set cluster balancer.enable=false";
+const ON: &str = "config set brokers balancer.enable=true balancer.interval.ms=1000 balancer.broker.lost.ms=1000";
+const OFF: &str = "config set brokers balancer.enable=false";
 /// How long a rebuild may take before it counts as missed: other operations make the balancer pause.
 const REBUILD_PATIENCE: Duration = Duration::from_secs(8);
 /// The same for levelling, which first waits for ten plans.
