@@ -1,7 +1,5 @@
 """The balancer rebuilds the replicas of a lost machine, so that the loss of the next one costs no record."""
 
-import json
-
 import pytest
 from harness import eventually
 from procedures.disks import replace
@@ -14,6 +12,8 @@ QUICK = {"balancer.enable": "true", "balancer.interval.ms": 1000, "balancer.brok
 def test_both_original_replicas_are_lost_one_after_the_other(site, settings):
     cluster = site.start(nodes=3, settings=QUICK)
     cluster.create("orders", settings)
+    # Otherwise the move below would empty broker 3, which the balancer respects.
+    cluster.create("everywhere")
 
     def has_replicas(*brokers):
         return cluster.partitions("orders")[0]["replicas"] == list(brokers)
@@ -34,7 +34,7 @@ def test_both_original_replicas_are_lost_one_after_the_other(site, settings):
 
 def test_a_restore_drops_the_pins(site):
     def pinned(cluster):
-        return json.loads(cluster.weir("cluster", "balancer", "-o", "json"))["pinned"]
+        return cluster.json("cluster", "balancer")["pinned"]
 
     cluster = site.start(settings=QUICK)
     written = cluster.write(cluster.create("orders", TIERED), values("record", 10))

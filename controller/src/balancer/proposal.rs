@@ -192,7 +192,7 @@ fn obstacle(survey: Survey<'_>, stuck: &Stuck) -> &'static str {
     } else if stuck.is_moving {
         "writes exceed the throttle; raise balancer.move.bytes.per.second, or Kafka's throttle if that is set"
     } else {
-        "every other broker has a replica already, is drained or lacks disk space; add a broker"
+        "every other broker has a replica already, was drained or emptied, or lacks disk space; add a broker"
     }
 }
 
