@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use weir_tests::cluster::{Cluster, NodeOptions, Roles};
+use weir_tests::cluster::{Cluster, NodeOptions, Roles, Watch};
 use weir_tests::load::Load;
 use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
@@ -50,7 +50,8 @@ fn a_broker_gets_its_share_under_load_and_is_replaced_when_it_stays_down() {
     let mut cluster = start(&dir, &roles, &["balancer.enable=if-new"]);
     run(&cluster, "topic create orders -p 8 -r 3 --if-not-exists");
     let load = Load {
-        bootstrap: cluster.bootstrap(),
+        // This broker never stops.
+        bootstrap: cluster.node(1).options().bootstrap(),
         topic: "orders".to_owned(),
         partitions: 8,
         producer: Vec::new(),
@@ -65,7 +66,7 @@ fn a_broker_gets_its_share_under_load_and_is_replaced_when_it_stays_down() {
         });
     }
     cluster.node(4).start(PATIENCE).unwrap();
-    until("its share", || matching(settled_count(&cluster, 3, 5)?, |count| *count >= 5));
+    until("its share", || matching((settled_count(&cluster, 3, 5)?, status(&cluster)), |(count, _)| *count >= 5));
     until("the first reason", || matching(run(&cluster, "cluster balancer"), |it| it.contains("broker 5 has 0")));
     assert!(cluster.node(4).metric("weir_replica_throttled_fetched_bytes_total").unwrap() > 0.0);
 
@@ -73,6 +74,11 @@ fn a_broker_gets_its_share_under_load_and_is_replaced_when_it_stays_down() {
     until("a pause", || matching(run(&cluster, "cluster balancer"), |it| it.contains("paused: broker 4 is down")));
     run(&cluster, "config set brokers balancer.broker.lost.ms=1000");
     until("rebuilt replicas", || matching(settled_count(&cluster, 3, 4)?, |count| *count == 0));
+    // Metadata list a dead broker for a moment longer, and the last read accepts no failed connection.
+    for place in [1, 2, 4] {
+        let watch = Watch::of(&cluster.node(place).options().bootstrap());
+        until("three listed brokers", || matching(watch.brokers()?, |listed| !listed.contains_key(&4)));
+    }
     let mut verdict = Verdict::new("balancer");
     load.end(&mut verdict).unwrap();
     assert!(!verdict.is_broken());
