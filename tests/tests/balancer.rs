@@ -74,11 +74,15 @@ fn a_broker_gets_its_share_under_load_and_is_replaced_when_it_stays_down() {
     until("a pause", || matching(run(&cluster, "cluster balancer"), |it| it.contains("paused: broker 4 is down")));
     run(&cluster, "config set brokers balancer.broker.lost.ms=1000");
     until("rebuilt replicas", || matching(settled_count(&cluster, 3, 4)?, |count| *count == 0));
-    // Metadata list a dead broker for a moment longer, and the last read accepts no failed connection.
+    // The last read retries nothing. So leaders must have stopped changing, and Metadata must no longer list the dead broker.
+    run(&cluster, "config set brokers balancer.enable=false");
+    until("no moves", || matching(status(&cluster), |it| it["state"] == "off" && it["moving_partitions"] == 0));
     for place in [1, 2, 4] {
         let watch = Watch::of(&cluster.node(place).options().bootstrap());
         until("three listed brokers", || matching(watch.brokers()?, |listed| !listed.contains_key(&4)));
+        watch.return_leaders("orders", PATIENCE).unwrap();
     }
+    run(&cluster, "consume orders --from earliest --exit-at-end");
     let mut verdict = Verdict::new("balancer");
     load.end(&mut verdict).unwrap();
     assert!(!verdict.is_broken());
