@@ -17,6 +17,7 @@ mod frozen_disk;
 mod full_data_disk;
 mod full_disk;
 mod idle;
+mod idle_replicas;
 mod internal_topics;
 mod large_batches;
 mod limits;

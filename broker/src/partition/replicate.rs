@@ -10,7 +10,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use super::follow::epoch_end;
 use super::{Partition, PartitionError, ReadFailure};
 use crate::partition::decide::tier::LastEpoch;
-use crate::partition::decide::{Candidate, EpochEnd, FetchRefusal, FollowerFetch, Role};
+use crate::partition::decide::{Candidate, EpochEnd, FetchRefusal, FollowerFetch, Pulse, Role};
 use crate::partition::purgatory::Wake;
 
 impl Partition {
@@ -20,6 +20,7 @@ impl Partition {
     pub fn on_follower_fetch(
         self: &Arc<Self>,
         fetch: &FollowerFetch,
+        pulse: &Pulse,
         image: &MetadataImage,
     ) -> Result<Option<EpochEnd>, ReadFailure> {
         let held = self.hold()?;
@@ -56,6 +57,9 @@ impl Partition {
             // reports the flush with which a start ends.
             self.report_log_end(&mut state, log, log.recovery_point(), now_ms);
             let outcome = state.on_fetch(now_ms, fetch, log.log_start_offset(), common, candidate);
+            if outcome.as_ref().is_ok_and(|effects| effects.diverging.is_none()) {
+                state.on_session(fetch.broker, pulse);
+            }
             (outcome, state.high_watermark(), is_awaited)
         };
         self.advance_high_watermark(log, Some(high_watermark));

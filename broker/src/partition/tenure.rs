@@ -29,19 +29,22 @@ impl Tenure {
         let (taken, change) = self.taken.next(registration, holder);
         self.taken = taken;
         if change != RoleChange::None {
-            self.leader_state = OnceLock::new();
+            self.forget_leader_state();
         }
         change
     }
 
     /// Ends the role of a replica that is no longer here.
     pub(super) fn end(&mut self) {
-        (self.taken.role, self.leader_state) = (Role::Idle, OnceLock::new());
+        self.taken.role = Role::Idle;
+        self.forget_leader_state();
     }
 
-    /// Drops the state of a leadership whose log has started over.
+    /// Drops the state of a leadership that has ended, or whose log has started over.
     pub(super) fn forget_leader_state(&mut self) {
-        self.leader_state = OnceLock::new();
+        if let Some(state) = self.leader_state.take() {
+            state.into_inner().stop_pulses();
+        }
     }
 
     /// The role, and the metadata that gave it.

@@ -27,6 +27,9 @@
 //! 5. The same fetch may propose the follower for the ISR. A check every half `replica.lag.time.max.ms` proposes
 //!    removals. `isr.rs` sends all proposals, in one AlterPartition request at a time.
 //!
+//! Without new records, the leader visits no partition for a fetch: it confirms the session as a whole
+//! (`partition/decide/pulse.rs`).
+//!
 //! # Invariants
 //!
 //! - A follower applies a response only if its log still ends where it fetched. After a start that may be from a disk

@@ -26,7 +26,7 @@ use crate::api::call::Call;
 use crate::metering::quota::ClientAccounts;
 use crate::metering::zones::ClientZone;
 use crate::net::{Dispatch, Response};
-use crate::partition::decide::{NO_RECORDS, RollCall};
+use crate::partition::decide::{NO_RECORDS, Pulse, RollCall};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
 use crate::partition::purgatory::Wake;
 use crate::partition::{Isolation, Reader};
@@ -63,6 +63,8 @@ struct FetchParams {
     can_download: Option<bool>,
     /// The accounts of this request's client id. A later request of the connection may name another.
     accounts: Option<Rc<ClientAccounts>>,
+    /// The pulse of a follower's session.
+    pulse: Option<Pulse>,
 }
 
 impl FetchParams {
@@ -98,6 +100,7 @@ impl FetchParams {
             by_id: version >= FIRST_VERSION_WITH_TOPIC_IDS,
             can_download: request.unknown_tagged_fields.get(&RELAY_TAG).map(|field| field[..] == [1]),
             accounts: call.connection.state.accounts.keep(),
+            pulse: None,
         }
     }
 
@@ -128,10 +131,10 @@ fn has_stand_ins(call: &Call) -> bool {
 }
 
 pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
-    let params = FetchParams::new(&call, &request);
+    let mut params = FetchParams::new(&call, &request);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
     let mut session = session_request(&call, request, params.by_id);
-    let epoch = Some(session.epoch);
+    let epoch = session.epoch;
     let now = Instant::now();
     let terms = Terms { is_follower: params.is_follower(), min_bytes: params.min_bytes, max_wait, arrived_at: now };
 
@@ -139,7 +142,8 @@ pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let local = call.node.partitions.local();
     let purgatory = if terms.is_follower { local.appended() } else { local.committed() };
     let mut watched = Watched::resume(call.connection.state.watched.take(), purgatory, now);
-    let rest_ends = watched.on_request(&session, terms.max_rest(), now);
+    let rest_ends = watched.on_request(&session, &terms);
+    params.pulse = watched.pulse().cloned();
     let notified = watched.take_notified();
     session.woken = rest_ends.map(|_| notified);
 
@@ -168,8 +172,8 @@ struct Fetch {
     call: Call,
     params: FetchParams,
     plan: FetchPlan,
-    /// Its epoch in its session; `None` if the next request must read all partitions.
-    epoch: Option<i32>,
+    /// Its epoch in its session.
+    epoch: i32,
     /// Whether the plan has all partitions of the fetcher.
     is_whole: bool,
     watched: Box<Watched>,
@@ -224,7 +228,7 @@ impl Fetch {
         let mut woken = self.plan.partitions.iter().zip(&self.results.partitions).skip(known);
         if self.params.is_follower() && woken.any(|(wanted, result)| result.is_at_end(wanted, &self.params)) {
             self.results.findings.urgency = Some(Urgency::RollCall);
-            self.epoch = None;
+            self.results.stays_awake = true;
         }
     }
 
@@ -233,7 +237,7 @@ impl Fetch {
         if in_session {
             self.watch();
         }
-        let session = self.epoch.filter(|_| in_session).map(|epoch| (self.plan.session_id, epoch));
+        let session = in_session.then_some((self.plan.session_id, self.epoch));
         self.call.connection.state.watched.replace(self.watched.after(session));
         answer(&self.call, &self.plan, &self.params, self.results)
     }
@@ -302,6 +306,7 @@ mod tests {
             by_id: true,
             can_download: None,
             accounts: None,
+            pulse: None,
         }
     }
 

@@ -11,6 +11,8 @@
 
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 
+use super::pulse::Pulse;
+
 /// The most log ends that are kept for a relayed follower, and the least time between two of them.
 const MAX_GOALS: usize = 64;
 const GOAL_SPACING_MS: i64 = 50;
@@ -75,6 +77,8 @@ pub struct FollowerProgress {
     goals: Vec<(Offset, i64)>,
     last_caught_up_ms: i64,
     answered: RollCall,
+    /// While the follower has the whole log: the session whose requests repeat its last fetch.
+    pulse: Option<Pulse>,
 }
 
 impl FollowerProgress {
@@ -93,6 +97,7 @@ impl FollowerProgress {
             goals: Vec::new(),
             last_caught_up_ms: if was_in_sync { now_ms } else { i64::MIN },
             answered: RollCall::NONE,
+            pulse: None,
         }
     }
 
@@ -128,12 +133,16 @@ impl FollowerProgress {
 
     /// The time when the follower last had the whole log.
     pub fn last_caught_up_ms(&self) -> i64 {
-        self.last_caught_up_ms
+        self.last_caught_up_ms.max(self.last_beat_ms())
     }
 
     /// The time of the follower's last fetch.
     pub fn last_fetch_ms(&self) -> i64 {
-        self.last_fetch_ms
+        self.last_fetch_ms.max(self.last_beat_ms())
+    }
+
+    fn last_beat_ms(&self) -> i64 {
+        self.pulse.as_ref().map_or(i64::MIN, Pulse::last_ms)
     }
 
     /// The last roll call after which the follower has sent a fetch.
@@ -165,6 +174,21 @@ impl FollowerProgress {
         Ok(())
     }
 
+    /// Notes the session of the last fetch.
+    pub(super) fn on_session(&mut self, pulse: &Pulse) {
+        // This fetch may be a late one of an abandoned session. The other session must then correct it.
+        if let Some(other) = self.take_pulse().filter(|other| other != pulse) {
+            other.stop();
+        }
+        self.pulse = (self.log_end_offset == Some(self.seen_end)).then(|| pulse.clone());
+    }
+
+    /// Keeps the beats so far, and ignores later ones.
+    pub(super) fn take_pulse(&mut self) -> Option<Pulse> {
+        (self.last_fetch_ms, self.last_caught_up_ms) = (self.last_fetch_ms(), self.last_caught_up_ms());
+        self.pulse.take()
+    }
+
     /// Judges the last fetch as that of a follower whose records come through the bucket. Under steady load such a follower
     /// is always an object behind, so it may take several fetches to reach an end that the leader's log has had.
     pub(super) fn on_relayed_fetch(&mut self) {
@@ -186,7 +210,7 @@ impl FollowerProgress {
 
     /// Whether no fetch has shown for `max_lag_ms` that the follower has the whole log.
     pub(super) fn is_late(&self, now_ms: i64, max_lag_ms: i64) -> bool {
-        now_ms.saturating_sub(self.last_caught_up_ms) > max_lag_ms
+        now_ms.saturating_sub(self.last_caught_up_ms()) > max_lag_ms
     }
 }
 

@@ -16,6 +16,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEp
 
 use super::follower_progress::{FollowerFetch, FollowerProgress, RollCall, StaleFetch};
 use super::in_sync::{InSyncReplicas, IsrProposal, ProposalOutcome};
+use super::pulse::Pulse;
 use super::truncation::{EpochEnd, NoCommonEpoch, divergence};
 
 /// The registration of a broker that might join the ISR.
@@ -244,6 +245,8 @@ impl LeaderState {
         min_insync: usize,
         now_ms: i64,
     ) -> Option<Offset> {
+        // A follower that has left the ISR, or may join it now, returns only by a fetch that is read.
+        self.stop_pulses();
         let mut moved = self.on_metadata(registration, now_ms);
         moved = self.set_min_insync(min_insync, now_ms).or(moved);
         for broker in &registration.replicas {
@@ -269,7 +272,12 @@ impl LeaderState {
     /// Followers may fetch all of it, but where the topic asks for flushes the high watermark stays within what the
     /// leader itself has flushed. A leader's log never shrinks, so an earlier end is ignored.
     pub fn on_log(&mut self, log_end: Offset, stored_end: Offset, now_ms: i64) -> Option<Offset> {
-        self.log_end = self.log_end.max(log_end);
+        if log_end > self.log_end {
+            self.log_end = log_end;
+            for follower in &mut self.followers {
+                follower.take_pulse();
+            }
+        }
         self.stored_end = self.stored_end.max(stored_end).min(self.log_end);
         self.advance_high_watermark(now_ms)
     }
@@ -310,6 +318,17 @@ impl LeaderState {
             self.on_lag_check(now_ms)
         };
         Ok(FetchEffects { diverging: None, high_watermark, proposal })
+    }
+
+    /// Follows an [`Self::on_fetch`] that counted as progress. If the follower has the whole log, each beat of `pulse` counts as
+    /// the same fetch, until the log grows.
+    pub fn on_session(&mut self, broker: BrokerId, pulse: &Pulse) {
+        self.followers.iter_mut().filter(|it| it.broker() == broker).for_each(|it| it.on_session(pulse));
+    }
+
+    /// Has the followers' sessions read this partition again.
+    pub fn stop_pulses(&mut self) {
+        self.followers.iter_mut().filter_map(FollowerProgress::take_pulse).for_each(|pulse| pulse.stop());
     }
 
     /// Follows [`Self::on_fetch`] for a follower whose records come through the bucket.

@@ -525,3 +525,52 @@ fn a_follower_with_the_whole_log_leaves_the_isr_only_if_it_holds_up_a_roll_call(
     assert_eq!(leader.on_lag_check(10_000 + MAX_LAG_MS), None);
     assert_eq!(members(&leader.on_lag_check(10_001 + MAX_LAG_MS).expect("a proposal")), [(1, 11), (2, 12)]);
 }
+
+/// Both followers have fetched at `offset` at time 1, in sessions with this pulse.
+fn in_session(offset: i64) -> (LeaderState, Pulse) {
+    let (mut leader, pulse) = (leader(&[1, 2, 3]), Pulse::default());
+    for broker in [2, 3] {
+        fetch(&mut leader, 1, broker, offset);
+        leader.on_session(BrokerId(broker), &pulse);
+    }
+    (leader, pulse)
+}
+
+#[test]
+fn a_pulse_counts_as_a_fetch_until_the_log_grows() {
+    let (mut leader, pulse) = in_session(100);
+    pulse.beat(20_000);
+    assert!(leader.is_followed_since(20_000) && !leader.is_followed_since(20_001));
+    leader.on_append(Offset(101), 20_100);
+    pulse.beat(22_000);
+    assert!(!pulse.is_stopped() && !leader.is_followed_since(20_001));
+    assert_eq!(leader.on_lag_check(20_000 + MAX_LAG_MS), None);
+    assert!(leader.on_lag_check(20_001 + MAX_LAG_MS).is_some());
+    assert_eq!(leader.high_watermark(), Offset(100));
+}
+
+#[test]
+fn a_pulse_confirms_no_follower_that_is_behind_and_answers_no_roll_call() {
+    let (mut behind, pulse) = in_session(99);
+    pulse.beat(20_000);
+    assert!(behind.on_lag_check(20_000).is_some());
+
+    let (mut called, pulse) = in_session(100);
+    called.on_roll_call(RollCall(1), 2);
+    pulse.beat(3);
+    assert!(!called.is_confirmed(RollCall(1)));
+}
+
+#[test]
+fn new_metadata_and_a_fetch_of_another_session_stop_a_pulse() {
+    let (mut leader, pulse) = in_session(100);
+    leader.refresh(&registration(&[1, 2], 21), &MetadataImage::default(), 2, 2);
+    assert!(pulse.is_stopped());
+
+    let (mut leader, pulse) = in_session(100);
+    leader.on_session(BrokerId(2), &pulse);
+    assert!(!pulse.is_stopped());
+    leader.on_session(BrokerId(2), &Pulse::default());
+    pulse.beat(20_000);
+    assert!(pulse.is_stopped() && !leader.is_followed_since(2));
+}

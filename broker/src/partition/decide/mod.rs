@@ -11,6 +11,7 @@ mod follower;
 mod follower_progress;
 mod in_sync;
 mod leader;
+mod pulse;
 mod role;
 mod stale;
 mod throttle;
@@ -24,6 +25,7 @@ pub use follower::{
 pub use follower_progress::{FollowerFetch, FollowerProgress, RollCall, StaleFetch};
 pub use in_sync::{InSyncReplicas, IsrProposal, ProposalOutcome};
 pub use leader::{Candidate, FetchEffects, FetchRefusal, LeaderSettings, LeaderState, LogAtElection};
+pub use pulse::Pulse;
 pub use role::{Role, RoleChange, RoleHolder, TakenRole};
 pub use stale::has_gap;
 pub use throttle::Throttle;

@@ -9,7 +9,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use weir_storage::log::AppendOrigin;
 
 use super::world::*;
-use crate::partition::decide::{FollowerFetch, ProposalOutcome, RollCall};
+use crate::partition::decide::{FollowerFetch, ProposalOutcome, Pulse, RollCall};
 use crate::partition::{Isolation, Reader};
 
 const CONSUMER: Reader = Reader::Consumer { isolation: Isolation::ReadUncommitted, takes_followers: true };
@@ -91,7 +91,7 @@ fn a_fetch_of_an_earlier_life_asks_for_no_isr() {
         sent_after: RollCall::NONE,
     };
     let leader = world.partition(1);
-    leader.on_follower_fetch(&late, &world.image).unwrap();
+    leader.on_follower_fetch(&late, &Pulse::default(), &world.image).unwrap();
     assert!(leader.isr_proposal().is_none(), "the fetch was sent before the broker registered again");
 }
 

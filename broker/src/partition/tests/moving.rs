@@ -6,7 +6,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use weir_storage::log::Log;
 
 use super::world::*;
-use crate::partition::decide::{FollowerFetch, RollCall};
+use crate::partition::decide::{FollowerFetch, Pulse, RollCall};
 use crate::process::kernel_thread::KernelThread;
 
 /// A copy of the leader's log, beside it, as a move makes it.
@@ -61,7 +61,9 @@ fn a_fetch_that_arrives_while_the_log_is_replaced_commits_in_the_new_one() {
         sent_after: RollCall::NONE,
     };
     let leader = world.partition(1);
-    replace_while_waiting(&world, &copy, || leader.on_follower_fetch(&has_all, &world.image).unwrap());
+    replace_while_waiting(&world, &copy, || {
+        leader.on_follower_fetch(&has_all, &Pulse::default(), &world.image).unwrap()
+    });
     assert_eq!(copy.high_watermark(), Offset(3));
     assert!(leader.is_committed(appended.required_offset, appended.leader_epoch).unwrap());
 }

@@ -18,7 +18,7 @@ use weir_storage::manager::{Assignment, LogManager, LogManagerConfig};
 
 use crate::config::TopicConfig;
 use crate::partition::decide::{
-    FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Restart, RoleChange, RollCall,
+    FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Pulse, Restart, RoleChange, RollCall,
 };
 use crate::partition::{
     Append, Appended, Fetched, FollowerLog, LocalBroker, Partition, PartitionError, PartitionTable, ProduceOrigin,
@@ -181,7 +181,7 @@ impl World {
             diverging: None,
             records_bytes: 0,
         };
-        let diverging = match leader.on_follower_fetch(fetch, &self.image) {
+        let diverging = match leader.on_follower_fetch(fetch, &Pulse::default(), &self.image) {
             Ok(diverging) => diverging,
             Err(failure) => return (FetchedPartition { error: failure.error.code, ..answer }, Vec::new()),
         };

@@ -10,6 +10,13 @@ use tokio::time::Instant;
 /// The time after which a session's next request reads all its partitions: the default of `replica.fetch.wait.max.ms`.
 pub(super) const MAX_REST: Duration = Duration::from_millis(500);
 
+/// The rest of a follower's session that is confirmed as a whole, for each of its partitions. So the cost of idle replicas
+/// does not grow with their number, up to [`MAX_CONFIRMED_REST`].
+const REST_PER_PARTITION: Duration = Duration::from_millis(10);
+
+/// The longest time until a follower learns of a change that notifies nobody, such as a log start that retention has moved.
+const MAX_CONFIRMED_REST: Duration = Duration::from_secs(30);
+
 /// Delay of a follower's response that has news but no records, such as a high watermark. If records follow soon, their
 /// response carries the news; if not, this is still early enough for consumers of the follower.
 const NEWS_DELAY: Duration = Duration::from_millis(5);
@@ -97,9 +104,10 @@ pub(super) struct FirstRead<'a> {
 }
 
 impl Terms {
-    /// The longest time for which the session's partitions may rest.
-    pub(super) fn max_rest(&self) -> Duration {
-        if self.is_follower { MAX_REST.min(self.max_wait) } else { MAX_REST }
+    /// The longest time for which the session's partitions may rest, if its pulse confirms so many.
+    pub(super) fn max_rest(&self, confirmed: usize) -> Duration {
+        let unconfirmed = if self.is_follower { MAX_REST.min(self.max_wait) } else { MAX_REST };
+        (REST_PER_PARTITION * u32::try_from(confirmed).unwrap_or(u32::MAX)).clamp(unconfirmed, MAX_CONFIRMED_REST)
     }
 
     /// Decides whether the request waits, and until which deadline.
@@ -121,10 +129,11 @@ impl Terms {
         if max_wait.is_zero() || !read.has_partitions {
             return Decision::AnswerNow;
         }
+        let deadline = self.arrived_at + max_wait;
         match read.rest_ends {
-            // The leader hears of each replica as often as if none rested.
-            Some(rest_ends) if self.is_follower => Decision::WaitUntil(rest_ends),
-            _ => Decision::WaitUntil(self.arrived_at + max_wait),
+            // Without a pulse, the leader must hear of each replica as often as if none rested.
+            Some(rest_ends) if self.is_follower => Decision::WaitUntil(rest_ends.min(deadline)),
+            _ => Decision::WaitUntil(deadline),
         }
     }
 }

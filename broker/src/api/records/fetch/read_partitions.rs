@@ -29,6 +29,8 @@ pub(super) struct FetchResults {
     pub(super) throttled_bytes: usize,
     /// The effect of the limits of serverless mode.
     pub(super) limited: LimitedRead,
+    /// Whether the session's next request must read these partitions, even those that could rest.
+    pub(super) stays_awake: bool,
 }
 
 /// The result for one partition.
@@ -120,7 +122,15 @@ impl PartitionResult {
 
 /// Reads all partitions, and records a follower's progress.
 pub(super) fn read_first(call: &Call, plan: &FetchPlan, params: &FetchParams) -> FetchResults {
-    read_partitions(call, plan, params, true, std::iter::empty())
+    let results = read_partitions(call, plan, params, true, std::iter::empty());
+    if let Some(pulse) = &params.pulse {
+        // A partition that has rejected the follower's new position still holds the old one.
+        if results.partitions.iter().any(|result| result.key().is_none()) {
+            pulse.stop();
+        }
+        pulse.beat(call.node.partitions.local().now_ms());
+    }
+    results
 }
 
 /// Reads the partitions for which the `earlier` results may no longer hold.
@@ -152,6 +162,7 @@ fn read_partitions(
         findings: Findings { urgency: params.is_called(call).then_some(Urgency::RollCall), ..Findings::default() },
         throttled_bytes: 0,
         limited: LimitedRead::default(),
+        stays_awake: false,
     };
     let findings = &mut results.findings;
     let waits_for_presence = params.waits_for_presence(call);
@@ -312,7 +323,7 @@ fn read_partition(
 ) -> Result<PartitionResult, ReadFailure> {
     let log = WholeLog::new(&partition, call.node.durability.tiering());
     match &params.requester {
-        Requester::Follower { broker, broker_epoch, sent_after } if is_first => {
+        Requester::Follower { broker, broker_epoch, sent_after } if is_first && let Some(pulse) = &params.pulse => {
             let fetch = FollowerFetch {
                 broker: *broker,
                 broker_epoch: *broker_epoch,
@@ -323,7 +334,7 @@ fn read_partition(
                 takes_records: params.takes_records(wanted),
                 sent_after: *sent_after,
             };
-            if let Some(end) = partition.on_follower_fetch(&fetch, image)? {
+            if let Some(end) = partition.on_follower_fetch(&fetch, pulse, image)? {
                 let here = log.offsets()?;
                 return Ok(PartitionResult::Diverging {
                     end,

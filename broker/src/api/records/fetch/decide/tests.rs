@@ -98,10 +98,18 @@ fn the_bucket_lengthens_the_wait_only_of_a_request_without_records() {
 }
 
 #[test]
-fn the_partitions_of_a_follower_rest_no_longer_than_it_waits() {
-    assert_eq!(follower().max_rest(), MAX_WAIT);
-    assert_eq!(Terms { max_wait: MAX_REST * 2, ..follower() }.max_rest(), MAX_REST);
-    assert_eq!(consumer().max_rest(), MAX_REST);
+fn unconfirmed_partitions_of_a_follower_rest_no_longer_than_it_waits() {
+    assert_eq!(follower().max_rest(0), MAX_WAIT);
+    assert_eq!(Terms { max_wait: MAX_REST * 2, ..follower() }.max_rest(0), MAX_REST);
+    assert_eq!(consumer().max_rest(0), MAX_REST);
+}
+
+#[test]
+fn a_confirmed_session_rests_by_its_size_and_is_still_answered_after_each_wait() {
+    let (terms, nothing) = (follower(), bytes(0));
+    assert_eq!([1, 1_000, usize::MAX].map(|count| terms.max_rest(count)), [MAX_WAIT, ms(10_000), ms(30_000)]);
+    let read = FirstRead { rest_ends: Some(terms.arrived_at + ms(10_000)), ..first(&nothing) };
+    assert_eq!(decide(terms, read), WaitUntil(terms.arrived_at + MAX_WAIT));
 }
 
 #[test]
