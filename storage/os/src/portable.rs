@@ -9,8 +9,7 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Child, Command};
-use std::sync::LazyLock;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use memmap2::{Mmap, MmapMut};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -154,12 +153,24 @@ pub fn is_on_hosts_network() -> bool {
 /// On macOS, unlike on Linux, this clock goes on while the machine sleeps.
 pub const CLOCK_WITH_SLEEP: ClockId = ClockId::Monotonic;
 
-/// An id of this process, so a killed process counts as a power cut. With no id at all, a log directory would lack the
-/// files by which a copy of it is recognised.
+/// POSIX has no boot id, so this is the sysctl `kern.bootsessionuuid`. Unlike `kern.boottime`, it stays when the clock is set.
+#[cfg(target_os = "macos")]
+#[expect(unsafe_code, reason = "no library in the build reads a sysctl")]
 pub fn boot_id() -> Option<String> {
-    static FIRST_USE: LazyLock<Option<Duration>> = LazyLock::new(|| UNIX_EPOCH.elapsed().ok());
-    FIRST_USE.map(|time| format!("process-{}-{}", std::process::id(), time.as_nanos()))
+    let name = c"kern.bootsessionuuid";
+    // A UUID has 36 characters, and a zero follows.
+    let mut text = [0u8; 64];
+    let mut length = text.len();
+    // SAFETY: `name` ends with a zero. The kernel writes at most `length` bytes to `text`, and is given no new value.
+    let status = unsafe {
+        libc::sysctlbyname(name.as_ptr(), text.as_mut_ptr().cast(), &raw mut length, std::ptr::null_mut(), 0)
+    };
+    let id = std::ffi::CStr::from_bytes_until_nul(&text).ok()?.to_str().ok()?;
+    (status == 0 && !id.is_empty()).then(|| id.to_owned())
 }
+
+#[cfg(target_os = "linux")]
+pub use crate::linux::boot_id;
 
 /// Always empty.
 pub fn kernel_table(_table: KernelTable) -> String {

@@ -89,8 +89,10 @@ macro_rules! contracts {
             }
 
             #[test]
-            fn the_boot_id_lasts_as_long_as_the_process() {
-                assert_eq!(os::boot_id().unwrap(), os::boot_id().unwrap());
+            fn another_process_reads_the_same_boot_id() {
+                let query = "cat /proc/sys/kernel/random/boot_id || sysctl -n kern.bootsessionuuid";
+                let output = Command::new("sh").args(["-c", query]).output().unwrap();
+                assert_eq!(os::boot_id().unwrap(), String::from_utf8_lossy(&output.stdout).trim());
             }
 
             #[test]
