@@ -207,8 +207,9 @@ fn an_only_replica_that_a_restored_directory_lacks_is_not_well() {
     move_to(&nodes, 1);
     nodes.while_stopped(1, |nodes| nodes.restore(&disk));
     until("health names the folder", || {
-        nodes.weir("health").1.contains("the folder of orders-0 was gone at the start")
+        nodes.weir("health").1.contains("orders-0 had no folder after a power cut or a restore of a disk")
     });
+    assert!(!nodes.weir("health").0);
 }
 
 #[test]

@@ -19,19 +19,23 @@ const MAX_NAMED: usize = 4;
 /// Runs before the logs are loaded, which would make new ones.
 pub(crate) fn report(broker: &Broker, image: &MetadataImage) {
     let troubles = &broker.administration.troubles;
-    let lost = gone(broker, image);
-    if !lost.is_empty() {
-        let trouble = Trouble {
-            facts: Facts::default(),
-            severity: Severity::Problem,
-            what: format!("the folder of {} was gone at the start", named(lost.iter())),
-            effect: "No other replica has its records. The partition has started again, empty, at offset 0.".to_owned(),
-            next:
-                "if a backup of any log directory has the folder, stop the broker and put it in place of the new one, \
-                   whose records are then lost; otherwise a restart ends this report"
-                    .to_owned(),
-        };
-        troubles.raise("vanished-logs", trouble);
+    let is_only_here = |name: &TopicPartition| {
+        image.partition_by_name(&name.topic, name.partition).is_some_and(|it| *it.replicas == [broker.id()])
+    };
+    let gone = broker.logs.vanished_logs().iter().filter(|name| is_only_here(name)).cloned().into_set();
+    if !gone.is_empty() {
+        let what = format!("the folder of {} was gone at the start", named(gone.iter()));
+        troubles.raise("vanished-logs", missing(what, "No other replica has the records that were in it."));
+    }
+    if broker.lifecycle.may_be_restored {
+        // Checkpoints do not name the partitions that came after them, so the metadata are asked.
+        let mut unknown = without_folder(broker, image);
+        unknown.retain(|name| is_only_here(name) && !gone.contains(name));
+        if !unknown.is_empty() {
+            let what = format!("{} had no folder after a power cut or a restore of a disk", named(unknown.iter()));
+            let effect = "A new partition may not have had a folder yet. If it had records, no other replica has them.";
+            troubles.raise("missing-logs", missing(what, effect));
+        }
     }
     let logs = Arc::downgrade(&broker.logs);
     let partitions = Arc::downgrade(&broker.partitions);
@@ -61,24 +65,31 @@ fn forgotten(strays: &[PathBuf]) -> Option<Trouble> {
     })
 }
 
-/// Partitions whose only replica is here, and has lost its folder.
-fn gone(broker: &Broker, image: &MetadataImage) -> Vec<TopicPartition> {
-    let mut gone = broker.logs.vanished_logs().iter().cloned().into_set();
-    if broker.lifecycle.may_be_restored {
-        // Restored checkpoints do not name the partitions that came later, so the metadata are asked.
-        let (online, dirs) = (broker.logs.online_directories(), broker.logs.usage());
-        for topic in image.topics() {
-            let here = topic
-                .partitions()
-                .filter(|(_, it)| it.directory_of(broker.id()).is_some_and(|id| online.contains(&id)));
-            let names = here.map(|(index, _)| TopicPartition::new(topic.name.clone(), index));
-            gone.extend(names.filter(|name| !dirs.iter().any(|dir| dir.path.join(name.to_string()).exists())));
-        }
+/// Partitions that the metadata place in a working directory of this broker, and that have no folder in any.
+fn without_folder(broker: &Broker, image: &MetadataImage) -> Vec<TopicPartition> {
+    let online = broker.logs.online_directories();
+    let dirs = broker.logs.usage();
+    let mut found = Vec::new();
+    for topic in image.topics() {
+        let here =
+            topic.partitions().filter(|(_, it)| it.directory_of(broker.id()).is_some_and(|id| online.contains(&id)));
+        let names = here.map(|(index, _)| TopicPartition::new(topic.name.clone(), index));
+        found.extend(names.filter(|name| !dirs.iter().any(|dir| dir.path.join(name.to_string()).exists())));
     }
-    let is_only_here = |name: &TopicPartition| {
-        image.partition_by_name(&name.topic, name.partition).is_some_and(|it| *it.replicas == [broker.id()])
-    };
-    gone.into_iter().filter(is_only_here).collect()
+    found.sort_unstable();
+    found
+}
+
+fn missing(what: String, effect: &str) -> Trouble {
+    Trouble {
+        facts: Facts::default(),
+        severity: Severity::Problem,
+        what,
+        effect: format!("{effect} The partition has started with an empty folder, and may use offsets again."),
+        next: "if a backup of any log directory has the folder, stop the broker and put it in place of the new one, \
+               whose records are then lost; otherwise a restart ends this report"
+            .to_owned(),
+    }
 }
 
 fn broken(logs: &[(TopicPartition, String)]) -> Option<Trouble> {
