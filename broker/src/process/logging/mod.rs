@@ -24,10 +24,11 @@ use line_limit::LineLimits;
 
 /// The environment variable that filters the log.
 pub const FILTER_VARIABLE: &str = "WEIR_LOG";
-/// The default filter. Two parts of openraft are off, because they log errors in ordinary situations: a call or the
+const DEFAULT_FILTER: &str = "info";
+/// The usual levels of openraft. Two parts are off, because they log errors in ordinary situations: a call or the
 /// answer to a heartbeat reaches a node that is stopping, or a new leader refuses a membership change until it has
 /// committed the previous one. A caller gets those errors as well.
-const FILTER: &str = "info,openraft=error,openraft::raft=off,openraft::core::heartbeat=off";
+const OPENRAFT_FILTER: &str = "openraft=error,openraft::raft=off,openraft::core::heartbeat=off";
 
 /// Number of lines that the limits have omitted since the process began.
 static LINES_LEFT_OUT: AtomicU64 = AtomicU64::new(0);
@@ -44,11 +45,23 @@ pub enum LogFormat {
 
 /// Sets up the process's log, with colours if standard error shows them. A second call has no effect.
 pub fn init(format: LogFormat, has_colors: bool) {
-    let given =
-        std::env::var(FILTER_VARIABLE).ok().and_then(|given| EnvFilter::try_new(with_nested_crates(&given)).ok());
-    let filter = given.unwrap_or_else(|| EnvFilter::new(FILTER));
+    let given = std::env::var(FILTER_VARIABLE).ok().map(|given| with_quiet_openraft(&with_nested_crates(&given)));
+    let given = given.and_then(|given| EnvFilter::try_new(given).ok());
+    let filter = given.unwrap_or_else(|| EnvFilter::new(with_quiet_openraft(DEFAULT_FILTER)));
     // Only the first subscriber of a process counts; tests start several brokers in one.
     let _ = tracing::dispatcher::set_global_default(dispatch(format, filter, has_colors, io::stderr));
+}
+
+/// Keeps a general level such as `warn` from showing lines of openraft that the default hides. They appear at `debug`, or
+/// if the filter names openraft.
+fn with_quiet_openraft(filter: &str) -> String {
+    let is_quiet =
+        |directive: &str| directive.trim().parse().is_ok_and(|level: tracing::Level| level <= tracing::Level::INFO);
+    if filter.split(',').any(is_quiet) && !filter.contains("openraft") {
+        format!("{filter},{OPENRAFT_FILTER}")
+    } else {
+        filter.to_owned()
+    }
 }
 
 /// Extends a filter's level for a crate to the crate that is a part of it to an operator. The part's own directive, if the

@@ -60,7 +60,7 @@ fn one_place_does_not_use_up_anothers_lines() {
 
 #[test]
 fn openraft_reports_its_faults_and_not_an_ordinary_stop() {
-    let lines = filtered(FILTER, LogFormat::Text, || {
+    let lines = filtered(&with_quiet_openraft(DEFAULT_FILTER), LogFormat::Text, || {
         tracing::error!(target: "openraft::core::heartbeat::worker", "the core has stopped");
         tracing::error!(target: "openraft::raft", "the core has stopped");
         tracing::error!(target: "openraft::raft::stream_append", "the core has stopped");

@@ -39,3 +39,13 @@ fn a_temporary_broker_ends_if_its_files_cannot_be_applied() {
         CommandOutput::from(serve(&home, text).output().unwrap()).failed(1, &["f.yaml:1"]);
     }
 }
+
+#[test]
+fn a_shorter_log_has_no_lines_of_openraft_unless_its_filter_names_it() {
+    let home = TempDir::new().unwrap();
+    for (filter, has_lines) in [("warn", false), ("info", false), ("warn,openraft=info", true)] {
+        // The mistake ends the broker once it is up.
+        let output = CommandOutput::from(serve(&home, "topic: []").env("WEIR_LOG", filter).output().unwrap());
+        assert_eq!(output.err.contains("openraft"), has_lines, "{output:?}");
+    }
+}
