@@ -25,6 +25,9 @@ use crate::partition::{Partition, PartitionKey};
 const READ_AHEAD_BYTES: u64 = 16 * CHUNK_BYTES as u64;
 const READ_AHEAD_REQUESTS: usize = 16;
 
+/// The distance at which indexes and pages are read ahead. Only they tell the chunks, so they must be a request earlier.
+const INDEX_AHEAD_BYTES: u64 = 2 * READ_AHEAD_BYTES;
+
 /// The size up to which an answer takes the batches of further parts. They are copied, so large ones go alone.
 const JOINED_BYTES: u32 = 1 << 20;
 
@@ -175,6 +178,9 @@ fn read(loader: &Arc<Loader>, partition: PartitionKey, manifest: Extent, wanted:
     let records = index.as_ref().map_err(Miss::clone).and_then(|index| read_part(loader, &part, index, wanted, asker));
     let mut ahead = ReadAhead { loader, wanted, bytes: 0, requests: 0 };
     let records = records.map(|first| with_later_parts(loader, &mut walk, wanted, first));
+    if !part.is_read_whole() {
+        ahead.indexes(walk.clone());
+    }
     // A large part's own chunks come first, and its index tells them.
     if index.as_ref().map_or(part.is_read_whole(), |index| ahead.chunks(&part, index).is_some()) {
         ahead.parts(walk);
@@ -268,10 +274,26 @@ struct ReadAhead<'a> {
 impl ReadAhead<'_> {
     const ASKER: Asker = Asker { need: Need::Soon, wakes: None };
 
+    fn next_part(&self, walk: &mut Walk) -> Option<Entry> {
+        self.loader.next_part(walk, Self::ASKER, |entry| entry.start < self.wanted.local_start).ok()?
+    }
+
+    fn indexes(&self, mut walk: Walk) -> Option<()> {
+        let mut bytes = 0;
+        for _ in 0..READ_AHEAD_REQUESTS {
+            let part = self.next_part(&mut walk)?;
+            if !part.is_read_whole() {
+                let _ = self.loader.bytes(Folder::Data, part.index_extent(), Self::ASKER);
+            }
+            bytes += u64::from(part.at.length);
+            (bytes < INDEX_AHEAD_BYTES).then_some(())?;
+        }
+        None
+    }
+
     fn parts(&mut self, mut walk: Walk) -> Option<()> {
         loop {
-            let is_remote = |entry: &Entry| entry.start < self.wanted.local_start;
-            let part = self.loader.next_part(&mut walk, Self::ASKER, is_remote).ok()??;
+            let part = self.next_part(&mut walk)?;
             if part.is_read_whole() {
                 self.ask(part.index_extent())?;
             } else {
@@ -303,6 +325,7 @@ impl ReadAhead<'_> {
 
 #[cfg(test)]
 mod tests {
+    use weir_bucket::layout::Manifest;
     use weir_protocol::bucket::ObjectId;
     use weir_protocol::ids::{PartitionIndex, ProducerId, TopicId};
 
@@ -335,6 +358,26 @@ mod tests {
         for from in 0..68 {
             let expected: Vec<_> = (from / 2 * 2..from / 4 * 4 + 4).step_by(2).collect();
             assert!(offsets(&log, Wanted { from: Offset(from), ..ALL }).await.starts_with(&expected));
+        }
+    }
+
+    #[tokio::test]
+    async fn the_indexes_of_the_next_large_parts_are_requested_together_with_the_first() {
+        const INDEX_BYTES: u32 = 10_000;
+        let part = |number: i64| Entry {
+            at: Extent { object: ObjectId { sweep: 1, random: number as u64 }, position: 0, length: 32 << 20 },
+            index_length: INDEX_BYTES,
+            ..Entry::placeholder(Offset(number)..Offset(number + 1), LeaderEpoch(0), 0)
+        };
+        let manifest = Manifest { entries: (0..10).map(part).collect(), ..Manifest::new(KEY.0, KEY.1) }.encode();
+        let at = Extent { object: ObjectId { sweep: 2, random: 0 }, position: 0, length: manifest.len() as u32 };
+        for (local_start, requested) in [(END, 5), (Offset(2), 2)] {
+            let log = TestLog::new(&[], &[]).await;
+            let loader = &log.loader;
+            loader.store.put(&loader.store.name(Folder::Manifests, at.object), vec![manifest.clone()]).await.unwrap();
+            loader.until_loaded(|| loader.manifest(KEY, at, Asker::TASK)).await.unwrap();
+            assert!(matches!(read(loader, KEY, at, Wanted { local_start, ..ALL }), Err(Miss::Pending)));
+            assert_eq!(loader.cached_bytes() / u64::from(INDEX_BYTES), requested);
         }
     }
 
