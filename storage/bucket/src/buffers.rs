@@ -5,7 +5,7 @@ use bytes::BytesMut;
 use parking_lot::Mutex;
 
 /// The size of a buffer: an object of 32 MiB, with a large batch beyond that. Pages that stay unused take no memory.
-const BUFFER_BYTES: usize = 36 << 20;
+pub(crate) const BUFFER_BYTES: usize = 36 << 20;
 
 /// The most buffers that are kept.
 const MAX_BUFFERS: usize = 5;

@@ -6,6 +6,7 @@
 //! | `folder` | [`Folder`]: plain objects for other programs, such as tables |
 //! | `blocks` | the stored form of an object: blocks that verify by themselves, in the clear or encrypted |
 //! | `buffers` | memory for large objects, which is used again |
+//! | `pieces` | the content of an object while it is built |
 //! | `ring` | the keys under `keys/`, from which the key of each object is derived |
 //! | `store` | bytes under names, in S3, Azure, Google Cloud or a directory; the sources of credentials |
 //! | `check` | the trial of a store behind `weir bucket check` |
@@ -31,6 +32,7 @@ mod config;
 mod error;
 mod folder;
 pub mod layout;
+mod pieces;
 mod ring;
 mod store;
 #[cfg(test)]
@@ -46,5 +48,6 @@ pub use config::{
 };
 pub use error::{BucketError, Fault};
 pub use folder::{FILES_FOLDER, Folder, Stored, TABLES_FOLDER};
+pub use pieces::Pieces;
 pub use ring::{KeyWrap, RingKeys};
 pub use store::Signer;

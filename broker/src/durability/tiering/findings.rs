@@ -8,11 +8,13 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Folder, Manifest};
+use weir_controller::decide::Upload;
 use weir_protocol::bucket::Extent;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::Offset;
 
 use super::loader::Asker;
+use super::recent_uploads::{NewParts, RecentUploads};
 use super::{Lost, Tiering};
 use crate::partition::{Partition, PartitionKey};
 
@@ -34,6 +36,7 @@ struct State {
     kept: Lost,
     /// The last manifest that this broker has uploaded for each partition.
     manifests: AHashMap<PartitionKey, (Extent, Manifest)>,
+    uploads: AHashMap<PartitionKey, RecentUploads>,
 }
 
 impl Findings {
@@ -74,12 +77,28 @@ impl Findings {
         self.state.lock().manifests.insert(key, (at, manifest));
     }
 
+    /// Notes the parts of an upload that is about to be committed.
+    pub(super) fn note_new_parts(&self, key: PartitionKey, upload: &Upload, parts: NewParts) {
+        self.state.lock().uploads.entry(key).or_default().note(upload.previous, upload.manifest, parts);
+    }
+
+    /// The parts that were added between two manifests, if this broker's last uploads are the only difference.
+    pub(crate) fn take_new_parts(
+        &self,
+        key: PartitionKey,
+        older: Option<Extent>,
+        newer: Option<Extent>,
+    ) -> Option<NewParts> {
+        self.state.lock().uploads.get_mut(&key)?.take(older, newer?)
+    }
+
     /// Forgets the partitions that have left this broker, and the manifests of those that it no longer leads.
     pub(super) fn retain(&self, is_here: impl Fn(&PartitionKey) -> bool, is_led: impl Fn(&PartitionKey) -> bool) {
         let mut state = self.state.lock();
         state.searched.retain(|key, _| is_here(key));
         state.kept.retain(|key, _| is_here(key));
         state.manifests.retain(|key, _| is_led(key));
+        state.uploads.retain(|key, _| is_led(key));
     }
 }
 

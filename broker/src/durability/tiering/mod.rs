@@ -35,6 +35,7 @@
 //! | `starts` | replicas that start after the records in the bucket |
 //! | `download` | replicas of a restored cluster that are not tiered |
 //! | `findings` | the damage that readers have met, and pointers that the metadata may have lost |
+//! | `recent_uploads` | the new parts of a partition, for the check for lost objects |
 //! | `figures` | counters and gauges |
 //!
 //! # Invariants
@@ -60,6 +61,7 @@ mod findings;
 mod loader;
 mod packing;
 mod reader;
+mod recent_uploads;
 mod retention;
 mod rewrite;
 mod ring_keys;

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use weir_bucket::Pieces;
 use weir_bucket::layout::{Aborted, DataObject, Part};
 use weir_protocol::bucket::{Extent, ObjectId};
 use weir_protocol::ids::{LeaderEpoch, Offset};
@@ -11,6 +12,7 @@ use weir_storage::log::{Log, ReadError, producers_after};
 use weir_storage::producer_state::decode_snapshot;
 
 use super::decide::Draft;
+use super::recent_uploads::NewParts;
 use crate::partition::Partition;
 
 /// The size at which an object is closed. One batch may exceed it.
@@ -28,6 +30,7 @@ pub(super) struct Target {
 pub(super) struct Packed {
     pub(super) target: Target,
     pub(super) draft: Draft,
+    pub(super) parts: NewParts,
 }
 
 /// The partitions of one commit.
@@ -101,6 +104,7 @@ impl Packed {
         });
         let part = Part::new(from, export.batches, aborted.collect(), now_ms).map_err(|error| error.to_string())?;
         self.draft.note(&part);
+        self.parts.push((object.id(), part.end));
         self.draft.manifest.producers = producers;
         object.append(&mut self.draft.manifest, part);
         Ok(export.end < *upper)
@@ -119,16 +123,16 @@ pub(crate) fn pack_manifests(
     sweep: u32,
     manifests: impl Iterator<Item = Bytes>,
 ) -> (Vec<(ObjectId, Vec<Bytes>)>, Vec<Extent>) {
-    let (mut objects, mut places) = (Vec::<(ObjectId, Vec<Bytes>)>::new(), Vec::<Extent>::new());
+    let (mut objects, mut places) = (Vec::<(ObjectId, Pieces)>::new(), Vec::<Extent>::new());
     for manifest in manifests {
         let next = places.last().map(|last| (last.object, last.position + last.length));
         let (object, position) = next.filter(|(_, position)| *position < OBJECT_BYTES).unwrap_or_else(|| {
             let object = new_object_id(sweep);
-            objects.push((object, Vec::new()));
+            objects.push((object, Pieces::default()));
             (object, 0)
         });
         places.push(Extent { object, position, length: manifest.len() as u32 });
         objects.last_mut().expect("the object of this place").1.push(manifest);
     }
-    (objects, places)
+    (objects.into_iter().map(|(object, pieces)| (object, pieces.finish())).collect(), places)
 }

@@ -172,8 +172,8 @@ impl Uploader {
 
     /// Begins the upload of each target at its pointer.
     async fn begin(&mut self, tiering: &Tiering, targets: Vec<Target>) -> Result<Packing, UploadError> {
-        let begun: Vec<_> = targets.into_iter().map(|target| begin(tiering, target)).collect();
-        let (mut begun, mut packing) = (stream::iter(begun).buffered(PARALLEL_MANIFESTS), Packing::default());
+        let mut begun = stream::iter(targets).map(|target| begin(tiering, target)).buffered(PARALLEL_MANIFESTS);
+        let mut packing = Packing::default();
         while let Some(packed) = begun.next().await {
             match packed {
                 Ok(packed) => packing.unfinished.extend(packed),
@@ -248,15 +248,18 @@ impl Uploader {
             tiering.store.put(&tiering.store.name(Folder::Manifests, object), content).await?;
         }
         let mut uploads: Vec<_> = uploads.into_iter().zip(places).collect();
-        uploads.retain(|((Packed { target, draft }, _), _)| {
+        uploads.retain(|((Packed { target, draft, .. }, _), _)| {
             let log = target.partition.opened_log();
             log.is_some_and(|log| draft.is_current(target.partition.log_start(log.log_start_offset())))
         });
-        let moves = uploads.iter().map(|((Packed { target, draft }, _), at)| {
-            pointer_move(&target.partition, target.leader_epoch, PointerChange::Upload(draft.commit(*at)))
-        });
-        let outcomes = tiering.move_pointers(moves.collect()).await;
-        for (((Packed { target, draft }, has_more), at), outcome) in uploads.into_iter().zip(outcomes) {
+        let mut moves = Vec::with_capacity(uploads.len());
+        for ((Packed { target, draft, parts }, _), at) in &mut uploads {
+            let upload = draft.commit(*at);
+            tiering.findings.note_new_parts(target.partition.key(), &upload, std::mem::take(parts));
+            moves.push(pointer_move(&target.partition, target.leader_epoch, PointerChange::Upload(upload)));
+        }
+        let outcomes = tiering.move_pointers(moves).await;
+        for (((Packed { target, draft, .. }, has_more), at), outcome) in uploads.into_iter().zip(outcomes) {
             match outcome {
                 Ok(()) => {
                     tiering.findings.note_uploaded(target.partition.key(), at, draft.manifest);
@@ -335,5 +338,6 @@ async fn begin(tiering: &Tiering, target: Target) -> Result<Option<Packed>, Buck
             loaded => loaded?,
         },
     };
-    Ok((from < target.upper).then(|| Packed { draft: Draft::new(pointer.as_ref(), from, manifest), target }))
+    let draft = Draft::new(pointer.as_ref(), from, manifest);
+    Ok((from < target.upper).then(|| Packed { target, draft, parts: Vec::new() }))
 }

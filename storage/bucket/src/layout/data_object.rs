@@ -19,6 +19,7 @@ use weir_protocol::ids::{Offset, PartitionIndex, TopicId};
 
 use super::splice::fold;
 use super::{Entry, LayoutError, Manifest, Part, VERSION, reader, writer};
+use crate::pieces::Pieces;
 
 /// The size of the header.
 pub const HEADER_BYTES: u32 = 10;
@@ -48,7 +49,7 @@ pub struct Contained {
 pub struct DataObject {
     id: ObjectId,
     /// Everything between the header and the contents.
-    pieces: Vec<Bytes>,
+    pieces: Pieces,
     size: u32,
     contents: Vec<Contained>,
 }
@@ -56,7 +57,7 @@ pub struct DataObject {
 impl DataObject {
     /// An object without parts.
     pub fn new(id: ObjectId) -> Self {
-        Self { id, pieces: Vec::new(), size: HEADER_BYTES, contents: Vec::new() }
+        Self { id, pieces: Pieces::default(), size: HEADER_BYTES, contents: Vec::new() }
     }
 
     /// Its id.
@@ -138,8 +139,7 @@ impl DataObject {
         let mut header = writer();
         header.i32(at.position.cast_signed());
         header.i32(at.length.cast_signed());
-        self.pieces.insert(0, header.freeze());
-        self.pieces
+        std::iter::once(header.freeze()).chain(self.pieces.finish()).collect()
     }
 }
 

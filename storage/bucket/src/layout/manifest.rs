@@ -123,12 +123,15 @@ impl Manifest {
 
     /// Adds a part. Each full page is passed to `store`, which returns its place.
     pub(super) fn push(&mut self, part: Entry, mut store: impl FnMut(Bytes) -> Extent) {
+        // A leader keeps a manifest for each partition, so spare capacity adds up.
+        self.entries.reserve_exact(1);
         self.entries.push(part);
         while let Some(from) = self.entries.len().checked_sub(PAGE_ENTRIES)
             && self.entries[from..].iter().all(|entry| entry.level == self.entries[from].level)
         {
             let spilled = self.entries.split_off(from);
             self.entries.push(page_of(&spilled, |_, _, page| store(page)));
+            self.entries.shrink_to_fit();
         }
     }
 

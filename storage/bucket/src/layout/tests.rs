@@ -76,6 +76,14 @@ fn a_manifest_of_thousands_of_parts_stays_small_and_finds_each_in_a_few_reads() 
 }
 
 #[test]
+fn a_growing_manifest_has_no_spare_capacity() {
+    for parts in [1, 9, 16, 17] {
+        let entries = Stored::with_parts(parts).manifest.entries;
+        assert_eq!(entries.capacity(), entries.len());
+    }
+}
+
+#[test]
 fn a_page_lies_in_the_object_of_its_last_part_so_no_expired_object_is_needed() {
     let mut stored = Stored::with_parts(600);
     stored.objects.retain(|id, _| id.random >= 255);

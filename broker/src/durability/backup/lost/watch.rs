@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ahash::{AHashMap, AHashSet};
+use futures_util::future::{Either, ready};
 use futures_util::stream::{self, StreamExt};
 use tokio::time::sleep;
 use weir_bucket::BucketError;
@@ -132,14 +133,21 @@ impl Watch {
         let objects = Objects::new(Access::Cache(&losses.tiering), losses.node.controller.cluster_id());
         let mut walks = Vec::new();
         for (partition, pointer) in tiered {
-            let from = match self.walked.get(&partition.key()) {
+            let walked = self.walked.get(&partition.key());
+            let from = match walked {
                 Some(walked) if !is_due || walked.manifest == pointer.end.manifest => continue,
                 Some(walked) if walked.offset < pointer.end.offset => walked.offset.max(pointer.start.offset),
                 _ => pointer.start.offset,
             };
-            walks.push(walk(&losses, &objects, partition.key(), *pointer, from));
+            walks.push((partition.key(), *pointer, from, walked.and_then(|walked| walked.manifest)));
         }
-        let mut walks = stream::iter(walks).buffered(PARALLEL_WALKS);
+        let walks = stream::iter(walks).map(|(key, pointer, from, walked)| {
+            match losses.tiering.findings.take_new_parts(key, walked, pointer.end.manifest) {
+                Some(met) => Either::Left(ready((key, pointer.end, Ok(Surveyed { met, ..Surveyed::default() })))),
+                None => Either::Right(walk(&losses, &objects, key, pointer, from)),
+            }
+        });
+        let mut walks = walks.buffered(PARALLEL_WALKS);
         while let Some((key, end, surveyed)) = walks.next().await {
             let Surveyed { pieces, is_changed, met, .. } = match surveyed {
                 // The readers report an object of a newer release.

@@ -81,17 +81,30 @@ pub(super) fn a_slow_store_is_asked_once_for_each_range(place: &Place<'_>) -> Ou
     site.alter(&topic, ONLY_IN_BUCKET)?;
     topic.wait_until_only_in_bucket()?;
     site.restart()?;
-    let is_read = |request: &Request| request.verb == Verb::Get && request.target.contains("/data/");
     let reads = || proxy.requests().into_iter().filter(is_read).count();
     let earlier = reads();
     // Longer than a fetch waits.
-    proxy.cause(move |request| is_read(request).then_some(Fault::Delay(Duration::from_millis(1_200))));
+    proxy.cause(|request| is_read(request).then_some(Fault::Delay(Duration::from_millis(1_200))));
     topic.wait_until("led", |_| true)?;
     (0..BATCHES as i64).try_for_each(|batch| topic.poll(batch * RECORDS, 1).map(drop))?;
     topic.assert_holds_from(0)?;
     // The index, and 10 MB in large ranges.
     assert!(reads() - earlier <= 5, "{} GETs", reads() - earlier);
     Ok(())
+}
+
+pub(super) fn a_leader_does_not_read_back_the_pages_that_it_writes(place: &Place<'_>) -> Outcome {
+    /// The sixteenth fills a page, and the check for lost objects runs during the others.
+    const PARTS: usize = 22;
+    let (site, proxy) = Site::start_with_proxy(place, &["scrub.bucket.bytes.per.second=0"])?;
+    let mut topic = site.create("paged", TIERED)?;
+    (0..PARTS).try_for_each(|_| topic.upload(10).map(drop))?;
+    assert_eq!(proxy.requests().into_iter().filter(is_read).count(), 0);
+    Ok(())
+}
+
+fn is_read(request: &Request) -> bool {
+    request.verb == Verb::Get && request.target.contains("/data/")
 }
 
 pub(super) fn a_silent_store_holds_up_only_the_readers_of_old_records(place: &Place<'_>) -> Outcome {

@@ -70,6 +70,7 @@ const CASES: &[Case] = cases![
     faults::a_store_that_fails_every_other_request_loses_nothing,
     faults::a_store_that_is_away_for_longer_than_the_retention,
     faults::a_slow_store_is_asked_once_for_each_range,
+    faults::a_leader_does_not_read_back_the_pages_that_it_writes,
     faults::a_silent_store_holds_up_only_the_readers_of_old_records,
     faults::wrong_keys_region_and_clock_are_named,
     faults::a_disk_that_fills_while_the_store_is_away_is_freed_by_the_uploads,
