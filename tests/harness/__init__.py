@@ -1,4 +1,4 @@
-"""The harness of the suites console, deliveries, drills, examples, glue, links and relay.
+"""The harness of the suites console, deliveries, drills, examples, glue, links, relay and soak.
 
 A suite finds it through `pythonpath` in its pytest.ini, and names `harness.fixtures` as a plugin in its conftest.py.
 """

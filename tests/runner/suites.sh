@@ -14,8 +14,9 @@ run_rust() { counted "$1" target/debug/suites "$@"; }
 
 # run_pytest NAME FOLDER TEXT [OPTION...] : the tests of tests/FOLDER whose names contain the text.
 run_pytest() {
-  # The examples need the packages of the deliveries.
-  PYTHONPATH="$cache/${2/examples/deliveries}" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 \
+  local packages=$2
+  [[ "$2" != examples && "$2" != soak ]] || packages=deliveries
+  PYTHONPATH="$cache/$packages" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 \
     counted "$1" python3 -m pytest -qq --tb=short -p no:cacheprovider -k "$3" "${@:4}" "tests/$2"
 }
 
@@ -160,6 +161,13 @@ run_relayed() {
 
 suite relay run_relay "relay java"
 run_relay() { run_pytest relay relay "${2:-}" -p xdist.plugin -n 2 --dist loadfile; }
+
+suite soak run_soak deliveries
+# run_soak NAME [MINUTES]
+run_soak() {
+  local -x WEIR_BINARY="${WEIR_BINARY:-}"
+  build_optimised release && SOAK_MINUTES="${2:-60}" run_pytest soak soak "" --capture=no
+}
 
 suite release run_release "java applications schemas deliveries valgrind" "python quix node go seaweedfs"
 # The binary of the README's first command. Optimisation has changed a result before, and takes the assertions away.
