@@ -59,8 +59,13 @@ impl Acls {
 
     /// Whether an equal ACL exists.
     pub fn contains(&self, acl: &Acl) -> bool {
-        let same_pattern = self.by_name(acl.resource_type, acl.pattern_type).and_then(|it| it.get(&acl.name));
-        same_pattern.is_some_and(|acls| acls.position(acl).is_ok())
+        self.id_of(acl).is_some()
+    }
+
+    /// The id of the equal ACL.
+    pub fn id_of(&self, acl: &Acl) -> Option<Uuid> {
+        let same_pattern = self.by_name(acl.resource_type, acl.pattern_type)?.get(&acl.name)?;
+        same_pattern.position(acl).ok().map(|position| same_pattern.0[position].id)
     }
 
     /// The ACLs of every pattern for resources of one type.

@@ -179,6 +179,9 @@ tags! {
     /// Empty: a link asks through which clusters the users, ACLs or quotas have come. The answer has the same field with a
     /// JSON object: for the id of each cluster, the ids of those rights.
     ORIGINS_TAG = 10_001 in DescribeUserScramCredentials, DescribeAcls, DescribeClientQuotas;
+    /// If the request has it, empty, the answer has it too, with 16 bytes for each of its ACLs or results: the ACL's id, or
+    /// zeros if that is unknown. An ACL that is deleted and created again gets another id.
+    ACL_ID_TAG = 10_002 in DescribeAcls, CreateAcls;
 
     /// Asks for a node's troubles: see [`crate::troubles`].
     TROUBLES_TAG = 10_000 in DescribeCluster;

@@ -2,7 +2,10 @@
 //!
 //! A node without an authoriser refuses all three, as in Kafka. A number that names nothing is INVALID_REQUEST.
 
+use bytes::Bytes;
 use weir_controller::decide::{self, ApiError, ControllerResponse};
+use weir_controller::image::MetadataImage;
+use weir_private::numbers::ACL_ID_TAG;
 use weir_protocol::acl::{ANY, Acl, AclFilter, CLUSTER_NAME, PatternFilter, PatternType, Permission};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::link::Extra;
@@ -56,6 +59,9 @@ pub(in crate::api) fn describe(call: Call<Administration>, request: DescribeAcls
     let mut response = DescribeAclsResponse::default().with_error_code(code).with_error_message(message);
     if code == ErrorCode::None.code() {
         response.unknown_tagged_fields = origins::fields(&image, &request.unknown_tagged_fields, Extra::Acls);
+        if request.unknown_tagged_fields.contains_key(&ACL_ID_TAG) {
+            response.unknown_tagged_fields.insert(ACL_ID_TAG, ids(&image, acls.iter().copied().map(Some)));
+        }
     }
     call.ready(&response.with_resources(resources.collect()))
 }
@@ -69,6 +75,7 @@ pub(in crate::api) fn create(call: Call<Administration>, request: CreateAclsRequ
         decide::check_acl_host(&image, &acl.host).map(|()| acl)
     };
     let asked: Vec<_> = request.creations.iter().map(checked).collect();
+    let wants_ids = request.unknown_tagged_fields.contains_key(&ACL_ID_TAG);
     call.later(async move |call| {
         let outcomes =
             submit_valid(&asked, async |acls| match call.node.submit(decide::CreateAclsRequest { acls }).await? {
@@ -83,7 +90,13 @@ pub(in crate::api) fn create(call: Call<Administration>, request: CreateAclsRequ
             let (code, message) = error_fields(&outcome);
             AclCreationResult::default().with_error_code(code).with_error_message(message)
         });
-        CreateAclsResponse::default().with_results(results.collect())
+        let mut response = CreateAclsResponse::default().with_results(results.collect());
+        if wants_ids {
+            response
+                .unknown_tagged_fields
+                .insert(ACL_ID_TAG, ids(&call.image(), asked.iter().map(|it| it.as_ref().ok())));
+        }
+        response
     })
 }
 
@@ -110,6 +123,11 @@ pub(in crate::api) fn delete(call: Call<Administration>, request: DeleteAclsRequ
         });
         DeleteAclsResponse::default().with_filter_results(results.collect())
     })
+}
+
+/// The content of [`ACL_ID_TAG`]. A field in each entry would exceed the client's limit on the growth of a decoded message.
+fn ids<'a>(image: &MetadataImage, acls: impl Iterator<Item = Option<&'a Acl>>) -> Bytes {
+    acls.flat_map(|acl| acl.and_then(|acl| image.acls().id_of(acl)).unwrap_or_default().into_bytes()).collect()
 }
 
 /// Checks the client's right, and that ACLs have an effect here.
