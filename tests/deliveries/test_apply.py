@@ -73,6 +73,7 @@ def test_an_export_has_no_pattern_without_the_mask_of_its_child(laptop):
     exported = laptop.weir("export", check=False)
     assert "name: shop\n" in exported.stdout
     assert exported.stderr.count("is left out") == 1 and "the pause of delivery shop" in exported.stderr
+    assert "no file names the owner of delivery shop" in exported.stderr
     laptop.weir("delivery", "alter", f"shop.{topic}", "--omit", "card", "--yes")
     exported = laptop.weir("export", check=False)
     assert "name: shop\n" not in exported.stdout

@@ -61,6 +61,13 @@ impl Claim {
         }
     }
 
+    /// Whether the item that exists now is the claimed one. An ACL without a known id goes by its content: otherwise no
+    /// file could revoke a right at Kafka.
+    pub(super) fn is_of(&self, present: Option<Instance>) -> bool {
+        matches!((self.instance, present), (Some(Instance::AclId(_)), None) | (None, Some(Instance::AclId(_))))
+            || self.instance == present
+    }
+
     pub(super) fn with_value(self, wanted: Option<&Wanted>) -> Self {
         let value = match wanted {
             Some(Wanted::Setting(value)) => Some(value.clone()),

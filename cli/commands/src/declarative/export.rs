@@ -71,6 +71,9 @@ pub(crate) fn export(cluster: &Cluster) -> Export {
                     continue;
                 }
                 omissions.extend(omissions_of(name, delivery));
+                if delivery.topic.is_none() {
+                    omissions.push(format!("no file names the owner of {item}: it will take each matching topic that the applying user may see"));
+                }
                 let mut lines = vec![pair("name", name)];
                 lines.extend(delivery.topic.as_ref().map(|topic| pair("topic", topic)));
                 deliveries.insert(lines, delivery.options.0.iter().map(|(key, all)| option(name, key, all)).collect());

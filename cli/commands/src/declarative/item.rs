@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use uuid::Uuid;
 use weir_admin::access::quotas;
 use weir_admin::queues::dead_letters;
 use weir_admin::text::acl_words;
@@ -110,7 +111,8 @@ pub(crate) enum Actual {
     Credential {
         iterations: i32,
     },
-    Acl,
+    /// With its id, which Kafka does not tell.
+    Acl(Option<Uuid>),
     Quota(f64),
     Queue,
     Delivery(ActualDelivery),
@@ -138,6 +140,7 @@ pub(super) enum Instance {
     TopicId(TopicId),
     /// Identifies a delivery by its time of creation.
     CreatedMs(i64),
+    AclId(Uuid),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -174,6 +177,7 @@ impl Cluster {
     pub(super) fn instance_of(&self, item: &Item) -> Option<Instance> {
         match self.items.get(item) {
             Some(Actual::Delivery(delivery)) => Some(Instance::CreatedMs(delivery.created_ms)),
+            Some(Actual::Acl(id)) => id.map(Instance::AclId),
             _ => self.topic_of(item)?.id.map(Instance::TopicId),
         }
     }
@@ -214,7 +218,7 @@ impl ActualDelivery {
         })
     }
 
-    /// Those of [`Self::own_options`] that hold data back.
+    /// Each child with each mask, filter or other of the [`RESTRICTIONS`] in which it differs from its pattern.
     pub(super) fn own_restrictions(&self) -> impl Iterator<Item = (&String, &'static str)> {
         self.own_options().filter(|(_, option)| RESTRICTIONS.contains(option))
     }

@@ -59,6 +59,7 @@ impl<'a> Run<'a> {
         let mut plan = plan(declaration, &cluster, &claims, options)
             .map_err(|mistakes| CommandError::Several(mistakes.into_iter().map(CommandError::from).collect()))?;
         losses::add(admin, &cluster, &mut plan).await?;
+        plan.check_policy(declaration)?;
         Ok(Self { plan, admin, registry, declaration, cluster })
     }
 
@@ -147,7 +148,9 @@ impl<'a> Run<'a> {
         let is_done = outcome.failures.is_empty() && name.is_none();
         let claim = match (&change.action, name.and_then(|name| outcome.created.get(name))) {
             (Action::Create(_), Some(instance)) => Some(Claim { instance: Some((*instance)?), ..created }),
-            (Action::Create(_), None) if is_done => Some(created),
+            (Action::Create(_), None) if is_done => {
+                Some(Claim { instance: outcome.acl_ids.get(&change.item).copied().or(created.instance), ..created })
+            }
             (Action::Create(_), None) if !outcome.is_in_doubt => None,
             (Action::Delete, _) if is_done => None,
             _ => return None,

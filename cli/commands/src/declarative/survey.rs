@@ -137,11 +137,11 @@ async fn read(admin: &Admin, interest: &Interest<'_>) -> Result<Cluster, Command
         }
     }
     if interest.acls {
-        let acls = match admin.describe_acls(&AclFilter::default()).await {
+        let acls = match admin.describe_acls_with_ids(&AclFilter::default()).await {
             Err(error) if interest.everything && error.code() == Some(ErrorCode::SecurityDisabled) => Vec::new(),
             answer => answer.map_err(|error| Failed::new("list the ACLs", error))?,
         };
-        cluster.items.extend(acls.into_iter().map(|acl| (Item::Acl(acl), Actual::Acl)));
+        cluster.items.extend(acls.into_iter().map(|(acl, id)| (Item::Acl(acl), Actual::Acl(id))));
     }
     if interest.quotas {
         for (entity, limits) in admin.describe_quotas().await.map_err(|error| Failed::new("list the quotas", error))? {

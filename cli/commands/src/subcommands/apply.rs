@@ -31,7 +31,7 @@ pub(crate) struct Arguments {
     /// Print the plan and change nothing. The exit status is 3 if the plan has changes.
     #[arg(long)]
     check: bool,
-    /// Delete what this set of files has created and no longer declares. If records would be lost, a script needs --yes.
+    /// Delete what this set of files has created and no longer declares, except queues, links and schemas. If records would be lost, a script needs --yes.
     #[arg(long)]
     prune: bool,
     /// Set the passwords of existing users and the secrets of existing deliveries and links too. A cluster does not tell whether they differ.

@@ -157,3 +157,21 @@ fn files_that_miss_their_purpose_get_a_note_or_a_remedy() {
         site.weir("apply f.yaml").said(code, &[words]);
     }
 }
+
+#[test]
+fn a_paused_or_mistyped_resource_is_neither_applied_nor_pruned() {
+    let site = Site::start();
+    let apply = |kind: &str, is_paused: bool, spec: &str| {
+        let metadata = format!("name: a, annotations: {{strimzi.io/pause-reconciliation: '{is_paused}'}}");
+        let text = format!("apiVersion: kafka.strimzi.io/v1\nkind: {kind}\nmetadata: {{{metadata}}}\nspec: {{{spec}}}");
+        site.write("set/a.yaml", &text);
+        site.apply("topics: [{name: kept}]", "--prune --yes")
+    };
+    apply("KafkaTopic", false, "").said(0, &["create topic a"]);
+    apply("Topics", false, "").failed(1, &["unknown kind"]);
+    apply("KafkaTopic", true, "config: {retention.ms: 1}").printed("no changes\n");
+    let rights =
+        "authorization: {type: simple, acls: [{resource: {type: cluster, patternType: prefix}, operation: All}]}";
+    apply("KafkaUser", true, rights).failed(1, &["a paused user"]);
+    apply("KafkaUser", false, rights).printed("create ACL allow User:a all on cluster\napplied 1 change\n");
+}

@@ -77,3 +77,16 @@ fn a_renamed_delivery_needs_yes() {
     site.apply(&text("old"), "").said(0, &[]);
     site.apply(&text("new"), "").said(1, &["of delivery old, so records may be delivered twice", "--yes"]);
 }
+
+#[test]
+fn a_policy_moves_from_a_topic_to_the_brokers_only_in_two_runs() {
+    let site = Site::start();
+    let policy = "settings: {log.cleanup.policy: compact}";
+    let compacted = "topics: [{name: a, settings: {cleanup.policy: compact}}]";
+    site.apply(TOPIC, "").said(0, &[]);
+    site.apply(&format!("{policy}\ntopics: [{{name: a, settings: {{retention.ms: 1}}}}]"), "").failed(1, &["two runs"]);
+    site.apply(compacted, "").said(0, &[]);
+    site.apply(&format!("{policy}\n{TOPIC}"), "--prune --yes").failed(1, &["main.yaml:2", "two runs"]);
+    site.apply(&format!("{policy}\n{compacted}"), "").said(0, &["applied 1 change"]);
+    site.apply(&format!("{policy}\n{TOPIC}"), "--prune").said(0, &["applied 1 change"]);
+}

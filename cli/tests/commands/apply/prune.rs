@@ -148,3 +148,51 @@ fn a_user_who_cannot_see_a_topic_leaves_its_claim() {
     site.apply(KEPT, &login).said(1, &["cannot find the topics of the set"]);
     site.apply(KEPT, "--prune").said(0, &["delete topic a"]);
 }
+
+#[test]
+fn an_acl_that_another_client_has_created_again_stays() {
+    let site = Site::start();
+    let text = "acls: [{principal: bob, topic: a, allow: read}]";
+    for (is_applied_between, reason) in [(false, "created it again"), (true, "did not create it")] {
+        site.apply(text, "").said(0, &["create ACL"]);
+        site.weir("acl delete bob --topic a").said(0, &[]);
+        site.weir("acl allow bob --topic a --operation read").said(0, &[]);
+        if is_applied_between {
+            site.apply(text, "").printed("no changes\n");
+        }
+        site.apply(KEPT, "--prune --yes").said(0, &[reason]);
+        site.weir("acl delete bob --topic a").said(0, &["deleted: allow User:bob"]);
+    }
+}
+
+/// A broker that tells no ids leaves such a claim.
+#[test]
+fn an_acl_whose_claim_has_no_id_is_pruned() {
+    let site = Site::start();
+    site.apply("acls: [{principal: bob, topic: a, allow: read}]", "").said(0, &[]);
+    let keys = site.weir("consume __weir_apply --from earliest --exit-at-end -o json").said(0, &["acl_id"]).out;
+    let record: serde_json::Value = serde_json::from_str(keys.lines().next().unwrap()).unwrap();
+    let value = r#"{"version":1,"origin":"created","instance":null,"of_folder":true}"#;
+    site.weir(&format!("produce __weir_apply -k {} -v {value}", record["key"].as_str().unwrap())).said(0, &[]);
+    site.apply(KEPT, "--prune").said(0, &["delete ACL"]);
+}
+
+#[test]
+fn a_plan_claims_no_more_about_users_and_queues_than_is_known() {
+    let site = Site::start();
+    site.weir("queue create jobs").said(0, &[]);
+    site.apply("users: [{name: alice}]\nqueues: [{name: jobs}]", "").said(0, &[]);
+    site.apply(KEPT, "--prune").said(0, &["users are pruned by name", "stays: this set did not create it"]);
+}
+
+#[test]
+fn each_of_many_acls_is_known_by_its_id() {
+    let site = Site::start();
+    let acls =
+        String::from_iter((0..12_000).map(|index| format!("\n- {{principal: b, topic: t{index}, allow: read}}")));
+    site.apply(&format!("{KEPT}\nacls:{acls}"), "").said(0, &[]);
+    site.weir("acl delete b --topic t777").said(0, &[]);
+    site.weir("acl allow b --topic t777 --operation read").said(0, &[]);
+    let plan = site.apply(KEPT, "--prune --check").said(3, &["t777 is no longer declared, and stays"]);
+    assert_eq!(plan.out.lines().count(), 11_999);
+}

@@ -56,6 +56,8 @@ pub(super) struct Outcome {
     pub(super) is_in_doubt: bool,
     /// The new topics or deliveries. An instance is missing if the client had to repeat the request, or the cluster has no ids.
     pub(super) created: BTreeMap<String, Option<Instance>>,
+    /// The ids of the new ACLs, as far as the cluster has told them.
+    pub(super) acl_ids: BTreeMap<Item, Instance>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -124,7 +126,13 @@ impl Executor<'_> {
             _ if mode == Mode::Validate => Ok(()),
             Request::ChangeSubject(_, name) => return self.change_subject(name, first).await,
             Request::AlterQuotas(entity) => admin.alter_quotas(entity, &quota_changes(changes)).await,
-            Request::CreateDenials | Request::CreateGrants => admin.create_acls(&acls(changes)).await,
+            Request::CreateDenials | Request::CreateGrants => {
+                admin.create_acls_with_ids(&acls(changes)).await.map(|created| {
+                    outcome.acl_ids.extend(
+                        created.into_iter().filter_map(|(acl, id)| Some((Item::Acl(acl), Instance::AclId(id?)))),
+                    );
+                })
+            }
             Request::DeleteGrants | Request::DeleteDenials => admin.delete_acls(&acls(changes)).await,
             Request::DeletePassword(user, mechanism) => admin.delete_password(user, mechanism).await,
             Request::DeleteTopics => {

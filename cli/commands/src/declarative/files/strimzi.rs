@@ -14,6 +14,8 @@ use crate::declarative::item::{Item, Shape, Wanted, is_internal};
 use crate::declarative::secret::{SecretSource, default_variable};
 
 const RESOURCE_KEYS: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
+const MANAGED: &str = "strimzi.io/managed";
+const PAUSED: &str = "strimzi.io/pause-reconciliation";
 const QUOTAS: [(&str, QuotaKey); 4] = [
     ("producerByteRate", QuotaKey::ProducerByteRate),
     ("consumerByteRate", QuotaKey::ConsumerByteRate),
@@ -41,7 +43,9 @@ pub(super) fn add(declaration: &mut Declaration, resource: &Node) -> Result<(), 
             let group = resource.require("apiVersion")?.text()?.split_once('/');
             let is_foreign = group.is_some_and(|(group, _)| !group.contains("strimzi"));
             let meant = did_you_mean(&nearest(other, ["KafkaTopic", "KafkaUser"]));
-            if !meant.is_empty() && !is_foreign {
+            let lacks_prefix =
+                group.is_some_and(|(group, _)| group == "kafka.strimzi.io") && !other.starts_with("Kafka");
+            if lacks_prefix || !meant.is_empty() && !is_foreign {
                 return Err(kind.place.mistake(&format!("unknown kind{meant}"), "correct its spelling"));
             }
             declaration.warn(kind, &format!("{other} is skipped; only KafkaTopic and KafkaUser are read"));
@@ -58,10 +62,8 @@ fn add_topic(declaration: &mut Declaration, resource: &Node) -> Result<(), Mista
         declaration.warn(name, "an internal topic is skipped");
         return Ok(());
     }
-    if let Some(managed) = metadata.get("annotations").and_then(|it| it.get("strimzi.io/managed"))
-        && !managed.flag()?
-    {
-        declaration.warn(managed, "an unmanaged topic is skipped");
+    if let Some(exemption) = annotation(metadata, MANAGED, false)?.or(annotation(metadata, PAUSED, true)?) {
+        declaration.warn(exemption, "an unmanaged or paused topic is skipped");
         declaration.unmanaged_topics.insert(name.text()?.to_owned());
         return Ok(());
     }
@@ -74,7 +76,12 @@ fn add_topic(declaration: &mut Declaration, resource: &Node) -> Result<(), Mista
 
 fn add_user(declaration: &mut Declaration, resource: &Node) -> Result<(), Mistake> {
     let field = spec(resource, &["authentication", "authorization", "quotas", "template"])?;
-    let name = resource.require("metadata")?.require("name")?.name()?;
+    let metadata = resource.require("metadata")?;
+    let name = metadata.require("name")?.name()?;
+    // Applying the user would grant rights that Strimzi withholds, and skipping it would prune its present ones.
+    if let Some(pause) = annotation(metadata, PAUSED, true)? {
+        return Err(pause.place.mistake("a paused user cannot be applied", "remove the annotation to apply the user"));
+    }
     let user = match field("authentication") {
         Some(authentication) => add_login(declaration, name, authentication)?,
         None => name.to_owned(),
@@ -93,6 +100,12 @@ fn add_user(declaration: &mut Declaration, resource: &Node) -> Result<(), Mistak
         }
     }
     Ok(())
+}
+
+/// The annotation `key`, if it has this `value`.
+fn annotation<'a>(metadata: &'a Node, key: &str, value: bool) -> Result<Option<&'a Node>, Mistake> {
+    let Some(node) = metadata.get("annotations").and_then(|it| it.get(key)) else { return Ok(None) };
+    Ok((node.flag()? == value).then_some(node))
 }
 
 /// Checks the keys of a resource and of its optional `spec`. Returns the look-up of the latter.
@@ -129,11 +142,12 @@ fn add_rule(declaration: &mut Declaration, user: &str, rule: &Node) -> Result<()
     let types = [ResourceType::Topic, ResourceType::Group, ResourceType::Cluster, ResourceType::TransactionalId];
     let resource_type = resource.require("type")?.choice(&types.map(|it| (resource_key(it), it)))?;
     let name = if resource_type == ResourceType::Cluster { CLUSTER_NAME } else { resource.require("name")?.name()? };
+    let pattern = resource.get("patternType").filter(|_| resource_type != ResourceType::Cluster);
     let patterns = [("literal", PatternType::Literal), ("prefix", PatternType::Prefixed)];
     let permissions = [("allow", Permission::Allow), ("deny", Permission::Deny)];
     let acl = Acl {
         resource_type,
-        pattern_type: resource.get("patternType").map_or(Ok(PatternType::Literal), |it| it.choice(&patterns))?,
+        pattern_type: pattern.map_or(Ok(PatternType::Literal), |it| it.choice(&patterns))?,
         name: name.into(),
         principal: format!("User:{user}").into(),
         host: rule.text_at("host")?.unwrap_or(WILDCARD).into(),

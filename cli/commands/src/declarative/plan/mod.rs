@@ -17,7 +17,7 @@ use weir_admin::finding::{counted, some};
 
 use super::claim::{ClaimUpdate, Claims};
 use super::files::{Declaration, Mistake};
-use super::item::{Actual, Cluster, Item, Wanted};
+use super::item::{Actual, Cluster, Item, Scope, Wanted};
 
 /// The changes that are made only on request.
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,11 +72,35 @@ pub(super) fn plan(
     plan.notes.extend(notes::of_copies(&plan.changes, cluster));
     plan.notes.extend(notes::of_dead_letters(&plan.changes, declaration, cluster));
     plan.notes.extend(notes::of_further_acls(declaration, cluster));
+    plan.notes.extend(notes::of_pruned_users(&plan.changes));
     mistakes.extend(plan.users_without_topic(declaration, cluster));
     if mistakes.is_empty() { Ok(plan) } else { Err(mistakes) }
 }
 
 impl Plan {
+    /// Rejects a plan that changes the brokers' cleanup policy, and also removes or tightens a setting of a topic. Between
+    /// the two steps, the topic could lose records that both the old and the new settings keep. Needs the losses.
+    pub(super) fn check_policy(&self, declaration: &Declaration) -> Result<(), Mistake> {
+        let policy = Item::Setting(Scope::Cluster, "log.cleanup.policy".to_owned());
+        if !self.changes.iter().any(|change| change.item == policy && !change.losses.is_empty()) {
+            return Ok(());
+        }
+        for change in &self.changes {
+            if let Item::Setting(Scope::Topic(name), _) = &change.item
+                && (change.action == Action::Delete || !change.losses.is_empty())
+                && let Some(topic) = declaration.items.get(&Item::Topic(name.clone()))
+            {
+                return Err(topic.place.mistake(
+                    &format!(
+                        "topic {name} could lose records between the changes of its settings and of log.cleanup.policy"
+                    ),
+                    "use two runs: in the first, let the topic state its present cleanup.policy and keep its settings",
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Finds the deliveries that the files seem to have renamed.
     fn add_repetitions(&mut self, declaration: &Declaration, cluster: &Cluster, claims: &Claims) {
         for change in &mut self.changes {

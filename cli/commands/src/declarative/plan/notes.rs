@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use weir_admin::finding::some;
 use weir_admin::queues::dead_letters;
 
-use super::Change;
+use super::{Action, Change};
 use crate::declarative::files::Declaration;
 use crate::declarative::item::{Cluster, Item};
 
@@ -23,6 +23,17 @@ pub(super) fn of_dead_letters(changes: &[Change], declaration: &Declaration, clu
     let topics = settings.filter_map(|(_, name)| name.filter(|name| !name.is_empty())).map(Item::Topic);
     let missing = listed(topics.filter(|it| !declaration.items.contains_key(it) && !cluster.items.contains_key(it)))?;
     Some(format!("named for dead letters, but neither declared nor found: {missing}"))
+}
+
+/// A user must not outlast its entry only because its password was rotated, and a new creation looks the same.
+pub(super) fn of_pruned_users(changes: &[Change]) -> Option<String> {
+    let users = listed(changes.iter().filter_map(|change| match (&change.item, &change.action) {
+        (Item::Credential(name, _), Action::Delete) => Some(name),
+        _ => None,
+    }))?;
+    Some(format!(
+        "users are pruned by name, even if another client has since set their password or created them again: {users}"
+    ))
 }
 
 /// Strimzi revokes an ACL that leaves the files. Without a set, nothing else would tell that it stays.

@@ -39,8 +39,9 @@ pub(super) enum Reason {
 
 /// The claim on an item that is declared and exists.
 pub(super) fn of_declared(stored: Option<&Claim>, instance: Option<Instance>, declaration: &Declaration) -> Claim {
-    let holds = |claim: &&Claim| claim.origin == Origin::Pending || claim.instance == instance;
-    let origin = stored.filter(holds).map_or(Origin::Adopted, |claim| claim.origin);
+    let valid = stored.filter(|claim| claim.origin == Origin::Pending || claim.is_of(instance));
+    let origin = valid.map_or(Origin::Adopted, |claim| claim.origin);
+    let instance = instance.or_else(|| valid?.instance);
     let of_folder = declaration.folder.is_some() || stored.is_some_and(|claim| claim.of_folder);
     Claim { of_folder, ..Claim::new(origin, instance, declaration) }
 }
@@ -79,20 +80,23 @@ pub(super) fn of_undeclared(
     if let Some(set) = claims.others.get(item).and_then(|sets| sets.first()) {
         return Fate::Release(Reason::ClaimedBy(set.clone()));
     }
-    if let Some(advice) = manual_deletion(item, declaration, cluster) {
+    if claim.origin == Origin::Created
+        && let Some(advice) = manual_deletion(item, declaration, cluster)
+    {
         return Fate::Manual(advice);
     }
     match claim.origin {
         Origin::Adopted => Fate::Release(Reason::Adopted),
         Origin::Pending => Fate::Release(Reason::Unconfirmed),
         Origin::Created if item.topic().is_some() && claim.instance.is_none() => Fate::Release(Reason::NoTopicId),
-        Origin::Created if claim.instance != cluster.instance_of(item) => Fate::Release(Reason::Recreated),
+        Origin::Created if !claim.is_of(cluster.instance_of(item)) => Fate::Release(Reason::Recreated),
         Origin::Created if !is_as_applied(claim, cluster.items.get(item)) => Fate::Release(Reason::Changed),
         Origin::Created => Fate::Prune,
     }
 }
 
-/// Of a credential, a cluster tells only the iterations.
+/// Whether the item still has the value that the set gave it. A password cannot be read back, so a credential counts as
+/// unchanged while it has the number of hash iterations with which `weir apply` creates it.
 fn is_as_applied(claim: &Claim, actual: Option<&Actual>) -> bool {
     let is_claimed = |value: &str| claim.value.as_ref().is_some_and(|claimed| is_same_value(claimed, value));
     match actual {
