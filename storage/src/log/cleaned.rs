@@ -125,11 +125,6 @@ impl Log {
         self.lock_to_read().is_ok_and(|state| !state.producers.may_lack_unreplicated(state.high_watermark))
     }
 
-    /// Notes the offset that the checkpoint on disk holds.
-    pub(crate) fn set_checkpointed_cleaned_offset(&self, offset: Offset) {
-        self.checkpointed.cleaned.store(offset.0, Ordering::Release);
-    }
-
     /// The part of the log that was not cleaned. Reads files only for times that a lag in the configuration depends on,
     /// and for a segment that was cleaned in part.
     pub(crate) fn dirt(&self) -> Result<Dirt, ReadError> {

@@ -21,11 +21,12 @@
 //! `recall` finds earlier batches of producers that a snapshot does not hold. `invariants` asserts the invariants.
 //! `export` reads batches for an upload, and `tiered` joins the log to the records that were uploaded.
 //! `encrypt` gives a new segment its key, and rewrites plain segments. `scrub` finds and mends damaged batches.
-//! `order` checks the base offsets around a read.
+//! `order` checks the base offsets around a read. `checkpointed` knows the offsets in the directory's checkpoints.
 
 mod admission;
 mod append;
 mod append_info;
+mod checkpointed;
 mod cleaned;
 mod encrypt;
 mod error;
@@ -92,6 +93,7 @@ use crate::context::StorageContext;
 use crate::leader_epoch_cache::EpochEntry;
 use crate::producer_state::DEFAULT_PRODUCER_ID_EXPIRATION_MS;
 use crate::shortage::Shortage;
+use checkpointed::Checkpointed;
 use state::State;
 
 /// Interval at which a thread that waits for the lock checks whether the disk has stopped answering.
@@ -139,14 +141,6 @@ struct PublishedOffsets {
     unflushed_bytes: AtomicU64,
     size_bytes: AtomicU64,
     generation: AtomicU32,
-}
-
-/// Offsets of this log in the directory's checkpoint files.
-#[derive(Debug, Default)]
-struct Checkpointed {
-    log_start: AtomicI64,
-    recovery_point: AtomicI64,
-    cleaned: AtomicI64,
 }
 
 impl Log {
@@ -233,31 +227,6 @@ impl Log {
     /// The first offset that can be read.
     pub fn log_start_offset(&self) -> Offset {
         Offset(self.offsets.log_start.load(Ordering::Acquire))
-    }
-
-    /// The log start offset in the checkpoint on disk, but never above the current one. Records that DeleteRecords has
-    /// deleted below it stay deleted after a crash.
-    pub fn kept_log_start_offset(&self) -> Offset {
-        Offset(self.checkpointed.log_start.load(Ordering::Acquire)).min(self.log_start_offset())
-    }
-
-    /// Whether the checkpoints on disk hold a log start, a recovery point or a cleaned offset above the log's own,
-    /// because a truncation moved it back. A start after a crash would believe them, so a follower appends nothing
-    /// until they are written again.
-    pub fn owes_checkpoint(&self) -> bool {
-        self.checkpointed.log_start.load(Ordering::Acquire) > self.log_start_offset().0
-            || self.checkpointed.recovery_point.load(Ordering::Acquire) > self.recovery_point().0
-            || self.checkpointed.cleaned.load(Ordering::Acquire) > self.cleaned_mark().certain().0
-    }
-
-    /// Notes the log start offset that the checkpoint on disk holds.
-    pub(crate) fn set_checkpointed_start(&self, log_start: Offset) {
-        self.checkpointed.log_start.store(log_start.0, Ordering::Release);
-    }
-
-    /// Notes the recovery point that the checkpoint on disk holds.
-    pub(crate) fn set_checkpointed_recovery_point(&self, recovery_point: Offset) {
-        self.checkpointed.recovery_point.store(recovery_point.0, Ordering::Release);
     }
 
     /// The offset that the next record gets.

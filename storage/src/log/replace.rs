@@ -147,7 +147,7 @@ impl Log {
     }
 
     fn replaceable_end_in(&self, state: &State) -> Offset {
-        let flushed = Offset(self.checkpointed.recovery_point.load(Ordering::Acquire));
+        let flushed = self.checkpointed.recovery_point.lowest();
         flushed.min(state.recovery_point).min(state.last_stable_offset())
     }
 

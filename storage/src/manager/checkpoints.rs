@@ -88,7 +88,7 @@ fn entries(
 
 /// Writes the recovery point of each log.
 pub(super) fn write_recovery_points(directory: &Directory, logs: &[Arc<Log>]) -> io::Result<u64> {
-    let points: Vec<_> = logs.iter().map(|log| log.recovery_point()).collect();
+    let points: Vec<_> = logs.iter().map(|log| log.recovery_point_to_checkpoint()).collect();
     let told = logs.iter().zip(&points).map(|(log, point)| (log.topic_partition().clone(), *point));
     let entries = entries(directory, told, |found| found.recovery_point);
     let files = directory.recovery_points.write(directory, RECOVERY_POINT_FILE, &entries)?;
@@ -101,7 +101,7 @@ pub(super) fn write_recovery_points(directory: &Directory, logs: &[Arc<Log>]) ->
 /// it were deleted a moment ago, and a power cut may bring them back. The start of a log that was cleaned is written too:
 /// see [`write_cleaned_marks`].
 pub(super) fn write_log_starts(directory: &Directory, logs: &[Arc<Log>]) -> io::Result<u64> {
-    let starts: Vec<_> = logs.iter().map(|log| log.log_start_offset()).collect();
+    let starts: Vec<_> = logs.iter().map(|log| log.start_to_checkpoint()).collect();
     let is_told = |log: &Log, start: Offset| {
         start > log.first_segment_base_offset() || start > log.kept_log_start_offset() || is_cleaned(log)
     };
@@ -125,7 +125,7 @@ fn is_cleaned(log: &Log) -> bool {
 /// has used the directory meanwhile, and may have truncated a log or created another of its name, the log is cleaned
 /// from its beginning. That file is therefore written last.
 pub(super) fn write_cleaned_marks(directory: &Directory, logs: &[Arc<Log>]) -> io::Result<u64> {
-    let marks: Vec<_> = logs.iter().map(|log| log.cleaned_mark()).collect();
+    let marks: Vec<_> = logs.iter().map(|log| log.cleaned_mark_to_checkpoint()).collect();
     let cleaned = || logs.iter().zip(&marks).filter(|(_, mark)| mark.offset > Offset(0));
     let offsets = cleaned().map(|(log, mark)| (log.topic_partition().clone(), mark.certain()));
     let horizons = cleaned().filter_map(|(log, mark)| Some((log.topic_partition().clone(), Offset(mark.horizon_ms?))));

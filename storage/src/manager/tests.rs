@@ -359,6 +359,33 @@ fn a_disk_that_does_not_answer_is_out_of_service_until_it_does() {
     assert!(!look(10_000) && manager.online_directories().is_empty());
 }
 
+#[test]
+fn a_truncation_owes_a_checkpoint_during_the_write_of_higher_offsets_and_after_its_failure() {
+    type Write = fn(&Directory, &[Arc<Log>]) -> io::Result<u64>;
+    let files: [Write; 3] =
+        [checkpoints::write_recovery_points, checkpoints::write_log_starts, checkpoints::write_cleaned_marks];
+    for write in files {
+        let mut node = Node::new();
+        (0..2).for_each(|_| node.append(0));
+        let log = node.log(0);
+        log.flush(Offset(2)).unwrap();
+        log.advance_log_start_offset(Offset(1)).unwrap();
+        log.set_cleaned_mark(crate::log::CleanedMark { offset: Offset(2), ..log.cleaned_mark() });
+        let directory = &node.manager().shared.directories[0];
+        let logs = [Arc::clone(&log)];
+        let truncate = move || {
+            log.truncate_fully_and_start_at(Offset(0), NOW_MS).unwrap();
+            assert!(log.owes_checkpoint());
+            // The file gets its name, and then the folder cannot be opened for its sync.
+            from_now_on(&[Trouble { operation: Operation::Open, os_error: 24, after: 0 }]);
+        };
+        during(&[], || amid(Operation::Write, truncate, || write(directory, &logs))).unwrap_err();
+        assert!(logs[0].owes_checkpoint());
+        write(directory, &logs).unwrap();
+        assert!(!logs[0].owes_checkpoint());
+    }
+}
+
 /// A manager of two directories without partitions.
 fn two_directories() -> (tempfile::TempDir, LogManager) {
     let root = tempfile::tempdir().unwrap();

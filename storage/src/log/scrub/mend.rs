@@ -7,7 +7,6 @@
 //! copy and the swap would leave such a record behind, so any replacement since the examination ends the attempt.
 
 use std::ops::Range;
-use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::Offset;
 
@@ -35,7 +34,7 @@ impl Log {
     /// Whether [`Self::prepare_mending`] has taken effect.
     pub fn can_mend(&self, found: &DamagedSegment) -> bool {
         let (Ok(offsets), Ok(replaceable_end)) = (self.offsets_of(found), self.replaceable_end()) else { return false };
-        offsets.end <= replaceable_end && self.checkpointed.cleaned.load(Ordering::Acquire) <= offsets.start.0
+        offsets.end <= replaceable_end && self.checkpointed.cleaned.highest() <= offsets.start
     }
 
     /// Replaces the segment, with one of `copies` for each of its damages. Fails with [`ReplaceError::NoSuchSegments`] if
