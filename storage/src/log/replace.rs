@@ -196,6 +196,9 @@ impl Log {
         if last_batch.is_some_and(|last| last.last_offset() - offsets.start.0 > MAX_IN_SEGMENT) {
             return Err(ReplaceError::TooLarge { base_offset: offsets.start });
         }
+        if old.last().is_some_and(|sealed| !sealed.synced) {
+            self.sync_snapshot(&dir, offsets.end)?;
+        }
         // Beside a swap, the files of an earlier replacement would tell a start that nothing was removed yet.
         remove_cleaned(&dir).map_err(|error| self.fail_to_replace(&offsets, error))?;
         let salt = self.context.keyring().map(Keyring::new_salt);

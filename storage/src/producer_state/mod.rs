@@ -6,7 +6,7 @@
 //!
 //! Invariants: the state describes exactly the batches below `end_offset`; a snapshot file named for an offset
 //! describes the batches below that offset; a partition without batches of producers with an id allocates nothing and
-//! writes no snapshot, so *no snapshot file* means *no producer known*.
+//! writes no snapshot, so *no snapshot file* means *no producer before the active segment*.
 
 mod append;
 mod entry;
@@ -186,7 +186,8 @@ impl ProducerState {
     pub fn on_log_start_offset_incremented(&mut self, log_start: Offset) {
         self.on_high_watermark_updated(log_start);
         self.end_offset = self.end_offset.max(log_start);
-        self.last_snapshot_offset = self.latest_snapshot_offset().unwrap_or(log_start);
+        // Without a snapshot, one is due even at the log start: no batch is left that names the producers.
+        self.last_snapshot_offset = self.latest_snapshot_offset().unwrap_or(log_start + -1);
     }
 
     /// Forgets producers that have been silent for `expiration_ms` and have no ongoing transaction. Returns their
