@@ -2,18 +2,25 @@
 //!
 //! A port is free between its choice and the start of its broker, and while that restarts. So the ports lie below those
 //! that the kernel hands out to other sockets, and a process takes them in turn, from a random one on.
+//!
+//! A process also claims each block of ports, by a UDP socket on the block's first port. Otherwise another process could take the
+//! port of a node that starts late. The node would exit, while the other process answers its check of readiness.
 
+use std::collections::VecDeque;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::Range;
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{LazyLock, Mutex, PoisonError};
 
 /// The ports that are handed out one by one, and the first ports of runs. The suite `released`, which runs beside
 /// others, has fixed ports above them.
 const SINGLE: Range<u16> = 20_000..27_000;
 const FIRST_OF_RUNS: Range<u16> = 10_000..19_000;
 const ATTEMPTS: usize = 100;
+const BLOCK_PORTS: u16 = 25;
+const BLOCKS: u16 = (SINGLE.end - SINGLE.start) / BLOCK_PORTS;
+/// The most blocks that a process claims. It gives up the oldest, so that a long suite leaves ports for others.
+const MAX_CLAIMS: usize = 20;
 
 /// As many different free ports as asked for.
 pub fn free_ports<const N: usize>() -> io::Result<[u16; N]> {
@@ -25,7 +32,7 @@ pub fn free_ports<const N: usize>() -> io::Result<[u16; N]> {
 pub fn hold_ports<const N: usize>() -> io::Result<([u16; N], Vec<TcpListener>)> {
     let mut listeners = Vec::with_capacity(N);
     for _ in 0..N {
-        let free = (0..ATTEMPTS).find_map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, next_single())).ok());
+        let free = (0..ATTEMPTS).find_map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, next_single()?)).ok());
         listeners.push(free.ok_or_else(|| io::Error::other("there is no free port"))?);
     }
     let mut ports = [0; N];
@@ -35,9 +42,35 @@ pub fn hold_ports<const N: usize>() -> io::Result<([u16; N], Vec<TcpListener>)> 
     Ok((ports, listeners))
 }
 
-fn next_single() -> u16 {
-    static TAKEN: LazyLock<AtomicUsize> = LazyLock::new(|| AtomicUsize::new(rand::random_range(0..SINGLE.len())));
-    SINGLE.start + (TAKEN.fetch_add(1, Ordering::Relaxed) % SINGLE.len()) as u16
+fn next_single() -> Option<u16> {
+    static PORTS: LazyLock<Mutex<Claimed>> =
+        LazyLock::new(|| Mutex::new(Claimed::after(rand::random_range(0..BLOCKS))));
+    PORTS.lock().unwrap_or_else(PoisonError::into_inner).take()
+}
+
+/// The single ports of one process.
+struct Claimed {
+    block: u16,
+    unused: Range<u16>,
+    claims: VecDeque<UdpSocket>,
+}
+
+impl Claimed {
+    fn after(block: u16) -> Self {
+        Self { block, unused: Range::default(), claims: VecDeque::new() }
+    }
+
+    /// The next port; `None` if its block is claimed already. The next call then tries another block.
+    fn take(&mut self) -> Option<u16> {
+        if self.unused.is_empty() {
+            self.block = (self.block + 1) % BLOCKS;
+            let first = SINGLE.start + self.block * BLOCK_PORTS;
+            self.claims.push_front(UdpSocket::bind((Ipv4Addr::LOCALHOST, first)).ok()?);
+            self.claims.truncate(MAX_CLAIMS);
+            self.unused = first..first + BLOCK_PORTS;
+        }
+        self.unused.next()
+    }
 }
 
 /// The first of `count` free ports in a row.
@@ -54,6 +87,13 @@ pub fn free_run(count: u16) -> io::Result<u16> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn processes_that_begin_at_the_same_block_get_different_ports() {
+        let mut processes = [Claimed::after(0), Claimed::after(0)];
+        let [first, second] = processes.each_mut().map(|it| (0..BLOCKS).find_map(|_| it.take()).expect("a block"));
+        assert!(first.abs_diff(second) >= BLOCK_PORTS);
+    }
 
     #[test]
     fn ports_asked_for_together_differ() {
