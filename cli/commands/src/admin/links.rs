@@ -9,7 +9,7 @@ use weir_private::links::{LinkAnswer, LinkRequest};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::sasl::Secret;
 
-use crate::error::{CommandError, Failure};
+use crate::error::CommandError;
 
 /// The word for an empty list, and for no limit.
 pub(crate) const NONE: &str = "none";
@@ -52,30 +52,21 @@ pub(crate) async fn change(client: &Client, request: &LinkRequest) -> Result<Vec
     }
 }
 
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {doing}: {source}")]
-struct Failed {
-    doing: String,
-    source: Unanswered,
-}
-
-impl Failure for Failed {
-    fn hint(&self) -> Option<String> {
-        let hint = match &self.source {
-            Unanswered::Closed => "--bootstrap or --context must name the cluster of Weir that gets the copy",
-            Unanswered::Refused(it) if it.code == ErrorCode::ClusterAuthorizationFailed => {
-                "a description needs DescribeConfigs on the cluster, and a change needs Alter"
-            }
-            Unanswered::Refused(_) => return None,
-            _ => "a change may have been made: see `weir link list` and `weir health`",
-        };
-        Some(hint.to_owned())
-    }
+fn hint(source: &Unanswered) -> Option<&'static str> {
+    let hint = match source {
+        Unanswered::Closed => "--bootstrap or --context must name the cluster of Weir that gets the copy",
+        Unanswered::Refused(it) if it.code == ErrorCode::ClusterAuthorizationFailed => {
+            "a description needs DescribeConfigs on the cluster, and a change needs Alter"
+        }
+        Unanswered::Refused(_) => return None,
+        _ => "a change may have been made: see `weir link list` and `weir health`",
+    };
+    Some(hint)
 }
 
 /// Makes the error for `doing`, which follows "cannot".
 pub(crate) fn failed(doing: impl Into<String>) -> impl FnOnce(Unanswered) -> CommandError {
-    |source| Failed { doing: doing.into(), source }.into()
+    |source| CommandError::unanswered(doing, source, hint)
 }
 
 #[cfg(test)]

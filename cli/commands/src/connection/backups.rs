@@ -6,26 +6,17 @@ use weir_client::Client;
 use weir_private::backups::{BackupAnswer, BackupRequest};
 use weir_protocol::error_code::ErrorCode;
 
-use crate::error::{CommandError, Failure};
+use crate::error::CommandError;
 
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {doing}: {source}")]
-struct Failed {
-    doing: &'static str,
-    source: Unanswered,
-}
-
-impl Failure for Failed {
-    fn hint(&self) -> Option<String> {
-        let hint = match &self.source {
-            Unanswered::Refused(it) if it.code == ErrorCode::ClusterAuthorizationFailed => {
-                "a list needs DescribeConfigs on the cluster, and a change needs Alter"
-            }
-            Unanswered::Refused(_) | Unanswered::Closed => return None,
-            _ => "a change may have been made: see `weir backup list` and `weir health`",
-        };
-        Some(hint.to_owned())
-    }
+fn hint(source: &Unanswered) -> Option<&'static str> {
+    let hint = match source {
+        Unanswered::Refused(it) if it.code == ErrorCode::ClusterAuthorizationFailed => {
+            "a list needs DescribeConfigs on the cluster, and a change needs Alter"
+        }
+        Unanswered::Refused(_) | Unanswered::Closed => return None,
+        _ => "a change may have been made: see `weir backup list` and `weir health`",
+    };
+    Some(hint)
 }
 
 /// Puts a request to any broker. `doing` follows "cannot" in an error.
@@ -34,10 +25,10 @@ pub(crate) async fn ask(
     request: &BackupRequest,
     doing: &'static str,
 ) -> Result<BackupAnswer, CommandError> {
-    brokers::ask_any(client, request).await.map_err(|source| Failed { doing, source }.into())
+    brokers::ask_any(client, request).await.map_err(|source| CommandError::unanswered(doing, source, hint))
 }
 
 /// The error for an answer that does not fit its request.
 pub(crate) fn other_answer(doing: &'static str) -> CommandError {
-    Failed { doing, source: links::other_answer() }.into()
+    CommandError::unanswered(doing, links::other_answer(), hint)
 }

@@ -5,27 +5,14 @@ use weir_client::Client;
 use weir_private::Question;
 use weir_protocol::error_code::ErrorCode;
 
-use crate::error::{CommandError, Failure};
+use crate::error::CommandError;
 
-#[derive(Debug, thiserror::Error)]
-#[error("cannot {doing}: {source}")]
-struct Failed {
-    doing: &'static str,
-    /// The operation on the cluster that the request needs.
-    right: &'static str,
-    source: Unanswered,
-}
-
-impl Failure for Failed {
-    fn hint(&self) -> Option<String> {
-        match self.source.code()? {
-            ErrorCode::ClusterAuthorizationFailed => Some(format!("the user needs {} on the cluster", self.right)),
-            ErrorCode::UnknownTopicOrPartition => {
-                Some("`weir cluster balancer` lists the pinned partitions".to_owned())
-            }
-            _ => Some("`weir health` checks the quorum".to_owned()),
-        }
-    }
+fn hint(source: &Unanswered) -> Option<&'static str> {
+    Some(match source.code()? {
+        ErrorCode::ClusterAuthorizationFailed => "the state needs Describe on the cluster, and unpinning needs Alter",
+        ErrorCode::UnknownTopicOrPartition => "`weir cluster balancer` lists the pinned partitions",
+        _ => "`weir health` checks the quorum",
+    })
 }
 
 /// Sends a request to any broker.
@@ -33,7 +20,6 @@ pub(crate) async fn ask<Q: Question>(
     client: &Client,
     question: &Q,
     doing: &'static str,
-    right: &'static str,
 ) -> Result<Q::Answer, CommandError> {
-    brokers::ask_any(client, question).await.map_err(|source| Failed { doing, right, source }.into())
+    brokers::ask_any(client, question).await.map_err(|source| CommandError::unanswered(doing, source, hint))
 }

@@ -11,6 +11,7 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use weir_admin::brokers::Unanswered;
 use weir_admin::failure::Failed;
 pub(crate) use weir_admin::failure::reason;
 use weir_admin::log_position::PositionError;
@@ -110,6 +111,15 @@ impl Failure for NoSuchOffset {
     }
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {doing}: {source}")]
+struct NoAnswer {
+    doing: String,
+    source: Unanswered,
+}
+
+impl Failure for NoAnswer {}
+
 /// An error with another hint than its own.
 #[derive(Debug, thiserror::Error)]
 #[error("{error}")]
@@ -137,6 +147,16 @@ impl CommandError {
     /// `doing` failed because of `source`.
     pub(crate) fn client(doing: impl Into<String>, source: ClientError) -> Self {
         Self::Client { doing: doing.into(), source: Box::new(source) }
+    }
+
+    /// The same for one of Weir's own requests. `hint` chooses the remedy.
+    pub(crate) fn unanswered(
+        doing: impl Into<String>,
+        source: Unanswered,
+        hint: fn(&Unanswered) -> Option<&'static str>,
+    ) -> Self {
+        let hint = hint(&source).map(str::to_owned);
+        Self::from(NoAnswer { doing: doing.into(), source }).with_hint(hint)
     }
 
     /// Joins the results of two steps, the second of which was taken although the first may have failed.

@@ -13,7 +13,7 @@ use crate::output::{self, Format};
 const NAMED_PINS: usize = 10;
 
 pub(super) async fn run(client: &Client, format: Format) -> Result<(), CommandError> {
-    let status = ask(client, &DescribeBalancer {}, "describe the balancer", "Describe").await?;
+    let status = ask(client, &DescribeBalancer {}, "describe the balancer").await?;
     match format {
         Format::Json => output::print_json(&status),
         Format::Table => output::print(&text(&status)),

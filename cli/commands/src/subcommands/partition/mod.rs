@@ -121,7 +121,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         }
         Action::Unpin { partitions, all } => {
             let partitions = (!all).then(|| partitions.into_iter().map(|Named(partition)| partition).collect());
-            let count = balancer::ask(admin.client(), &Unpin { partitions }, "unpin", "Alter").await?;
+            let count = balancer::ask(admin.client(), &Unpin { partitions }, "unpin").await?;
             output::done(format, &format!("unpinned {count} {}", if count == 1 { "partition" } else { "partitions" }))
         }
         Action::Unthrottle => throttled::clear(&admin, format).await,
