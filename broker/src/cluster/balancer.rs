@@ -16,6 +16,8 @@ use crate::config::balancer::{has_work, policy};
 use crate::peers::other_metadata_than;
 
 const ROUND: Duration = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs());
+/// The key of the balancer's problems among the node's troubles.
+const TROUBLE: &str = "balancer";
 
 /// Balances whenever the balancer is on and this node is the active controller.
 pub(crate) async fn run(node: Arc<Administration>) {
@@ -31,6 +33,7 @@ pub(crate) async fn run(node: Arc<Administration>) {
                 () = balance(&node) => {}
             }
             node.controller_client.exchange().set_balancer_status(None);
+            node.troubles.clear(TROUBLE);
         } else {
             tokio::time::sleep(ROUND).await;
         }
@@ -62,6 +65,10 @@ async fn balance(node: &Administration) {
         }
         for problem in status.problems.iter().filter(|it| !before.problems.contains(it)) {
             tracing::warn!("balancer: {problem}");
+        }
+        match balancer.trouble() {
+            Some(trouble) => node.troubles.raise_unlogged(TROUBLE, trouble),
+            None => node.troubles.clear(TROUBLE),
         }
         exchange.set_balancer_status(Some(status.clone()));
         tokio::time::sleep(ROUND).await;

@@ -2,6 +2,8 @@
 //!
 //! Reads the counters that metrics use, so the data path does nothing for it. It has a thread of its own, `weir-sense`,
 //! because it asks the disks for their free space: a disk that hangs stops the reports, and the controller says so.
+//!
+//! A measurement visits every partition, idle or not. The balancer needs few, so it gets each one several times.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -13,6 +15,7 @@ use std::time::{Duration, Instant};
 use rustix::time::{ClockId, clock_gettime};
 use uuid::Uuid;
 use weir_controller::autoscale::{BrokerLoad, Claims, DiskLoad, FORECAST_MS, PartitionTraffic, SAMPLE_INTERVAL_MS};
+use weir_controller::balancer::DiskSizes;
 use weir_controller::image::MetadataImage;
 use weir_storage::config::LogConfig;
 use weir_storage::manager::usable_bytes;
@@ -21,7 +24,7 @@ use super::binding_limits::BindingLimits;
 use super::stray_logs::StrayLogs;
 use crate::broker::Broker;
 use crate::config::serverless::ENABLE;
-use crate::config::{Settings, balancer};
+use crate::config::{Settings, balancer, key};
 use crate::net::NetworkMetrics;
 use crate::partition::PartitionKey;
 
@@ -34,12 +37,27 @@ const MAX_REPORTED_PARTITIONS: usize = 1_000;
 /// Further partitions in a report for the balancer. They are drawn at random, so that it learns every size in time.
 const SAMPLED_PARTITIONS: usize = 250;
 
+/// Measurements in one interval of the balancer, while the metadata stay the same.
+const MEASUREMENTS_PER_INTERVAL: u32 = 6;
+/// The longest time for which a measurement is repeated.
+const MAX_AGE: Duration = Duration::from_secs(10);
+
+const ROUND: Duration = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs());
+
+/// The load since the measurement before.
+#[derive(Default)]
+struct Measurement {
+    load: BrokerLoad,
+    /// The led partitions that `load` leaves out. The balancer gets samples of them.
+    unlisted: Vec<PartitionTraffic>,
+}
+
 /// The counters at one moment.
 struct Counters {
     time: Instant,
     requests: u64,
     cpu_us: u64,
-    /// Bytes produced and consumed.
+    /// Bytes produced and consumed, of the partitions that have any.
     partitions: HashMap<PartitionKey, (u64, u64)>,
 }
 
@@ -50,26 +68,59 @@ pub(crate) fn is_needed(settings: &Settings, image: &MetadataImage) -> bool {
 
 /// Reports for as long as the broker exists.
 pub(crate) async fn run(broker: Weak<Broker>, network: Arc<NetworkMetrics>) {
-    let mut counters = Counters::of(&network);
+    if broker.upgrade().is_some_and(|broker| broker.administration.quotas.limits.is_some()) {
+        report_for_scaling(&broker, &network).await;
+    } else {
+        report_for_balancer(&broker, &network).await;
+    }
+}
+
+async fn next_round(broker: &Weak<Broker>) -> Option<Arc<Broker>> {
+    tokio::time::sleep(ROUND).await;
+    broker.upgrade()
+}
+
+async fn report_for_scaling(broker: &Weak<Broker>, network: &NetworkMetrics) {
+    let mut counters = Counters::of(network);
     let mut binding = BindingLimits::default();
     let mut strays = StrayLogs::default();
-    let mut is_first = true;
-    loop {
-        tokio::time::sleep(Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs())).await;
-        let Some(broker) = broker.upgrade() else { return };
+    while let Some(broker) = next_round(broker).await
+        && let Some(limits) = &broker.administration.quotas.limits
+    {
         let node = &broker.administration;
-        if !is_needed(&node.settings, &node.image()) {
+        let load = measure(&broker, network, &mut counters).load;
+        let count = strays.count(&broker, counters.time);
+        binding.report(limits, &node.troubles, counters.time);
+        let load = BrokerLoad { stray_logs: count.unwrap_or(0), is_counting_strays: count.is_none(), ..load };
+        node.controller_client.exchange().report(load);
+    }
+}
+
+async fn report_for_balancer(broker: &Weak<Broker>, network: &NetworkMetrics) {
+    let mut counters = Counters::of(network);
+    // The balancer may be switched on long after the start, and the first measurement counts all traffic since then.
+    if let Some(broker) = next_round(broker).await {
+        measure(&broker, network, &mut counters);
+    }
+    let mut sizes = DiskSizes::default();
+    let mut last = Measurement::default();
+    let mut measured_offset = None;
+    while let Some(broker) = next_round(broker).await {
+        let node = &broker.administration;
+        let image = node.image();
+        if !is_needed(&node.settings, &image) {
             continue;
         }
-        let mut load = measure(&broker, &network, &mut counters);
-        if let Some(limits) = &node.quotas.limits {
-            let count = strays.count(&broker, counters.time);
-            load = BrokerLoad { stray_logs: count.unwrap_or(0), is_counting_strays: count.is_none(), ..load };
-            binding.report(limits, &node.troubles, counters.time);
-        } else if std::mem::take(&mut is_first) {
-            // The balancer may be switched on long after the start. This round has counted all traffic since then.
-            continue;
+        let offset = image.applied().map(|applied| applied.offset);
+        let interval = Duration::from_millis(balancer::policy(&node.settings, &image).interval_ms.unsigned_abs());
+        if offset != measured_offset || counters.time.elapsed() >= MAX_AGE.min(interval / MEASUREMENTS_PER_INTERVAL) {
+            measured_offset = offset;
+            last = measure(&broker, network, &mut counters);
+            let delay = Duration::from_millis(node.settings.get(key!("log.segment.delete.delay.ms")));
+            sizes.count_deleted_as_free(counters.time, delay, &mut last.load.disks);
         }
+        let mut load = last.load.clone();
+        load.partitions.extend(fastrand::choose_multiple(&last.unlisted, SAMPLED_PARTITIONS).into_iter().cloned());
         node.controller_client.exchange().report(load);
     }
 }
@@ -84,7 +135,7 @@ impl Counters {
 }
 
 /// The load since `counters`, which are renewed.
-fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -> BrokerLoad {
+fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -> Measurement {
     let before = std::mem::replace(counters, Counters::of(network));
     let seconds = counters.time.duration_since(before.time).as_secs_f64();
     // A counter that has gone back is that of a new replica. The slightest traffic is more than none.
@@ -103,9 +154,14 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
     let mut unlisted = Vec::new();
     for (partition, registration) in broker.partitions.registered(&broker.image()) {
         let (produced, consumed) = (partition.traffic().produced.bytes(), partition.traffic().consumed.bytes());
-        counters.partitions.insert(partition.key(), (produced, consumed));
-        let (produced_before, consumed_before) = before.partitions.get(&partition.key()).copied().unwrap_or_default();
-        let (in_bytes_per_s, out_bytes_per_s) = if partition.topic().config.load().log.internal {
+        let (produced_before, consumed_before) = if produced > 0 || consumed > 0 {
+            counters.partitions.insert(partition.key(), (produced, consumed));
+            before.partitions.get(&partition.key()).copied().unwrap_or_default()
+        } else {
+            (0, 0)
+        };
+        let is_idle = produced == produced_before && consumed == consumed_before;
+        let (in_bytes_per_s, out_bytes_per_s) = if is_idle || partition.topic().config.load().log.internal {
             // Offsets and markers are not traffic: consumers commit them in an idle cluster too.
             (0, 0)
         } else {
@@ -122,13 +178,18 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         }
         let is_lagging = |id| !registration.isr.contains(id) && !registration.adding_replicas().contains(id);
         load.lagging_partitions += u64::from(registration.replicas.iter().any(is_lagging));
-        let config = partition.topic().config.load();
-        if config.copying.is_none() {
+        if !is_idle
+            && let config = partition.topic().config.load()
+            && config.copying.is_none()
+        {
             let each = allowed_growth(&config.log, size_bytes, rate(produced, produced_before));
             growth_bytes =
                 growth_bytes.saturating_add(each.saturating_mul(registration.target_replication_factor() as u64));
         }
         let is_used = size_bytes > 0 || in_bytes_per_s > 0 || out_bytes_per_s > 0;
+        if !is_used && limits.is_some() {
+            continue;
+        }
         let list = if is_used { &mut load.partitions } else { &mut unlisted };
         list.push(PartitionTraffic {
             partition: partition.topic_partition(),
@@ -140,10 +201,7 @@ fn measure(broker: &Broker, network: &NetworkMetrics, counters: &mut Counters) -
         });
     }
     unlisted.extend(cut_to_heaviest(&mut load.partitions));
-    if limits.is_none() {
-        load.partitions.extend(fastrand::choose_multiple(unlisted, SAMPLED_PARTITIONS));
-    }
-    BrokerLoad { growth_bytes: Some(growth_bytes), ..load }
+    Measurement { load: BrokerLoad { growth_bytes: Some(growth_bytes), ..load }, unlisted }
 }
 
 /// Keeps the busiest and the largest partitions, and returns the others.
@@ -151,8 +209,10 @@ fn cut_to_heaviest(partitions: &mut Vec<PartitionTraffic>) -> Vec<PartitionTraff
     if partitions.len() <= MAX_REPORTED_PARTITIONS {
         return Vec::new();
     }
-    partitions.sort_unstable_by_key(|it| Reverse((it.is_throttled, it.in_bytes_per_s + it.out_bytes_per_s)));
-    partitions[MAX_REPORTED_PARTITIONS / 2..].sort_unstable_by_key(|it| Reverse(it.size_bytes));
+    let half = MAX_REPORTED_PARTITIONS / 2;
+    partitions
+        .select_nth_unstable_by_key(half, |it| Reverse((it.is_throttled, it.in_bytes_per_s + it.out_bytes_per_s)));
+    partitions[half..].select_nth_unstable_by_key(half, |it| Reverse(it.size_bytes));
     partitions.split_off(MAX_REPORTED_PARTITIONS)
 }
 

@@ -3,6 +3,7 @@
 use weir_private::balancer::{State, Status};
 
 use super::copying::Copying;
+use super::problem::Problem;
 use super::proposal::{Move, Need, Proposal};
 use super::survey::Survey;
 use crate::autoscale::{Now, span};
@@ -26,7 +27,7 @@ pub(super) struct Agenda {
     uneven_plans: i64,
     state: State,
     reason: String,
-    problems: Vec<String>,
+    pub(super) problems: Vec<Problem>,
 }
 
 impl Agenda {
@@ -76,11 +77,9 @@ impl Agenda {
     fn plan_repairs(&mut self, survey: Survey<'_>) {
         let rebuild = Proposal::rebuild(survey);
         let relief = Proposal::relieve(survey);
-        self.problems = [rebuild.problems, relief.problems].concat();
+        self.problems = rebuild.problems.into_iter().chain(relief.problems).collect();
         let emptied = survey.watch.emptied.iter().filter(|id| survey.image.takes_replicas(**id));
-        self.problems.extend(emptied.map(|id| {
-            format!("broker {id} was emptied by hand, and stays empty; `weir cluster balance` gives it a share")
-        }));
+        self.problems.extend(emptied.copied().map(Problem::Emptied));
         let moves = if rebuild.moves.is_empty() { relief.moves } else { rebuild.moves };
         if self.is_repair || !moves.is_empty() {
             self.drop_plan();
@@ -131,12 +130,15 @@ impl Agenda {
         self.since_ms = None;
     }
 
+    pub(super) fn is_paused(&self) -> bool {
+        self.state == State::Paused
+    }
+
     pub(super) fn status(&self) -> Status {
         Status {
             state: self.state,
             reason: self.reason.clone(),
             waiting_partitions: self.waiting.len(),
-            problems: self.problems.clone(),
             ..Status::default()
         }
     }

@@ -6,9 +6,11 @@
 //! | file | owns |
 //! |---|---|
 //! | `watch`, `averages` | the brokers that are down, and the reasons to pause; the load of each partition |
+//! | `disk_sizes` | on each broker: the space of deleted logs, which its reports count as free |
 //! | `survey` | the cluster as the planner sees it: room on disks, throttles, partitions that must stay |
 //! | `proposal` | the moves that rebuild lost replicas, relieve disks or level the load, with their reasons |
 //! | `agenda`, `copying` | the time of each plan; the moves that may start, and those to cancel |
+//! | `problem` | the work that needs an operator |
 //! | `rounds` | the order of all this, and the requests |
 //!
 //! Invariants:
@@ -21,11 +23,14 @@
 mod agenda;
 mod averages;
 mod copying;
+mod disk_sizes;
+mod problem;
 mod proposal;
 mod rounds;
 mod survey;
 mod watch;
 
+pub use disk_sizes::DiskSizes;
 pub use rounds::Balancer;
 
 /// The operator's settings. The shell reads them from the keys `balancer.*`.

@@ -7,6 +7,7 @@ use rand_xoshiro::rand_core::{RngCore, SeedableRng};
 use weir_protocol::ids::TopicPartition;
 
 use super::copying::Copying;
+use super::problem::{Problem, TOO_BUSY};
 use super::survey::Survey;
 use crate::balance::{
     ClusterLoad, Goals, MAX_STEPS, PartitionLoad, Plan, PlannedMove, Reason, Resource, Step, Stuck, plan, plan_relief,
@@ -42,7 +43,7 @@ pub(super) struct Proposal {
     pub(super) moves: Vec<Move>,
     /// Whether the plan needs further moves after these.
     pub(super) is_partial: bool,
-    pub(super) problems: Vec<String>,
+    pub(super) problems: Vec<Problem>,
 }
 
 /// The need for a plan that levels the load.
@@ -75,9 +76,11 @@ impl Proposal {
         for it in &plan.stuck {
             stuck.entry((it.broker, obstacle(survey, it))).or_default().push(&it.partition);
         }
-        let problems = stuck.into_iter().map(|((broker, obstacle), partitions)| {
-            let partitions = some_of(partitions[0], partitions.len());
-            format!("broker {broker} is lost, and its replica of {partitions} cannot be rebuilt: {obstacle}")
+        let problems = stuck.into_iter().map(|((broker, obstacle), partitions)| Problem::NotRebuilt {
+            broker,
+            first: partitions[0].clone(),
+            more: partitions.len() - 1,
+            obstacle,
         });
         Self::of(survey, &plan, problems.collect())
     }
@@ -91,20 +94,14 @@ impl Proposal {
         let load = survey.load(&survey.image.pins(), survey.target_percent());
         let mut unrelieved: BTreeSet<_> = surplus_bytes.keys().copied().collect();
         for partition in &load.partitions {
-            for id in partition.removing.iter().filter(|id| survey.is_on_filling_disk(**id, &partition.partition)) {
-                surplus_bytes.entry(*id).and_modify(|bytes| *bytes = bytes.saturating_sub(partition.size_bytes));
+            for (id, bytes) in surplus_bytes.iter_mut().filter(|(id, _)| survey.is_shedding(**id, partition)) {
+                *bytes = bytes.saturating_sub(partition.size_bytes);
                 unrelieved.remove(id);
             }
         }
         let plan = plan_relief(&load, &surplus_bytes, &|broker, name| survey.is_on_filling_disk(broker, name));
         unrelieved.retain(|id| !plan.steps.iter().any(|it| it.from.contains(id) && !it.to.contains(id)));
-        let problems = unrelieved.into_iter().map(|id| {
-            format!(
-                "a disk of broker {id} is above balancer.disk.max.percent, and has no replica that may move and fits on a \
-                 broker in a suitable zone; free some space, add a disk or a broker, or shorten the retention"
-            )
-        });
-        Self::of(survey, &plan, problems.collect())
+        Self::of(survey, &plan, unrelieved.into_iter().map(Problem::NotRelieved).collect())
     }
 
     /// Evens out replicas, leaderships, bytes and traffic.
@@ -134,7 +131,7 @@ impl Proposal {
 
     /// Combines the steps of each partition, as long as they add one replica at most. Such a move ends as soon as that replica is
     /// in sync, so its cancellation never drops a member of the ISR.
-    fn of(survey: Survey<'_>, plan: &Plan, problems: Vec<String>) -> Self {
+    fn of(survey: Survey<'_>, plan: &Plan, problems: Vec<Problem>) -> Self {
         let mut proposal = Self { is_partial: plan.steps.len() >= MAX_STEPS, problems, moves: Vec::new() };
         let mut places = BTreeMap::new();
         for step in &plan.steps {
@@ -190,22 +187,13 @@ fn obstacle(survey: Survey<'_>, stuck: &Stuck) -> &'static str {
     } else if partition.is_some_and(|it| it.is_reassigning()) {
         "a reassignment must end first; see `weir partition moves`"
     } else if stuck.is_moving {
-        "writes exceed the throttle; raise balancer.move.bytes.per.second, or Kafka's throttle if that is set"
+        TOO_BUSY
     } else {
         "every other broker has a replica already, was drained or emptied, or lacks disk space; add a broker"
     }
 }
 
 /// The problem of the partitions whose copies would never catch up.
-fn too_busy(mut busy: impl Iterator<Item = TopicPartition>) -> Option<String> {
-    let first = &busy.next()?;
-    Some(format!(
-        "{} cannot move, because writes exceed the throttle; raise balancer.move.bytes.per.second, or Kafka's throttle if \
-         that is set",
-        some_of(first, 1 + busy.count())
-    ))
-}
-
-fn some_of(first: &TopicPartition, count: usize) -> String {
-    if count == 1 { first.to_string() } else { format!("{first} and {} more", count - 1) }
+fn too_busy(mut busy: impl Iterator<Item = TopicPartition>) -> Option<Problem> {
+    Some(Problem::TooBusy { first: busy.next()?, more: busy.count() })
 }

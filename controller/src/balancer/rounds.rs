@@ -3,16 +3,19 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use weir_private::balancer::{Decision, Status};
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::{BrokerId, TopicPartition};
+use weir_protocol::ordered::Ordered;
 
 use super::Policy;
 use super::agenda::Agenda;
 use super::averages::Averages;
 use super::copying::Copying;
+use super::problem::Problem;
 use super::proposal::Move;
 use super::survey::Survey;
 use super::watch::Watch;
-use crate::autoscale::{Now, Reports, SAMPLE_INTERVAL_MS, span};
+use crate::autoscale::{Now, Reports, SAMPLE_INTERVAL_MS};
 use crate::decide::{ControllerRequest, ControllerResponse, ElectLeadersRequest, ElectionType, RebalanceRequest};
 use crate::image::MetadataImage;
 
@@ -20,7 +23,7 @@ use crate::image::MetadataImage;
 const MAX_MOVES: usize = 256;
 /// Decisions that are remembered.
 const MAX_DECISIONS: usize = 100;
-/// Intervals after which the operator is told that a move has not ended.
+/// Intervals after which the operator is told that a move or a pause has not ended.
 const SLOW_INTERVALS: i64 = 60;
 /// Intervals in a window of the averages.
 const AVERAGED_INTERVALS: i64 = 2;
@@ -36,8 +39,10 @@ pub struct Balancer {
     decisions: VecDeque<Decision>,
     /// The time at which this controller first saw each move under way.
     seen_ms: BTreeMap<TopicPartition, i64>,
-    /// The problem of a move that takes long.
-    slow_move: Option<String>,
+    /// The start of the present pause.
+    paused_since_ms: Option<i64>,
+    /// The problems of a move and of a pause that take long.
+    delays: Vec<Problem>,
 }
 
 impl Balancer {
@@ -82,14 +87,6 @@ impl Balancer {
                 }
             }
         }
-        let patience_ms = SLOW_INTERVALS * policy.interval_ms;
-        let slow = self.seen_ms.iter().find(|(_, since_ms)| now.monotonic_ms - **since_ms > patience_ms);
-        self.slow_move = slow.map(|(name, _)| {
-            format!(
-                "{name} has been moving for over {}; raise the throttle, or run `weir partition cancel`",
-                span(patience_ms)
-            )
-        });
 
         if has_other_brokers {
             self.agenda.restart();
@@ -101,10 +98,24 @@ impl Balancer {
             request.moves.push(planned);
         }
 
+        self.watch.on_moves(now.monotonic_ms, &request.moves);
+        self.note_delays(now.monotonic_ms, policy);
+
         let election =
             (!elections.is_empty()).then(|| ElectLeadersRequest::new(ElectionType::Preferred, Some(elections)));
         let request = (request != RebalanceRequest::default()).then(|| request.into());
         election.map(ControllerRequest::from).into_iter().chain(request).collect()
+    }
+
+    fn note_delays(&mut self, now_ms: i64, policy: &Policy) {
+        let is_paused = policy.is_on && self.agenda.is_paused();
+        self.paused_since_ms = is_paused.then_some(self.paused_since_ms.unwrap_or(now_ms));
+        let over_ms = SLOW_INTERVALS * policy.interval_ms;
+        let is_long = |since_ms: &i64| now_ms - since_ms > over_ms;
+        let slow = self.seen_ms.iter().find(|(_, since_ms)| is_long(since_ms));
+        let slow = slow.map(|(name, _)| Problem::SlowMove { partition: name.clone(), over_ms });
+        let pause = self.paused_since_ms.filter(is_long).map(|_| Problem::LongPause { over_ms });
+        self.delays = slow.into_iter().chain(pause).collect();
     }
 
     /// Takes the controller's response, and returns the decisions that have taken effect.
@@ -118,9 +129,24 @@ impl Balancer {
 
     /// The explanation of the last round, without what the metadata tell: pins and moves under way.
     pub fn status(&self) -> Status {
-        let mut status = Status { decisions: self.decisions.iter().cloned().collect(), ..self.agenda.status() };
-        status.problems.extend(self.slow_move.clone());
-        status
+        let problems = self.problems().map(Problem::to_string).collect();
+        Status { decisions: self.decisions.iter().cloned().collect(), problems, ..self.agenda.status() }
+    }
+
+    /// The problems of the last round, for `weir health`. They are a note: its own checks judge brokers and disks.
+    pub fn trouble(&self) -> Option<Trouble> {
+        let summaries = self.problems().map(Problem::summary).into_set();
+        (!summaries.is_empty()).then(|| Trouble {
+            facts: Facts::default(),
+            severity: Severity::Note,
+            what: "the balancer has unsolved problems".to_owned(),
+            effect: Vec::from_iter(summaries).join(" "),
+            next: "`weir cluster balancer` names the causes and remedies".to_owned(),
+        })
+    }
+
+    fn problems(&self) -> impl Iterator<Item = &Problem> {
+        self.agenda.problems.iter().chain(&self.delays)
     }
 }
 

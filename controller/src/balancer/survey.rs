@@ -45,6 +45,14 @@ impl<'a> Survey<'a> {
         disk.is_some_and(|(disk, directory)| self.disks(broker).count() == 1 || disk.directories.contains(&directory))
     }
 
+    /// Whether a replica is leaving that disk, or has left too recently for the broker's report.
+    pub(super) fn is_shedding(&self, broker: BrokerId, load: &PartitionLoad) -> bool {
+        if load.removing.contains(&broker) {
+            return self.is_on_filling_disk(broker, &load.partition);
+        }
+        !load.replicas.contains(&broker) && self.watch.leaving.contains_key(&(broker, load.partition.clone()))
+    }
+
     pub(super) fn takes_replicas(&self, broker: BrokerId) -> bool {
         self.image.takes_replicas(broker)
             && self.filling_disk(broker).is_none()

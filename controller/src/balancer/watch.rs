@@ -7,7 +7,11 @@ use weir_protocol::ordered::Ordered;
 
 use super::Policy;
 use crate::autoscale::{Now, Replicas, Reports, span};
-use crate::image::{MetadataImage, PartitionRegistration};
+use crate::balance::PlannedMove;
+use crate::image::{BrokerRegistration, MetadataImage, PartitionRegistration};
+
+/// Time after the end of a move within which the reports of the old replica's broker may not show the freed space.
+const REPORT_LAG_MS: i64 = 10_000;
 
 /// The brokers, as this controller has seen them.
 #[derive(Debug, Default)]
@@ -20,6 +24,8 @@ pub(super) struct Watch {
     /// The brokers that have replicas and are out of service.
     down: BTreeMap<BrokerId, Absence>,
     serving: Vec<(BrokerId, BrokerEpoch)>,
+    /// The replicas that the balancer is removing or has just removed, each with the last time at which its move was seen.
+    pub(super) leaving: BTreeMap<(BrokerId, TopicPartition), i64>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +46,12 @@ impl Watch {
             self.emptied = image.emptied_brokers();
             self.emptied.retain(|id| !self.replicas.by_broker.contains_key(id));
         }
+        self.leaving.retain(|(_, name), seen_ms| {
+            if self.replicas.moving.contains(name) {
+                *seen_ms = now_ms;
+            }
+            now_ms - *seen_ms <= REPORT_LAG_MS
+        });
         let absence = |id: &BrokerId| {
             let epoch = image.broker(*id).map(|it| it.epoch);
             let absence = self.down.get(id).copied().unwrap_or(Absence { since_ms: now_ms, epoch });
@@ -49,6 +61,14 @@ impl Watch {
         self.down = self.replicas.by_broker.keys().filter(|id| !image.is_active(**id)).map(absence).into_map();
         let serving = image.brokers().filter(|it| it.is_active()).map(|it| (it.id, it.epoch)).collect();
         std::mem::replace(&mut self.serving, serving) != self.serving
+    }
+
+    /// Notes the replicas that these moves remove.
+    pub(super) fn on_moves(&mut self, now_ms: i64, moves: &[PlannedMove]) {
+        for it in moves {
+            let removed = it.from.iter().filter(|id| !it.to.contains(id));
+            self.leaving.extend(removed.map(|id| ((*id, it.partition.clone()), now_ms)));
+        }
     }
 
     /// The brokers that have replicas and are out of service. Unless the balancer pauses, all of them are lost.
@@ -74,6 +94,7 @@ impl Watch {
         }
         self.outage()
             .or_else(|| self.upgrade(reports))
+            .or_else(|| mixed_features(image))
             .or_else(|| self.absence(now.monotonic_ms, policy))
             .or_else(|| self.command(image))
     }
@@ -146,4 +167,17 @@ impl Watch {
         let (other, _) = self.other_moves(image).next()?;
         Some(format!("another reassignment is under way, of {other}"))
     }
+}
+
+/// Releases with the same version may still differ in the feature levels that they support.
+fn mixed_features(image: &MetadataImage) -> Option<String> {
+    let mut serving = image.brokers().filter(|it| it.is_active());
+    let first = serving.next()?;
+    let other = serving.find(|it| levels(it).ne(levels(first)))?;
+    Some(format!("an upgrade is under way: brokers {} and {} support different feature levels", first.id, other.id))
+}
+
+/// The highest level of each feature. An entry without levels is only a mark, such as that of the broker's bucket.
+fn levels(broker: &BrokerRegistration) -> impl Iterator<Item = (&str, i16)> {
+    broker.features.iter().map(|(name, (_, highest))| (&**name, *highest)).filter(|(_, highest)| *highest > 0)
 }

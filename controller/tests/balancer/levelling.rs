@@ -1,6 +1,7 @@
 //! New and hot brokers, and the reasons to wait.
 
 use weir_controller::image::{ConfigResource, DELETION_HOLD};
+use weir_controller::record::BrokerFeature;
 
 use super::rig::{MB, Rig};
 use crate::decide::cluster::{ORDERS, registration};
@@ -64,6 +65,24 @@ fn nothing_moves_during_an_upgrade() {
     }
     rig.releases.clear();
     assert!(rig.run(2) > 0);
+}
+
+#[test]
+fn an_upgrade_within_one_version_is_known_by_its_feature_levels_and_a_long_pause_is_reported() {
+    let mut rig = Rig::with_zones("aaa");
+    let supporting = |max_supported_level| {
+        let mut record = registration(4, Some("a"), false);
+        record.features.push(BrokerFeature { name: "later".into(), min_supported_level: 0, max_supported_level });
+        record
+    };
+    rig.cluster.apply(supporting(1));
+    assert_eq!((rig.run(59), rig.balancer.trouble()), (0, None));
+    rig.assert_says("brokers 1 and 4 support different feature levels");
+    rig.run(2);
+    assert_eq!(rig.balancer.trouble().unwrap().effect, "Balancing has been paused for over 60 min.");
+    rig.cluster.apply(supporting(0));
+    assert!(rig.run(2) > 0);
+    assert_eq!(rig.balancer.trouble(), None);
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! Lost brokers and filling disks.
 
-use weir_controller::balancer::Balancer;
+use std::time::{Duration, Instant};
+
+use weir_controller::autoscale::DiskLoad;
+use weir_controller::balancer::{Balancer, DiskSizes};
 use weir_controller::decide::{ElectLeadersRequest, ElectionType, UnregisterBrokerRequest};
 use weir_controller::image::ConfigResource;
 use weir_controller::record::RegisterBrokerRecord;
@@ -51,6 +54,7 @@ fn replicas_that_cannot_be_rebuilt_stay_and_are_explained() {
     assert_eq!(rig.run(35), 0);
     rig.assert_says("orders-0 cannot be rebuilt: there is no leader");
     rig.assert_says("orders-1 cannot be rebuilt: every other broker");
+    assert_eq!(rig.balancer.trouble().unwrap().effect, "Replicas of the lost broker 1 cannot be rebuilt.");
 }
 
 #[test]
@@ -65,6 +69,16 @@ fn a_filling_disk_sheds_replicas_within_its_zone_and_does_not_get_them_back() {
     let copied = rig.copied;
     rig.run(60);
     assert_eq!(rig.copied, copied);
+}
+
+#[test]
+fn a_report_from_before_the_last_moves_sheds_no_further_replicas() {
+    let mut rig = Rig::of("aa", &[&[1][..], &[2]].repeat(12));
+    rig.policy.interval_ms = 1_000;
+    rig.in_transit.resize_with(3, Default::default);
+    rig.disks.insert(1, 13 * GB);
+    rig.run(1);
+    assert_eq!((rig.counts(), rig.copied), (vec![9, 15], 3));
 }
 
 #[test]
@@ -128,4 +142,17 @@ fn each_disk_of_a_broker_counts_for_itself() {
     rig.run(15);
     assert_eq!([rig.counts()[0], rig.counts()[3]], [24, 0]);
     assert!(rig.counts()[4] > 0);
+}
+
+#[test]
+fn deleted_logs_count_as_free_until_their_files_are_due_unless_the_disk_is_full() {
+    let mut sizes = DiskSizes::default();
+    let start = Instant::now();
+    let mut free = |seconds, used_bytes, free_bytes| {
+        let mut disks = [DiskLoad { used_bytes, free_bytes, ..DiskLoad::default() }];
+        sizes.count_deleted_as_free(start + Duration::from_secs(seconds), Duration::from_secs(60), &mut disks);
+        disks[0].free_bytes
+    };
+    assert_eq!([free(0, 90, 10), free(1, 70, 10), free(2, 70, 0), free(60, 75, 5)], [10, 30, 0, 25]);
+    assert_eq!(free(100, 75, 5), 5);
 }

@@ -1,6 +1,6 @@
 //! A balancer with the default settings, a cluster whose copies end at once unless a test says not, and noisy reports.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use rand_xoshiro::SplitMix64;
@@ -36,6 +36,8 @@ pub(super) struct Rig {
     pub(super) decisions: Vec<Decision>,
     /// Replicas that were copied.
     pub(super) copied: usize,
+    /// Reports on their way. Each one delays the later ones by a round.
+    pub(super) in_transit: VecDeque<Reports>,
     now_ms: i64,
     noise: SplitMix64,
 }
@@ -68,6 +70,7 @@ impl Rig {
             copies: true,
             decisions: Vec::new(),
             copied: 0,
+            in_transit: VecDeque::new(),
             now_ms: 0,
             noise: SplitMix64::seed_from_u64(1),
         }
@@ -86,6 +89,8 @@ impl Rig {
     pub(super) fn round(&mut self) -> Vec<ControllerRequest> {
         self.now_ms += 1_000;
         let reports = self.reports();
+        self.in_transit.push_back(reports);
+        let reports = self.in_transit.pop_front().unwrap();
         let now = Now { monotonic_ms: self.now_ms, wall_ms: self.now_ms };
         self.balancer.next(now, &self.policy, &self.cluster.image, reports)
     }
