@@ -106,6 +106,40 @@ def test_a_throttle_outlasts_another_topics_moves_and_the_form_replaces_it(clust
     eventually(lambda: in_sync(cluster, slow) == [4] and not throttled(cluster, slow))
 
 
+@pytest.mark.parametrize("is_cancelled", [False, True], ids=["ended", "cancelled"])
+def test_a_lasting_throttle_outlasts_the_moves_of_the_form(cluster, is_cancelled):
+    topic = large_topic(cluster)
+    visitor = cluster.visitor()
+    cluster.weir("topic", "alter", topic, "--set=leader.replication.throttled.replicas=*")
+    cluster.weir("config", "set", "broker", 1, "leader.replication.throttled.rate=9000001")
+    cluster.settle()
+
+    def settings():
+        rate = cluster.json("config", "get", "broker", 1, "leader.replication.throttled.rate")
+        return rate, cluster.json("config", "get", "topic", topic)
+
+    before = settings()
+    try:
+        assert visitor.act(f"topics/{topic}/replicas", replicas=4, throttle="1KiB" if is_cancelled else "50MiB").status == 200
+        if is_cancelled:
+            assert visitor.act(f"moves/{topic}/0/cancel", sure=True).status == 200
+        cluster.settle()
+        eventually(lambda: throttled(cluster, topic) == {topic, "1"} and settings() == before)
+    finally:
+        cluster.weir("partition", "unthrottle")
+
+
+def test_a_drain_outlasts_the_deletion_of_a_topic_that_it_moves(new_cluster):
+    cluster = new_cluster(2)
+    topic = large_topic(cluster, 4)
+    with ThreadPoolExecutor() as pool:
+        drain = pool.submit(cluster.weir, "cluster", "drain", 2, "--throttle=1KiB", "--at-a-time=1")
+        eventually(lambda: topic in cluster.weir("partition", "moves"))
+        cluster.weir("topic", "delete", topic, "--yes")
+        assert "has no replicas any more" in drain.result()
+    eventually(lambda: not throttled(cluster))
+
+
 def test_a_lower_factor_drops_the_replica_that_is_down(cluster):
     topic, alone = new_topic(cluster, 4, 4), new_topic(cluster, 1)
     cluster.weir("partition", "move", f"{alone}-0=4", "--throttle=50MiB")

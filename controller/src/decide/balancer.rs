@@ -77,7 +77,7 @@ pub(crate) fn can_cancel(partition: &PartitionRegistration) -> bool {
 }
 
 /// The replicas before a move of the balancer: the removed replica gets the place of the added one again.
-pub(super) fn former_replicas(partition: &PartitionRegistration) -> Vec<BrokerId> {
+pub fn former_replicas(partition: &PartitionRegistration) -> Vec<BrokerId> {
     let mut removed = partition.removing_replicas().iter();
     let wanted = partition.replicas.iter().filter(|id| !partition.removing_replicas().contains(id));
     wanted

@@ -97,8 +97,8 @@ pub use assign_replicas_to_dirs::{
 };
 pub use automatic_features::{HELD_FEATURES, first_feature_levels, is_held, pending_features};
 pub use backups::{BackupsRequest, BackupsResponse, Lineage};
-pub use balancer::RebalanceRequest;
 pub(crate) use balancer::can_cancel;
+pub use balancer::{RebalanceRequest, former_replicas};
 pub use broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerState};
 pub use catalog::{AnyConfig, ConfigCatalog};
 pub use common_bucket::{bucket_feature, common_bucket};

@@ -1,7 +1,7 @@
 //! The state of the balancer of a fixed cluster, and the removal of pins.
 
 use serde::{Deserialize, Serialize};
-use weir_protocol::ids::TopicPartition;
+use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use crate::Question;
 use crate::numbers::PrivateApi;
@@ -40,6 +40,8 @@ pub struct Status {
     pub reason: String,
     /// The number of its moves that are under way.
     pub moving_partitions: usize,
+    /// Those moves.
+    pub moving: Vec<Moving>,
     /// The number of its planned moves that have not begun.
     pub waiting_partitions: usize,
     /// The number of pinned partitions.
@@ -50,6 +52,15 @@ pub struct Status {
     pub problems: Vec<String>,
     /// The active controller's last decisions, oldest first.
     pub decisions: Vec<Decision>,
+}
+
+/// A move of the balancer that is under way.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Moving {
+    /// The partition.
+    pub partition: TopicPartition,
+    /// Its replicas before the move, the preferred leader first.
+    pub from: Vec<BrokerId>,
 }
 
 /// The balancer's activity.

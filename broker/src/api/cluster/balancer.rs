@@ -1,7 +1,7 @@
 //! Weir's own APIs about the balancer, for `weir cluster balancer` and `weir partition unpin`.
 
-use weir_controller::decide::{ApiError, ControllerResponse};
-use weir_private::balancer::{DescribeBalancer, MAX_LISTED_PINS, Status, Unpin};
+use weir_controller::decide::{ApiError, ControllerResponse, former_replicas};
+use weir_private::balancer::{DescribeBalancer, MAX_LISTED_PINS, Moving, Status, Unpin};
 use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
@@ -39,9 +39,13 @@ async fn status(call: &PrivateCall) -> Outcome<DescribeBalancer> {
     let image = node.image();
     let name = |(topic, index)| Some(TopicPartition::new(image.topic(topic)?.name.clone(), index));
     let pinned = image.pins().into_iter().filter_map(name).into_set();
-    let moves = image.balancer_moves().into_iter().filter_map(|(topic, index)| image.partition(topic, index));
+    let moving = Vec::from_iter(image.balancer_moves().into_iter().filter_map(|(topic, index)| {
+        let partition = image.partition(topic, index).filter(|it| it.is_reassigning())?;
+        Some(Moving { partition: name((topic, index))?, from: former_replicas(partition) })
+    }));
     Ok(Status {
-        moving_partitions: moves.filter(|it| it.is_reassigning()).count(),
+        moving_partitions: moving.len(),
+        moving,
         pinned_partitions: pinned.len(),
         pinned: pinned.iter().take(MAX_LISTED_PINS).map(ToString::to_string).collect(),
         ..status

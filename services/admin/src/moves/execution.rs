@@ -6,10 +6,12 @@ use std::time::Duration;
 use weir_client::{Admin, ClientError, Election};
 use weir_controller::balance::PlannedMove;
 use weir_controller::moves::{MoveRun, MoveStep, Progress};
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
-use super::throttle;
+use super::set_throttles::SetThrottles;
+use super::{Copies, throttle};
 use crate::failure::Failed;
 
 /// Interval between requests for the list of moves that are still under way.
@@ -44,16 +46,19 @@ pub type Observer<'a> = &'a mut (dyn FnMut(Event<'_>) + Send);
 /// have begun go on, and so does their throttle.
 pub async fn carry_out(admin: &Admin, mut run: MoveRun, observe: Observer<'_>) -> Vec<Failed> {
     let mut failures = Vec::new();
-    let watched = take_steps(admin, &mut run, &mut failures, observe).await;
+    let lasting =
+        if run.throttle().is_empty() { SetThrottles::default() } else { SetThrottles::find_lasting(admin).await };
+    let watched = take_steps(admin, &mut run, &lasting, &mut failures, observe).await;
     failures.extend(watched.err());
     // The throttle is removed after a failure too, because nothing else would remove it.
-    failures.extend(throttle::release(admin, run.throttle()).await);
+    failures.extend(throttle::release(admin, run.throttle(), &lasting).await);
     failures
 }
 
 async fn take_steps(
     admin: &Admin,
     run: &mut MoveRun,
+    lasting: &SetThrottles,
     rejected: &mut Vec<Failed>,
     observe: Observer<'_>,
 ) -> Result<(), Failed> {
@@ -65,7 +70,7 @@ async fn take_steps(
         }
         for step in steps {
             match step {
-                MoveStep::Throttle(changes) => throttle::set(admin, &changes).await?,
+                MoveStep::Throttle(changes) => throttle::set(admin, &changes, lasting).await?,
                 MoveStep::ElectPreferredLeaders(partitions) => {
                     if let Err(error) = admin.elect_leaders(Election::Preferred, Some(&partitions)).await {
                         observe(Event::NotElected(error));
@@ -99,6 +104,8 @@ async fn reassign(
     let mut started = Vec::new();
     for it in moves {
         match outcome.remove(&it.partition) {
+            // The topic was deleted after the plan was made.
+            Some(Err(error)) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
             Some(Err(error)) => rejected.push(Failed::new(format!("move {}", it.partition), error)),
             Some(Ok(())) | None => started.push(it),
         }
@@ -115,9 +122,11 @@ pub async fn missed(
     let mut attempt = 1;
     loop {
         let topics = admin.list_topics().await.map_err(|error| Failed::new("list the topics", error))?;
-        let found = |it: &TopicPartition| topics.get(&*it.topic)?.partitions.get(&it.partition);
-        let missed =
-            planned.iter().filter(|it| !found(&it.partition).is_some_and(|now| has_arrived(it, &now.replicas)));
+        // The balancer may have begun another move since.
+        let copies = Copies::of(admin, &Vec::from_iter(topics.values())).await;
+        let found =
+            |it: &TopicPartition| Some(copies.originals(it, topics.get(&*it.topic)?.partitions.get(&it.partition)?));
+        let missed = planned.iter().filter(|it| !found(&it.partition).is_some_and(|now| has_arrived(it, &now)));
         let missed = missed.map(|it| it.partition.clone()).into_set();
         if missed.is_empty() || attempt == OUTCOME_ATTEMPTS {
             return Ok(missed);

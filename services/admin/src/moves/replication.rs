@@ -1,23 +1,29 @@
 //! Changes the replication factor of a topic.
 //!
 //! Nothing is stored. A change that is planned again takes over the moves and the throttle that an interrupted one has left.
+//! A change also replaces the balancer's moves of the topic.
 
 use std::time::Duration;
 
 use weir_client::{Admin, ClientError, ConfigChange, ConfigResource, Reassignment};
-use weir_controller::balance::{ClusterLoad, Leadership, Obstacle, PlannedMove, plan_replication};
+use weir_controller::balance::{ClusterLoad, Leadership, Obstacle, PartitionLoad, PlannedMove, plan_replication};
 use weir_controller::moves::{MoveRun, REPLICAS_CONFIGS, Throttle, ThrottledResource};
+use weir_private::balancer::{DescribeBalancer, State};
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
 use super::execution::{Observer, carry_out};
+use super::set_throttles::SetThrottles;
 use super::survey::survey;
 use super::throttle;
+use crate::brokers;
 use crate::failure::Failed;
 use crate::finding::counted;
 use crate::setting::{Setting, Source, settings};
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+/// Most surveys for one plan. A move of the balancer that ends during a survey looks like an operator's.
+const MAX_SURVEYS: usize = 3;
 
 /// A planned change.
 #[derive(Debug)]
@@ -65,7 +71,7 @@ impl ReplicationChange {
     ) -> Result<Self, ReplicationError> {
         let rejected = |cause| ReplicationError::Rejected(Rejected { topic: topic.to_owned(), factor, cause });
         let settings = settings(admin, &ConfigResource::Topic(topic.to_owned())).await?;
-        let load = survey(admin, Duration::ZERO).await?;
+        let load = survey_before_balancing(admin, topic).await?;
         let metadata = admin.client().metadata();
         let unknown = || ClientError::UnknownTopicOrPartition { subject: topic.to_owned() };
         let found = metadata.topics.get(topic).ok_or_else(|| Failed::new(format!("find topic {topic}"), unknown()))?;
@@ -105,8 +111,9 @@ impl ReplicationChange {
         observe: Observer<'_>,
     ) -> Vec<Failed> {
         let run = MoveRun::new(self.moves.clone(), max_under_way, throttle_bytes_per_s);
-        if run.throttle().is_empty() {
-            let failures = throttle::release(admin, &self.left_throttle).await;
+        if run.throttle().is_empty() && !self.left_throttle.is_empty() {
+            let lasting = SetThrottles::find_lasting(admin).await;
+            let failures = throttle::release(admin, &self.left_throttle, &lasting).await;
             if !failures.is_empty() {
                 return failures;
             }
@@ -135,10 +142,7 @@ impl Rejected {
         let Self { topic, factor, cause } = self;
         match cause {
             Cause::Partition(it, Obstacle::Moving) => {
-                format!(
-                    "wait for that move, or cancel it with `weir partition cancel {it}`; `weir cluster balancer` shows \
-                     whether the cluster has started it"
-                )
+                format!("wait for that move, or cancel it with `weir partition cancel {it}`")
             }
             Cause::Partition(_, Obstacle::Offline | Obstacle::FewInSync(_)) => {
                 "start the brokers that `weir health` names, and let them catch up".to_owned()
@@ -160,16 +164,42 @@ impl Rejected {
     }
 }
 
-/// The moves of the topic that have begun.
+/// The load of the cluster, as if the balancer had not begun its moves of the topic.
+async fn survey_before_balancing(admin: &Admin, topic: &str) -> Result<ClusterLoad, Failed> {
+    let is_moving = |it: &PartitionLoad| it.is_moving && *it.partition.topic == *topic;
+    let mut surveys = 0;
+    loop {
+        let mut load = survey(admin, Duration::ZERO).await?;
+        surveys += 1;
+        if !load.partitions.iter().any(is_moving) || !brokers::is_weir(admin.client()).await.unwrap_or(false) {
+            return Ok(load);
+        }
+        // An earlier release has no balancer, and gives no answer.
+        let status = brokers::ask_any(admin.client(), &DescribeBalancer {}).await.unwrap_or_default();
+        let mut former = status.moving.into_iter().map(|it| (it.partition, it.from)).into_map();
+        for it in load.partitions.iter_mut().filter(|it| is_moving(it)) {
+            if let Some(replicas) = former.remove(&it.partition) {
+                it.replicas = replicas;
+                it.is_moving = false;
+                it.removing.clear();
+            }
+        }
+        if status.state == State::Off || surveys == MAX_SURVEYS || !load.partitions.iter().any(is_moving) {
+            return Ok(load);
+        }
+    }
+}
+
+/// The moves of the topic that have begun, except the balancer's.
 async fn under_way(admin: &Admin, topic: &str, load: &ClusterLoad) -> Result<Vec<PlannedMove>, Failed> {
     let moves = admin.list_reassignments().await.map_err(|error| Failed::new("list the moves", error))?;
     let sizes = load.partitions.iter().filter(|it| it.is_moving).map(|it| (&it.partition, it.size_bytes)).into_map();
     let planned = |Reassignment { partition, replicas, adding, removing }| {
         let without = |others: &[BrokerId]| replicas.iter().copied().filter(|id| !others.contains(id)).collect();
-        let replica_bytes = sizes.get(&partition).copied().unwrap_or(0);
-        PlannedMove { partition, from: without(&adding), to: without(&removing), replica_bytes }
+        let replica_bytes = *sizes.get(&partition)?;
+        Some(PlannedMove { partition, from: without(&adding), to: without(&removing), replica_bytes })
     };
-    Ok(moves.into_iter().filter(|it| *it.partition.topic == *topic).map(planned).collect())
+    Ok(moves.into_iter().filter(|it| *it.partition.topic == *topic).filter_map(planned).collect())
 }
 
 /// The topic's `min.insync.replicas` after these changes.

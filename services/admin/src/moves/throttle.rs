@@ -1,16 +1,14 @@
 //! Sets, finds and removes throttles of moves over the Kafka protocol.
 
 use weir_client::{Admin, ConfigChange, ConfigResource};
-use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottleChange, ThrottledResource};
+use weir_controller::moves::{Throttle, ThrottleChange, ThrottledResource};
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
-use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use super::departure::{any_has_left, in_service};
+use super::departure::any_has_left;
+use super::set_throttles::SetThrottles;
 use crate::failure::Failed;
 use crate::text::quantity;
-
-/// `config_source` of a config that is set on its broker at run time (Kafka: `DYNAMIC_BROKER_CONFIG`).
-const BROKER_CONFIG_SOURCE: i8 = 2;
 
 /// Reads a rate in bytes per second. Zero would stop the moves.
 pub fn parse_rate(text: &str) -> Result<u64, String> {
@@ -22,78 +20,79 @@ pub fn parse_rate(text: &str) -> Result<u64, String> {
 
 /// Finds the throttles that are set now, such as one that an interrupted command has left.
 pub async fn find_set(admin: &Admin) -> Result<Throttle, Failed> {
-    let failed = |error| Failed::new("look for throttles", error);
-    let topics = admin.list_topics().await.map_err(failed)?;
-    let names: Vec<&str> = topics.keys().map(|name| &**name).collect();
-    let set = admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await.map_err(failed)?;
-    let throttled = set.into_iter().filter(|(_, configs)| !configs.is_empty());
-    let mut resources: Vec<_> = throttled.map(|(topic, _)| ThrottledResource::Topic(topic.into())).collect();
-    let brokers = Vec::from_iter(in_service(admin).await.into_iter().map(ConfigResource::Broker));
-    for (resource, configs) in admin.describe_configs(&brokers).await.map_err(failed)? {
-        let is_rate = |config: &DescribeConfigsResourceResult| {
-            config.config_source == BROKER_CONFIG_SOURCE && RATE_CONFIGS.contains(&&*config.name)
-        };
-        if let (ConfigResource::Broker(id), true) = (resource, configs.map_err(failed)?.iter().any(is_rate)) {
-            resources.push(ThrottledResource::Broker(id));
-        }
-    }
-    Ok(resources.into_iter().collect())
+    Ok(SetThrottles::find(admin).await?.throttle())
 }
 
 /// Sets a throttle, up to the first failure.
-pub async fn set(admin: &Admin, changes: &[ThrottleChange]) -> Result<(), Failed> {
+pub(super) async fn set(admin: &Admin, changes: &[ThrottleChange], lasting: &SetThrottles) -> Result<(), Failed> {
     for change in changes {
-        alter(admin, change, "throttle").await?;
+        alter(admin, change, lasting, "throttle").await?;
     }
     Ok(())
 }
 
-/// Removes a throttle wherever that is possible, and returns the failures.
+/// Removes a throttle wherever that is possible, even a lasting one. Returns the failures.
 pub async fn remove(admin: &Admin, throttle: &Throttle) -> Vec<Failed> {
+    revert(admin, throttle, &SetThrottles::default()).await
+}
+
+/// Leaves only the `lasting` values on the resources of a throttle. Returns the failures.
+async fn revert(admin: &Admin, throttle: &Throttle, lasting: &SetThrottles) -> Vec<Failed> {
     let mut failures = Vec::new();
     for change in throttle.remove() {
-        failures.extend(alter(admin, &change, "free").await.err());
+        failures.extend(alter(admin, &change, lasting, "free").await.err());
     }
     failures
 }
 
-/// Removes the throttle of a run that has ended, and returns the failures.
+/// Replaces the throttle of a run that has ended by the `lasting` one from before it. Returns the failures.
 ///
 /// All runs share a broker's rate. So the rates stay while another throttled topic moves, and the last run removes all.
-pub async fn release(admin: &Admin, own: &Throttle) -> Vec<Failed> {
+pub(super) async fn release(admin: &Admin, own: &Throttle, lasting: &SetThrottles) -> Vec<Failed> {
     if own.is_empty() {
         return Vec::new();
     }
-    let is_topic = |it: &ThrottledResource| matches!(it, ThrottledResource::Topic(_));
     let (topics, mut brokers): (Vec<_>, Vec<_>) = own.resources().partition(is_topic);
-    let mut failures = remove(admin, &topics.iter().cloned().collect()).await;
+    let mut failures = revert(admin, &topics.iter().cloned().collect(), lasting).await;
     // If the cluster does not tell of other runs, this one removes its own rates.
-    if let (Ok(set), Ok(moves)) = tokio::join!(find_set(admin), admin.list_reassignments()) {
-        let (others, rates): (Vec<_>, Vec<_>) = set.resources().filter(|it| !topics.contains(it)).partition(is_topic);
+    if let (Ok(set), Ok(moves)) = tokio::join!(SetThrottles::find(admin), admin.list_reassignments()) {
+        let (_, of_moves) = set.split();
+        let (others, rates): (Vec<_>, Vec<_>) =
+            of_moves.throttle().resources().filter(|it| !topics.contains(it)).partition(is_topic);
         if moves.into_iter().any(|it| others.contains(&ThrottledResource::Topic(it.partition.topic))) {
-            return failures;
-        }
-        if others.is_empty() {
+            // The other run may not know the lasting rates.
+            let with_rates = lasting.throttle();
+            brokers.retain(|broker| with_rates.resources().any(|it| it == *broker));
+        } else if others.is_empty() {
             brokers.extend(rates);
         }
     }
-    failures.extend(remove(admin, &brokers.into_iter().collect()).await);
+    failures.extend(revert(admin, &brokers.into_iter().collect(), lasting).await);
     failures
 }
 
-/// The throttles that no move needs any more. Kafka's tool removes them after it has called moves off.
+/// Removes the throttle of moves if none is left, as Kafka's tool does after a cancellation. Returns whether there was one.
 ///
 /// The broker that is asked may still list the moves that have just `ended`.
-pub async fn find_unused(admin: &Admin, ended: &[TopicPartition]) -> Result<Throttle, Failed> {
+pub async fn remove_unused(admin: &Admin, ended: &[TopicPartition]) -> Result<bool, Failed> {
     let moves = admin.list_reassignments().await.map_err(|error| Failed::new("list the moves", error))?;
-    if moves.iter().all(|it| ended.contains(&it.partition)) {
-        find_set(admin).await
-    } else {
-        Ok(Throttle::from_iter([]))
+    if !moves.iter().all(|it| ended.contains(&it.partition)) {
+        return Ok(false);
     }
+    let (lasting, of_moves) = SetThrottles::find(admin).await?.split();
+    let unused = of_moves.throttle();
+    // Rates without any list of replicas are an operator's limit for the balancer.
+    if !unused.resources().any(|it| is_topic(&it)) {
+        return Ok(false);
+    }
+    revert(admin, &unused, &lasting).await.into_iter().next().map_or(Ok(true), Err)
 }
 
-async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<(), Failed> {
+fn is_topic(resource: &ThrottledResource) -> bool {
+    matches!(resource, ThrottledResource::Topic(_))
+}
+
+async fn alter(admin: &Admin, change: &ThrottleChange, lasting: &SetThrottles, doing: &str) -> Result<(), Failed> {
     let resource = match &change.resource {
         // A broker that is not in service replicates nothing, so its throttle can stay. No request would reach it.
         // Serverless mode removes the throttle of a broker that it removes.
@@ -101,14 +100,21 @@ async fn alter(admin: &Admin, change: &ThrottleChange, doing: &str) -> Result<()
         ThrottledResource::Broker(id) => ConfigResource::Broker(*id),
         ThrottledResource::Topic(name) => ConfigResource::Topic(name.to_string()),
     };
-    let value = |value: &Option<String>| value.clone().map_or(ConfigChange::Delete, ConfigChange::Set);
-    let changes = change.configs.each_ref().map(|(key, new)| ((*key).to_owned(), value(new)));
-    let done = admin.alter_configs(&resource, &changes, false).await;
-    if let Err(error) = &done
-        && let ThrottledResource::Broker(id) = &change.resource
-        && any_has_left(admin, error, &[*id]).await
-    {
+    let changes = Vec::from_iter(change.configs.iter().filter_map(|(key, new)| {
+        let value = match lasting.value(&change.resource, key) {
+            // The topic's `*` covers the moving replicas too.
+            Some(_) if is_topic(&change.resource) => return None,
+            lasting => new.as_deref().or(lasting),
+        };
+        Some(((*key).to_owned(), value.map_or(ConfigChange::Delete, |it| ConfigChange::Set(it.to_owned()))))
+    }));
+    if changes.is_empty() {
         return Ok(());
     }
-    done.map_err(|error| Failed::new(format!("{doing} the replicas of {resource}"), error))
+    let Err(error) = admin.alter_configs(&resource, &changes, false).await else { return Ok(()) };
+    let is_gone = match &change.resource {
+        ThrottledResource::Broker(id) => any_has_left(admin, &error, &[*id]).await,
+        ThrottledResource::Topic(_) => error.code() == Some(ErrorCode::UnknownTopicOrPartition),
+    };
+    if is_gone { Ok(()) } else { Err(Failed::new(format!("{doing} the replicas of {resource}"), error)) }
 }

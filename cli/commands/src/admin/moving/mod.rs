@@ -2,7 +2,6 @@
 //!
 //! Everything goes through Kafka's own requests, so any tool can show the moves under way and call them off.
 
-mod lasting_throttle;
 mod mover;
 mod options;
 

@@ -10,7 +10,6 @@ use weir_controller::moves::{MoveRun, Progress};
 use weir_protocol::ids::TopicPartition;
 
 use super::MoveOptions;
-use super::lasting_throttle::LastingThrottle;
 use crate::error::{CommandError, Failure};
 use crate::output;
 use crate::process::interrupted::interrupted;
@@ -42,7 +41,7 @@ impl Failure for Interrupted {
 
 /// A move that ended with other replicas than those that were asked for.
 #[derive(Debug, thiserror::Error)]
-#[error("{partition} was not moved: another client cancelled the move")]
+#[error("{partition} was not moved: another client cancelled the move, or deleted the topic")]
 pub(crate) struct CalledOff {
     pub(crate) partition: TopicPartition,
 }
@@ -72,21 +71,21 @@ impl<'a> Mover<'a> {
     /// Carries out the moves; returns when the last has ended. If the command is interrupted, the moves that have begun
     /// go on, and so does their throttle.
     pub(crate) async fn carry_out(&self, moves: Vec<PlannedMove>) -> Result<(), CommandError> {
-        self.follow(self.run_of(&moves), &moves).await
+        self.follow(self.run_of(moves)).await
     }
 
     /// The same for replicas that the operator has chosen, which pins their partitions.
     pub(crate) async fn place(&self, moves: &[PlannedMove]) -> Result<(), CommandError> {
-        self.follow(self.run_of(moves).pinning(), moves).await
+        self.follow(self.run_of(moves.to_vec()).pinning()).await
     }
 
-    fn run_of(&self, moves: &[PlannedMove]) -> MoveRun {
-        MoveRun::new(moves.to_vec(), self.options.at_a_time.into(), self.options.throttle)
+    fn run_of(&self, moves: Vec<PlannedMove>) -> MoveRun {
+        MoveRun::new(moves, self.options.at_a_time.into(), self.options.throttle)
     }
 
-    async fn follow(&self, run: MoveRun, moves: &[PlannedMove]) -> Result<(), CommandError> {
+    async fn follow(&self, run: MoveRun) -> Result<(), CommandError> {
         let bar = new_bar(run.total());
-        self.watch(moves, execution::carry_out(self.admin, run, &mut |event| show(event, &bar)), None).await
+        self.watch(execution::carry_out(self.admin, run, &mut |event| show(event, &bar)), None).await
     }
 
     /// The same for the moves of another replication factor. Fails unless each partition has it afterwards.
@@ -94,30 +93,14 @@ impl<'a> Mover<'a> {
         let bar = new_bar(Progress { partitions: change.moves.len(), bytes: change.copied_bytes() });
         let mut observe = |event: Event<'_>| show(event, &bar);
         let run = change.carry_out(self.admin, self.options.at_a_time.into(), self.options.throttle, &mut observe);
-        self.watch(&change.moves, run, Some("run the command again: it finishes the change, and removes any throttle"))
-            .await?;
+        self.watch(run, Some("run the command again: it finishes the change, and removes any throttle")).await?;
         let missed = execution::missed(self.admin, &change.moves, |it, found| found.len() == it.to.len()).await?;
         CommandError::all(missed.into_iter().map(|partition| CalledOff { partition }.into()).collect())
     }
 
     /// Waits for a run. `hint` replaces the usual advice after an interruption.
-    async fn watch(
-        &self,
-        moves: &[PlannedMove],
-        run: impl Future<Output = Vec<Failed>>,
-        hint: Option<&str>,
-    ) -> Result<(), CommandError> {
+    async fn watch(&self, run: impl Future<Output = Vec<Failed>>, hint: Option<&str>) -> Result<(), CommandError> {
         let interruption = Interrupted { is_throttled: self.options.throttle.is_some() };
-        let run = async {
-            if self.options.throttle.is_none() {
-                return run.await;
-            }
-            // A broker that does not answer must not prevent the moves, which may be meant to replace it.
-            let lasting = LastingThrottle::find(self.admin, moves).await.unwrap_or_default();
-            let mut failures = run.await;
-            failures.extend(lasting.restore(self.admin).await);
-            failures
-        };
         tokio::select! {
             failures = run => CommandError::all_of(failures),
             () = interrupted() => Err(CommandError::from(interruption).with_hint(hint.map(str::to_owned))),

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use weir_admin::moves::execution::missed;
 use weir_admin::moves::survey::partition_sizes;
-use weir_admin::moves::throttle;
-use weir_client::{Admin, TopicMetadata};
+use weir_admin::moves::{Copies, throttle};
+use weir_client::Admin;
 use weir_controller::balance::PlannedMove;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
@@ -26,20 +26,23 @@ pub(super) async fn carry_out(
 ) -> Result<(Vec<String>, Vec<CommandError>), CommandError> {
     let sizes = partition_sizes(admin).await?;
     let mut topics = BTreeMap::new();
-    let mut planned = Vec::new();
-    for NewReplicas { partition, replicas } in moves {
+    for NewReplicas { partition, .. } in &moves {
         if !topics.contains_key(&*partition.topic) {
             topics.insert(partition.topic.to_string(), topic_lookup::find(admin, &partition.topic).await?);
         }
-        let found =
-            topics.get(&*partition.topic).and_then(|topic: &TopicMetadata| topic.partitions.get(&partition.partition));
+    }
+    // A copy that an earlier move has begun needs the throttle too.
+    let copies = Copies::of(admin, &Vec::from_iter(topics.values())).await;
+    let mut planned = Vec::new();
+    for NewReplicas { partition, replicas } in moves {
+        let found = topics.get(&*partition.topic).and_then(|topic| topic.partitions.get(&partition.partition));
         let Some(found) = found else {
             let partitions = topics.get(&*partition.topic).map_or(0, |topic| topic.partitions.len());
             let (topic, partition) = (partition.topic.to_string(), partition.partition.get());
             return Err(LookupError::UnknownPartition { topic, partition, partitions }.into());
         };
         let replica_bytes = sizes.of(&partition);
-        planned.push(PlannedMove { partition, from: found.replicas.clone(), to: replicas, replica_bytes });
+        planned.push(PlannedMove { from: copies.originals(&partition, found), partition, to: replicas, replica_bytes });
     }
     let options = MoveOptions { at_a_time: u16::MAX, throttle: Some(bytes_per_s) };
     Mover::new(admin, options).place(&planned).await?;
@@ -57,11 +60,9 @@ pub(super) async fn clear(admin: &Admin, format: Format) -> Result<(), CommandEr
     tell(&freed, Vec::new(), format, "is not throttled any more")
 }
 
-/// Removes the throttles once no moves are left, as Kafka's tool does after it has called moves off.
+/// Removes the throttles of moves once none are left, as Kafka's tool does after it has called moves off.
 pub(super) async fn clear_if_nothing_moves(admin: &Admin, ended: &[TopicPartition]) -> Result<(), CommandError> {
-    let left = throttle::find_unused(admin, ended).await?;
-    if !left.is_empty() {
-        CommandError::all_of(throttle::remove(admin, &left).await)?;
+    if throttle::remove_unused(admin, ended).await? {
         output::remark("nothing moves any more, and the throttle was removed");
     }
     Ok(())

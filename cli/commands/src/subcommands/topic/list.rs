@@ -2,6 +2,7 @@
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::moves::Copies;
 use weir_client::{Admin, TopicMetadata};
 
 use crate::error::CommandError;
@@ -31,24 +32,25 @@ struct Listed {
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let topics = admin.list_topics().await.map_err(|error| CommandError::client("list the topics", error))?;
+    let copies = Copies::of(admin, &Vec::from_iter(topics.values())).await;
     let shown = topics.iter().filter(|(name, topic)| {
         let is_meant = arguments.pattern.as_ref().is_none_or(|pattern| pattern.matches(name));
         is_meant && (arguments.internal || !topic.is_internal)
     });
-    let listed: Vec<_> = shown.map(|(name, topic)| listed(name, topic)).collect();
+    let listed: Vec<_> = shown.map(|(name, topic)| listed(name, topic, &copies)).collect();
     match format {
         Format::Json => output::print_json(&listed),
         Format::Table => output::print(&table(&listed)),
     }
 }
 
-fn listed(name: &str, topic: &TopicMetadata) -> Listed {
+fn listed(name: &str, topic: &TopicMetadata, copies: &Copies) -> Listed {
     Listed {
         name: name.to_owned(),
         topic_id: topic.id.map(|id| id.to_string()),
         internal: topic.is_internal,
         partitions: topic.partitions.len(),
-        replication_factor: topic.partitions.values().map(|partition| partition.replicas.len()).max().unwrap_or(0),
+        replication_factor: copies.replication_factor(name, topic),
     }
 }
 

@@ -1,9 +1,7 @@
 //! Calls the move of a partition off, as `weir partition cancel` does.
 
 use maud::html;
-use weir_admin::failure::Failed;
 use weir_admin::moves::{self, throttle};
-use weir_client::Admin;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
 use crate::problem::Problem;
@@ -35,13 +33,10 @@ async fn cancel(visit: &Visit, partition: TopicPartition) -> Result<Reply, Probl
     for (_, done) in moves::cancel(&admin, vec![partition.clone()], |remark| visit.note_gap(remark.to_owned())).await? {
         done?;
     }
-    let Err(failed) = remove_throttles(&admin, partition).await else { return Ok(visit.link("moves").into()) };
+    let Err(failed) = throttle::remove_unused(&admin, &[partition]).await else {
+        return Ok(visit.link("moves").into());
+    };
     let finding = format!("A throttle may be left: {failed}.");
     let notice = parts::notice(Tone::Warning, &finding, Command::new("partition unthrottle"));
     Ok(Page::new("The move is cancelled").below("Moves", visit.link("moves")).content(notice).into())
-}
-
-async fn remove_throttles(admin: &Admin, ended: TopicPartition) -> Result<(), Failed> {
-    let unused = throttle::find_unused(admin, &[ended]).await?;
-    throttle::remove(admin, &unused).await.into_iter().next().map_or(Ok(()), Err)
 }

@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use weir_admin::failure::Failed;
 use weir_admin::moves::execution::Event;
 use weir_admin::moves::replication::{ReplicationChange, ReplicationError};
-use weir_admin::moves::throttle;
+use weir_admin::moves::{Copies, throttle};
 use weir_client::Admin;
 use weir_protocol::ids::BrokerId;
 use weir_services::pool::Purpose;
@@ -28,7 +28,8 @@ struct Order {
 }
 
 pub(crate) async fn form(visit: &Visit) -> Result<Reply, Problem> {
-    let present = find(visit).await?.partitions.values().map(|it| it.replicas.len()).max().unwrap_or(1);
+    let topic = find(visit).await?;
+    let present = Copies::of(&visit.admin(), &[&topic]).await.replication_factor(visit.name("topic"), &topic);
     let rate = "The bytes per second that each broker may copy, such as 50MiB.";
     let fields = html! {
         (Field::new(visit, "replicas", "Replicas of each partition").or(present).required().text())

@@ -1,0 +1,64 @@
+//! The throttles that are set in a cluster, and which of them must outlast moves.
+//!
+//! The throttle of a move lists replicas as `partition:broker`. An operator's lasting throttle has `*` in the same keys of a
+//! topic. Both use the same rates of the brokers.
+
+use weir_client::{Admin, ConfigResource};
+use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottledResource};
+use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+
+use super::departure::in_service;
+use crate::failure::Failed;
+
+/// `config_source` of a config that is set on its broker at run time (Kafka: `DYNAMIC_BROKER_CONFIG`).
+const BROKER_CONFIG_SOURCE: i8 = 2;
+const ALL_REPLICAS: &str = "*";
+
+/// Configs of throttles on topics and single brokers.
+#[derive(Debug, Default)]
+pub(super) struct SetThrottles(Vec<(ThrottledResource, DescribeConfigsResourceResult)>);
+
+impl SetThrottles {
+    pub(super) async fn find(admin: &Admin) -> Result<Self, Failed> {
+        let failed = |error| Failed::new("look for throttles", error);
+        let topics = admin.list_topics().await.map_err(failed)?;
+        let names: Vec<&str> = topics.keys().map(|name| &**name).collect();
+        let mut found = Vec::new();
+        for (topic, configs) in admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await.map_err(failed)? {
+            found.extend(configs.into_iter().map(|it| (ThrottledResource::Topic(topic.as_str().into()), it)));
+        }
+        let brokers = Vec::from_iter(in_service(admin).await.into_iter().map(ConfigResource::Broker));
+        for (resource, configs) in admin.describe_configs(&brokers).await.map_err(failed)? {
+            let ConfigResource::Broker(id) = resource else { continue };
+            let own = configs.map_err(failed)?.into_iter().filter(|it| it.config_source == BROKER_CONFIG_SOURCE);
+            let rates = own.filter(|it| RATE_CONFIGS.contains(&&*it.name));
+            found.extend(rates.map(|it| (ThrottledResource::Broker(id), it)));
+        }
+        Ok(Self(found))
+    }
+
+    /// Empty after a failure. A broker that does not answer must not prevent moves, which may be meant to replace it.
+    pub(super) async fn find_lasting(admin: &Admin) -> Self {
+        Self::find(admin).await.unwrap_or_default().split().0
+    }
+
+    /// The lasting throttles, and those of moves. The rates are lasting if any topic has `*`.
+    pub(super) fn split(self) -> (Self, Self) {
+        let is_of_all = |config: &DescribeConfigsResourceResult| config.value.as_deref() == Some(ALL_REPLICAS);
+        let has_lasting = self.0.iter().any(|(_, config)| is_of_all(config));
+        let (lasting, of_moves) = self.0.into_iter().partition(|(resource, config)| match resource {
+            ThrottledResource::Topic(_) => is_of_all(config),
+            ThrottledResource::Broker(_) => has_lasting,
+        });
+        (Self(lasting), Self(of_moves))
+    }
+
+    pub(super) fn value(&self, resource: &ThrottledResource, key: &str) -> Option<&str> {
+        self.0.iter().find(|(owner, config)| owner == resource && *config.name == *key)?.1.value.as_deref()
+    }
+
+    /// Their topics and brokers.
+    pub(super) fn throttle(&self) -> Throttle {
+        self.0.iter().map(|(resource, _)| resource.clone()).collect()
+    }
+}
