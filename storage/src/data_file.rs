@@ -17,6 +17,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use rustix::io::Errno;
+use weir_os::budget::{self, SLICE_BYTES};
 
 use crate::encryption::{FileCipher, Keyring};
 
@@ -112,6 +113,15 @@ impl DataFile {
         self.file.read_exact_at(buffer, position)?;
         if let Some(cipher) = &self.cipher {
             cipher.decrypt(buffer, position);
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::read_exact_at`], for background work: it [gives way](budget::give_way) between slices.
+    pub fn read_in_slices_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        for (slice, position) in buffer.chunks_mut(SLICE_BYTES).zip((position..).step_by(SLICE_BYTES)) {
+            budget::give_way();
+            self.read_exact_at(slice, position)?;
         }
         Ok(())
     }

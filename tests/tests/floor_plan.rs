@@ -256,7 +256,7 @@ fn services_are_only_clients_and_schemas_need_only_json() {
         dependencies("services/delivery"),
         ["protocol", "json", "client", "os", "bucket", "schema", "table", "private", "admin"]
     );
-    assert_eq!(dependencies("services/table"), ["protocol", "json", "schema"]);
+    assert_eq!(dependencies("services/table"), ["protocol", "json", "os", "schema"]);
     // The checks of health use the controller's rules for zones and moves.
     assert_eq!(dependencies("services/admin"), ["protocol", "json", "client", "controller", "private", "schema"]);
     assert_eq!(dependencies("controller"), ["protocol", "private"]);
@@ -331,7 +331,7 @@ fn only_the_quorum_depends_on_openraft() {
 #[test]
 fn only_one_crate_depends_on_the_kind_of_unix() {
     const WORDS: &str = "libc target_os sendfile preadv2 pwritev2 fallocate fadvise syncfs fdatasync fcntl_lock \
-                         memfd_create prlimit setpriority_process set_child_subreaper \
+                         memfd_create prlimit setpriority_process set_child_subreaper lower_thread_priority \
                          set_parent_process_death_signal set_tcp_quickack Boottime NOSIGNAL RDHUP";
     /// The first is read only in the container image, and the second only by tests.
     const EXCEPTIONS: [&str; 2] = ["config/kafka_images/mod.rs", "process/kernel_thread.rs"];

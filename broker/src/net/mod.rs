@@ -43,6 +43,7 @@ mod pending_login;
 mod placement;
 mod response;
 mod scratch;
+mod send_turn;
 mod server;
 mod thread_load;
 mod threads;

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use bytes::Buf;
 
 use super::response::{Chunk, Response};
+use super::send_turn::SendTurn;
 
 /// Number of chunks for which an empty outbox keeps memory.
 const MAX_KEPT_CHUNKS: usize = 16;
@@ -14,6 +15,7 @@ const MAX_KEPT_CHUNKS: usize = 16;
 pub(super) struct Outbox {
     chunks: VecDeque<Chunk>,
     memory_bytes: usize,
+    pub(super) turn: SendTurn,
 }
 
 impl Outbox {

@@ -2,7 +2,8 @@
 //!
 //! # The threads of a node
 //!
-//! A feature's threads start when it is switched on or first used (`lazy_thread.rs`).
+//! A feature's threads start when it is switched on or first used (`lazy_thread.rs`). Those of background work give way to
+//! requests ([`weir_os::budget`]).
 //!
 //! | thread | work |
 //! |---|---|
@@ -13,13 +14,13 @@
 //! | `weir-peers-0` | requests on controller listeners |
 //! | `weir-life` | registration and heartbeats, unless the node is a cluster by itself |
 //! | `weir-replicas` | roles, in the order of the metadata; the check for followers that lag |
-//! | `weir-fetch-N`, `weir-catchup-N` | fetch from leaders and append; the latter for replicas that are behind, at nice 10 |
+//! | `weir-fetch-N`, `weir-catchup-N` | fetch from leaders and append; the latter for replicas that are behind |
 //! | `weir-flush-N` | for one log directory: fsyncs, checkpoints, free space |
-//! | `weir-clean-N` | compaction, at nice 10 |
+//! | `weir-clean-N` | compaction |
 //! | `weir-housekeep` | retention, delayed deletion, `flush.ms`, expiry of producers |
 //! | `weir-encrypt`, `weir-key`, `weir-list` | encrypt plain segments; wait for the key command, and wrap the bucket's keys; count the plain objects in the bucket |
 //! | `weir-scrub` | reads the logs to find damage, and mends it; only while it has work |
-//! | `weir-search` | the steps of searches for records, at nice 10 |
+//! | `weir-search` | the steps of searches for records |
 //! | `weir-move` | copies replicas to one log directory |
 //! | `weir-files` | recovery at the start; then opens and deletes partitions, and loads coordinators |
 //! | `weir-side` | tasks that wait for replicas; leaders' requests to the active controller; samples for the history |
@@ -36,7 +37,7 @@
 //! | `weir-http`, `weir-survey` | metrics and health; the lag of groups, and how far other replicas were compacted |
 //! | `weir-telemetry` | decodes the metrics that clients push |
 //! | `weir-web` | the services: connections of the web listener, the schema registry |
-//! | `weir-delivery`, `weir-compute` | the jobs of deliveries; their computing, at nice 10 |
+//! | `weir-delivery`, `weir-compute` | the jobs of deliveries; their computing |
 //! | the main thread | waits for signals, and stops the node |
 //! | short-lived, with their parent's name | start the node and the runtimes of deliveries; load and close logs in parallel |
 //! | one with the main thread's name | waits for the end of input or for a lock, if `weir serve` is to stop then |

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::Notify;
+use weir_os::budget::{self, Kind};
 
 /// Time after which an idle blocking thread ends. They take work in turn, so with a longer one a trickle of work would keep
 /// all threads of a burst, and with each the memory that its allocator holds.
@@ -25,16 +26,29 @@ pub(crate) struct RuntimeThread {
 impl RuntimeThread {
     /// Starts a thread without tasks.
     pub(crate) fn spawn(name: &'static str) -> io::Result<Self> {
+        Self::spawn_with(name, || ())
+    }
+
+    /// The same for background work. The thread and its blocking threads draw on the [`budget`].
+    pub(crate) fn spawn_background(name: &'static str, kind: Kind) -> io::Result<Self> {
+        Self::spawn_with(name, move || budget::join(kind))
+    }
+
+    fn spawn_with(name: &'static str, on_start: impl Fn() + Copy + Send + Sync + 'static) -> io::Result<Self> {
         let stop = Arc::new(Notify::new());
         let (stopped, (give, given)) = (stop.clone(), mpsc::channel::<Runtime>());
         // The thread comes first. If it failed later, the runtime would be dropped here, which panics in an async task.
         let thread = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
+            on_start();
             if let Ok(runtime) = given.recv() {
                 runtime.block_on(stopped.notified());
             }
         })?;
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().thread_keep_alive(KEEP_ALIVE).enable_all().build()?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .thread_keep_alive(KEEP_ALIVE)
+            .on_thread_start(on_start)
+            .enable_all()
+            .build()?;
         let handle = runtime.handle().clone();
         give.send(runtime).expect("the thread waits for its runtime");
         Ok(Self { name, handle, stop, thread: Some(thread) })

@@ -15,6 +15,7 @@ use tokio::sync::{mpsc, watch};
 use uuid::Uuid;
 use weir_client::one_thread_runtime;
 use weir_controller::image::PartitionRegistration;
+use weir_os::budget::{self, Kind};
 use weir_protocol::ids::BrokerId;
 
 use super::fetcher::{Command, Fetcher};
@@ -25,9 +26,6 @@ use crate::peers::{ImageSource, Peers};
 
 /// Stack size of a fetcher thread.
 const STACK_BYTES: usize = 1024 * 1024;
-/// Niceness of a thread that catches up (nice(2)): where the processors are busy, it gets a tenth of the time of a
-/// normal thread.
-const CATCHING_UP_NICE: i32 = 10;
 
 /// The directory that a thread writes to (`None` while this broker has not chosen one), the thread's index, and its
 /// lane.
@@ -184,10 +182,8 @@ impl FetchThread {
         let handle = runtime.handle().clone();
         let (stop, mut stopped) = watch::channel(false);
         let work = move || {
-            if lane == Lane::CatchingUp
-                && let Err(error) = weir_os::lower_thread_priority(CATCHING_UP_NICE)
-            {
-                tracing::warn!(%error, "cannot lower the priority of a thread that catches up");
+            if lane == Lane::CatchingUp {
+                budget::join(Kind::CatchUp);
             }
             // An error means that the sender of the stop signal is gone.
             let _ = runtime.block_on(stopped.wait_for(|stopped| *stopped));

@@ -15,6 +15,7 @@ use weir_bucket::Bucket;
 use weir_controller::image::{MetadataDelta, MetadataImage, RELAY_VERSION_FEATURE};
 use weir_coordinator::transaction::Decided;
 use weir_coordinator::{InternalTopic, TRANSACTION_STATE};
+use weir_os::budget::Kind;
 use weir_quorum::{Controller, MetadataPublisher};
 
 use super::own_clients::OwnClients;
@@ -231,7 +232,7 @@ fn bucket(inputs: &mut TaskInputs<'_>) -> Started {
         broker.administration.troubles.watch(move || crate::durability::backup::without_bucket(&*node.upgrade()?));
         return Ok(None);
     };
-    let thread = RuntimeThread::spawn("weir-bucket").map_err(StartError::Thread)?;
+    let thread = RuntimeThread::spawn_background("weir-bucket", Kind::Bucket).map_err(StartError::Thread)?;
     let parts = TieringParts {
         node: broker.administration.clone(),
         partitions: broker.partitions.clone(),

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `linux` | the calls, and the contract of each |
 //! | `portable` | the same names on POSIX calls; the feature `portable` selects them on Linux too |
+//! | `budget` | the slices and shares of background work |
 //! | `lock` | file locks, whose rules are the kernel's whatever the feature |
 //!
 //! Invariant: a fallback may be slower or know less, but it never pretends that data is durable or that a process is
@@ -12,6 +13,7 @@
 //! Files are synced through the standard library, which uses `F_FULLFSYNC` on macOS. A plain `fsync` there leaves the
 //! data in the disk's cache.
 
+pub mod budget;
 #[cfg(target_os = "linux")]
 pub mod linux;
 mod lock;

@@ -125,7 +125,7 @@ impl Log {
                 return Ok(false);
             }
             let piece = &mut buffer[..left.min(COPIED_PIECE_BYTES) as usize];
-            from.read_exact_at(piece, u64::from(position))?;
+            from.read_in_slices_at(piece, u64::from(position))?;
             writer.append(&to, piece)?;
         }
         writer.complete(&to)?;

@@ -3,6 +3,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
+use weir_os::budget::{self, SLICE_BYTES};
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::records::batch::{BatchError, batches, split_first, verify_crc};
 
@@ -116,9 +117,10 @@ impl Log {
 
 /// Reads `slice` in pieces, each of which is still in the processor's cache from being zeroed.
 fn append(buffer: &mut BytesMut, slice: &FileSlice) -> io::Result<()> {
-    const PIECE_BYTES: u32 = 256 << 10;
+    const PIECE_BYTES: u32 = SLICE_BYTES as u32;
     buffer.reserve(slice.length as usize);
-    for done in (0..slice.length).step_by(PIECE_BYTES as usize) {
+    for done in (0..slice.length).step_by(SLICE_BYTES) {
+        budget::give_way();
         let at = buffer.len();
         buffer.resize(at + PIECE_BYTES.min(slice.length - done) as usize, 0);
         slice.file.read_exact_at(&mut buffer[at..], slice.position + u64::from(done))?;
@@ -131,6 +133,7 @@ fn append(buffer: &mut BytesMut, slice: &FileSlice) -> io::Result<()> {
 fn check_batches(read: &[u8], end: &mut Offset, upper: Offset) -> Result<usize, ReadError> {
     let mut rest = read;
     loop {
+        budget::give_way();
         let corrupt = |reason: String| ReadError::Corrupt { base_offset: *end, reason };
         let (header, batch, later) = match split_first(rest) {
             Ok(found) => found,

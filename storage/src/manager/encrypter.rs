@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use weir_os::budget::{self, Kind};
 use weir_protocol::backoff::Backoff;
 
 use super::disk_space::{DiskSpace, Reserve};
@@ -48,6 +49,7 @@ impl Encrypter {
 }
 
 fn run(shared: &Shared, alarm: &Alarm) {
+    budget::join(Kind::Encryption);
     tracing::info!(partitions = unfinished(shared).len(), "encrypting the segments that are still in the clear");
     let pause = || alarm.wait(i64::from(COPIED_PIECE_BYTES) * 1000 / MAX_BYTES_PER_SECOND);
     let mut backoff = Backoff::new(FIRST_RETRY, MAX_RETRY);

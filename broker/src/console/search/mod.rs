@@ -2,7 +2,7 @@
 //!
 //! 1. The handler checks the right and the quotas, and queues the step. A full queue refuses it, and the client retries.
 //!    A user with hardly any waiting steps gets in all the same.
-//! 2. One thread takes the steps in order. It starts at the first search, and yields the processor to all other work.
+//! 2. One thread takes the steps in order. It starts at the first search, and gives way to requests.
 //! 3. `step` gives each partition a turn, until the step's time, bytes or room for matches are used up.
 //! 4. `source` resolves the bounds and reads chunks from the disk or the bucket, and `turn` chooses them.
 //!    [`weir_private::search`] finds the matches in them.
@@ -18,6 +18,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use weir_os::budget::{self, Kind};
 use weir_private::Refused;
 use weir_private::search::Schemas;
 use weir_protocol::error_code::ErrorCode;
@@ -30,8 +31,6 @@ const MAX_QUEUED_STEPS: usize = 128;
 const SHARED_STEPS: usize = 32;
 /// The steps that each user may have waiting, however many the others have.
 const RESERVED_STEPS: usize = 2;
-/// The thread's priority, which is that of the cleaner.
-const NICE: i32 = 10;
 
 type Queued = (Job, oneshot::Sender<Done>, Place);
 /// The number of waiting steps of each user who has any.
@@ -110,9 +109,7 @@ fn start(schemas: Arc<dyn Schemas>) -> io::Result<SyncSender<Queued>> {
 }
 
 fn work(queued: &Receiver<Queued>, schemas: &dyn Schemas) {
-    if let Err(error) = weir_os::lower_thread_priority(NICE) {
-        tracing::warn!(%error, "cannot lower the priority of the thread that searches");
-    }
+    budget::join(Kind::Search);
     for (job, answer, place) in queued.iter().filter(|(_, answer, _)| !answer.is_closed()) {
         drop(place);
         // The client may have left meanwhile.

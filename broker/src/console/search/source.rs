@@ -173,7 +173,7 @@ impl<'a> Source<'a> {
             Place::Nowhere => &[],
             Place::Disk(slice) => {
                 buffer.resize(buffer.len().max(size_bytes), 0);
-                slice.read_exact_into(&mut buffer[..size_bytes]).map_err(ReadError::Io)?;
+                slice.file.read_in_slices_at(&mut buffer[..size_bytes], slice.position).map_err(ReadError::Io)?;
                 &buffer[..size_bytes]
             }
             Place::Bucket(bytes) => {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use weir_os::budget;
 use weir_private::search::{Bound, Found, MAX_ANSWER_BYTES, Scan, Scanned, Schemas, Step, StepAnswer, TopicRights};
 use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
@@ -46,7 +47,11 @@ impl Job {
     pub(super) fn run(self, schemas: &dyn Schemas) -> Done {
         let (step, began) = (&self.step, Instant::now());
         let deadline = (self.arrived + STEP_TIME).max(began + MIN_STEP_TIME);
-        let is_late = || Instant::now() >= deadline;
+        // The scan calls this after every few records.
+        let is_late = || {
+            budget::give_way();
+            Instant::now() >= deadline
+        };
         let max_read_bytes = self.allowed_bytes.unwrap_or(u64::MAX).clamp(1, MAX_STEP_BYTES);
         let turn_bytes = max_read_bytes.div_ceil(step.spans.len().max(1) as u64);
         let mut matcher = match schemas.matcher(&step.topic, &step.filter, self.rights) {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 use weir_client::one_thread_runtime;
+use weir_os::budget::{self, Kind};
 use weir_protocol::clock::now_ms;
 use weir_storage::log::Reading;
 
@@ -67,6 +68,7 @@ pub(super) async fn run(scrub: Arc<Scrub>) {
 async fn on_own_thread(mut disks: Disks) -> io::Result<Disks> {
     let (done, outcome) = oneshot::channel();
     std::thread::Builder::new().name("weir-scrub".to_owned()).spawn(move || {
+        budget::join(Kind::Scrub);
         let runtime = one_thread_runtime();
         let worked = runtime.map(|runtime| runtime.block_on(disks.work()));
         // The receiver is gone if the node has stopped.

@@ -21,9 +21,6 @@ use super::outbox::Outbox;
 pub(super) use plaintext::PlaintextTransport;
 pub(super) use tls::{HandshakeError, TlsTransport};
 
-/// Bytes that one connection sends before others have their turn.
-const SEND_TURN_BYTES: u64 = 1024 * 1024;
-
 /// Linux calls a socket writable while this share of its send buffer is free.
 const SHARE_OF_SEND_BUFFER: usize = 3;
 

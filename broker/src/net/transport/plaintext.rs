@@ -10,6 +10,7 @@ use rustix::io::Errno;
 use rustix::net::{SendAncillaryBuffer, send, sendmsg};
 use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
 use tokio::net::TcpStream;
+use weir_os::budget::SLICE_BYTES;
 
 use super::super::cold_read::{Warmth, read_hot};
 use super::super::frame_reader::{FrameReader, Want};
@@ -18,7 +19,7 @@ use super::super::outbox::Outbox;
 use super::super::response::{Chunk, FileSlice};
 use super::super::scratch::{self, PLAINTEXT_OUT_BYTES};
 use super::low_water::LowWater;
-use super::{Received, SEND_TURN_BYTES, known_room};
+use super::{Received, known_room};
 
 /// The most chunks of memory in one system call.
 const MAX_VECTORS: usize = 32;
@@ -101,10 +102,10 @@ impl PlaintextTransport {
         outbox: &mut Outbox,
         sent: &mut u64,
     ) -> Poll<io::Result<()>> {
-        let turn_ends = *sent + SEND_TURN_BYTES;
+        let turn_ends = *sent + outbox.turn.begin(outbox.memory_bytes());
         while let Some(chunk) = outbox.front() {
             if *sent >= turn_ends {
-                context.waker().wake_by_ref();
+                outbox.turn.end(context);
                 return Poll::Pending;
             }
             let bytes = match chunk {
@@ -204,17 +205,25 @@ impl<'a> Gathered<'a> {
     }
 }
 
-/// Gathers the chunks at the front: memory as it is, and small slices of files read into `room`. Empty if the first
-/// chunk is a slice whose bytes are not in the page cache.
+/// Gathers the chunks at the front: up to [`SLICE_BYTES`] of memory, and small slices of files read into `room`. Empty if
+/// the first chunk is a slice whose bytes are not in the page cache.
 fn gather<'a>(outbox: &'a Outbox, mut room: &'a mut [u8]) -> io::Result<Gathered<'a>> {
     let mut gathered = Gathered { vectors: [IoSlice::new(&[]); MAX_VECTORS], count: 0, more: false };
+    let mut memory_left = SLICE_BYTES;
     for chunk in outbox.iter() {
         let bytes = match chunk {
             _ if gathered.count == MAX_VECTORS => {
                 gathered.more = true;
                 break;
             }
-            Chunk::Bytes(bytes) => &bytes[..],
+            Chunk::Bytes(bytes) if bytes.len() >= memory_left => {
+                gathered.add(&bytes[..memory_left]);
+                break;
+            }
+            Chunk::Bytes(bytes) => {
+                memory_left -= bytes.len();
+                &bytes[..]
+            }
             Chunk::Records(slice) if slice.length <= MAX_COPIED_SLICE_BYTES && slice.length as usize <= room.len() => {
                 let (part, rest) = room.split_at_mut(slice.length as usize);
                 room = rest;

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use uuid::Uuid;
+use weir_os::budget::{self, Kind, SLICE_BYTES};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
@@ -21,8 +22,8 @@ use super::rate::Rate;
 use super::{Queue, Shared, TURN_PATIENCE};
 use crate::partition::Partition;
 
-/// Bytes copied at a time.
-const CHUNK_BYTES: u32 = 1 << 20;
+/// Bytes copied at a time. A batch that the end of a chunk divides is read again, so a chunk has room for several.
+const CHUNK_BYTES: u32 = 2 * SLICE_BYTES as u32;
 /// Bytes copied before a flush. It bounds the unflushed data that a move adds to a directory.
 const FLUSH_BYTES: u64 = 64 << 20;
 /// The most bytes that may be copied while appends are blocked.
@@ -62,6 +63,7 @@ enum Copied {
 
 /// Copies the queued replicas one after the other, until the queue is empty.
 pub(super) fn run(shared: &Shared, to: Uuid, queue: &Mutex<Queue>) {
+    budget::join(Kind::Move);
     loop {
         let next = {
             let mut queue = queue.lock();
@@ -106,6 +108,7 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
         if shared.stops() {
             return Ok(true);
         }
+        budget::give_way();
         let bytes_per_second = shared.bytes_per_second.load(Ordering::Relaxed);
         let chunk = u32::try_from(bytes_per_second).unwrap_or(u32::MAX).clamp(1, CHUNK_BYTES);
         match copy_chunk(shared, partition, future, chunk)? {

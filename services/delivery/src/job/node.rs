@@ -80,6 +80,7 @@ impl Node {
 
     /// Runs `work` on one of a few threads of low priority, after earlier work. A panic is passed on to the caller.
     ///
+    /// Its long loops call [`weir_os::budget::give_way`].
     /// Brief work that must not wait belongs on the caller's thread, whose stack is as large.
     pub(crate) async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         match self.computer.spawn_blocking(work).await.map_err(|error| error.try_into_panic()) {

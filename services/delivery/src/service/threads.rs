@@ -1,15 +1,14 @@
-//! The threads of deliveries. Jobs wait and call at the usual priority, and compute at a low one, so that a table that
-//! catches up delays neither producers nor calls.
+//! The threads of deliveries. Jobs wait and call at the usual priority, and compute within the [`budget`], so that a table
+//! that catches up delays neither producers nor calls.
 
 use std::io;
 
 use tokio::runtime::{Builder, Handle, Runtime};
+use weir_os::budget::{self, Kind};
 use weir_schema::limits::STACK_BYTES;
 
 /// The most threads that run jobs.
 const MAX_WORKERS: usize = 4;
-/// Leaves a tenth of a contended processor to computing, so that tables still advance on a busy node.
-const NICENESS: i32 = 10;
 
 /// Dropping it ends all tasks, and waits for none.
 pub(super) struct Threads {
@@ -44,7 +43,7 @@ impl Threads {
             .thread_stack_size(STACK_BYTES)
             .on_thread_start(move || {
                 on_thread_start();
-                lower_priority();
+                budget::join(Kind::Delivery);
             })
             .build()?;
         Ok(Self { jobs: jobs.handle().clone(), computer: computer.handle().clone(), runtimes: vec![jobs, computer] })
@@ -57,12 +56,6 @@ impl Drop for Threads {
     }
 }
 
-fn lower_priority() {
-    if let Err(error) = weir_os::lower_thread_priority(NICENESS) {
-        tracing::debug!(%error, "deliveries compute at the broker's priority");
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -71,7 +64,7 @@ mod tests {
     async fn only_computing_has_a_low_priority() {
         let niceness = || rustix::process::getpriority_process(None).unwrap();
         let (usual, threads) = (niceness(), Threads::start(|| ()).unwrap());
-        assert_eq!(threads.computer.spawn_blocking(niceness).await.unwrap(), (usual + NICENESS).min(19));
+        assert_eq!(threads.computer.spawn_blocking(niceness).await.unwrap(), (usual + 10).min(19));
         assert_eq!(threads.jobs.spawn(async move { niceness() }).await.unwrap(), usual);
     }
 }

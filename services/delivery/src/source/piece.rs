@@ -3,6 +3,7 @@
 //! Nothing decompressed outlives its chunk. A batch that fills several chunks is read again for each.
 
 use bytes::Bytes;
+use weir_os::budget;
 use weir_protocol::compression::CompressionError;
 use weir_protocol::messages::fetch_response::AbortedTransaction;
 use weir_protocol::records::{
@@ -110,6 +111,7 @@ impl Piece {
             (chunk.next, chunk.gap) = (self.end, self.end.offset.abs_diff(chunk.from));
         }
         while !self.batches.is_empty() && chunk.size_bytes < room.batch_bytes.min(CHUNK_BYTES) {
+            budget::give_way();
             match self.read_batch(room, &mut chunk) {
                 Ok(()) => {}
                 Err(_) if chunk.next.offset > chunk.from => break,

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use tokio::sync::OnceCell;
+use weir_os::budget;
 use weir_protocol::records::RecordError;
 use weir_table::entry::{BadRecord, Entry, Part};
 use weir_table::mask::Matches;
@@ -101,6 +102,7 @@ impl Sieve {
             let _ = framers.attach(entry, &self.job.settings.mask);
         }
         chunk.entries.retain_mut(|entry| {
+            budget::give_way();
             match self.passes(entry, framers, matches) {
                 Ok(true) => return true,
                 Ok(false) => chunk.filtered += 1,

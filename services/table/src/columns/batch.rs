@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use weir_os::budget;
 
 use super::levels::Levels;
 use super::{Cells, Column, Values};
@@ -64,6 +65,7 @@ impl Batch {
         let mut levels = Levels::new(self.rows());
         let mut filled = &self.root;
         for field in &leaf.path {
+            budget::give_way();
             filled = filled.children.get(field.source()).unwrap_or(&absent);
             if !field.required {
                 levels.enter_optional(&filled.cells);

@@ -7,6 +7,7 @@
 use std::ops::Range;
 
 use parquet::file::metadata::KeyValue;
+use weir_os::budget::{self, SLICE_BYTES};
 
 use super::ParquetError;
 
@@ -32,7 +33,10 @@ pub(super) fn verify(file: &[u8]) -> Result<(), ParquetError> {
 fn compute(file: &[u8]) -> Option<(Range<usize>, String)> {
     let start = memchr::memmem::rfind(file, MARK.as_bytes())? + MARK.len();
     let mut crc = flate2::Crc::new();
-    crc.update(&file[..start]);
+    for slice in file[..start].chunks(SLICE_BYTES) {
+        budget::give_way();
+        crc.update(slice);
+    }
     crc.update(file.get(start + DIGITS..)?);
     Some((start..start + DIGITS, format!("{:0DIGITS$x}", crc.sum())))
 }

@@ -10,6 +10,7 @@ use parquet::data_type::{DataType, FixedLenByteArray};
 use parquet::errors::Result;
 use parquet::file::reader::RowGroupReader;
 use parquet::schema::types::ColumnDescriptor;
+use weir_os::budget;
 
 use super::input::Origin;
 use super::schema::unscaled;
@@ -156,6 +157,7 @@ fn read<S: DataType>(
                 levels.retain(|_| of_levels.next() == Some(&true));
             }
         }
+        budget::give_way();
         source.origin.translate(&mut definitions, &mut repetitions);
         take(values, &definitions, &repetitions)?;
     }

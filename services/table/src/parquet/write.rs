@@ -5,13 +5,15 @@ use parquet::data_type::{
     BoolType, ByteArray, ByteArrayType, DataType, DoubleType, FixedLenByteArrayType, FloatType, Int32Type, Int64Type,
 };
 use parquet::file::writer::SerializedColumnWriter;
+use weir_os::budget;
 
 use super::{Codec, ParquetError, Written, output};
 use crate::columns::{Batch, Column, Values};
 use crate::types::{Leaf, Schema};
 
-/// The levels that are handed over at once. The library wants 32 bytes for each string, however short.
-const LEVELS_PER_STEP: usize = 4096;
+/// The levels that are handed over at once, in one slice of the [`budget`].
+/// The library wants 32 bytes for each string, however short.
+const LEVELS_PER_STEP: usize = 1024;
 
 /// Writes `batch` with the columns and ids of a schema that [holds](Schema::union) its rows.
 pub fn write(schema: &Schema, batch: &Batch, codec: Codec) -> Result<Written, ParquetError> {
@@ -35,14 +37,12 @@ pub(crate) fn write_columns(
 }
 
 fn write_column(writer: &mut SerializedColumnWriter<'_>, column: &Column) -> parquet::errors::Result<()> {
-    let (definitions, repetitions) = (Some(&column.definitions[..]), Some(&column.repetitions[..]));
-    let repetitions = repetitions.filter(|levels| !levels.is_empty());
     match &column.values {
-        Values::Boolean(values) => writer.typed::<BoolType>().write_batch(values, definitions, repetitions).map(drop),
-        Values::Int(values) => writer.typed::<Int32Type>().write_batch(values, definitions, repetitions).map(drop),
-        Values::Long(values) => writer.typed::<Int64Type>().write_batch(values, definitions, repetitions).map(drop),
-        Values::Float(values) => writer.typed::<FloatType>().write_batch(values, definitions, repetitions).map(drop),
-        Values::Double(values) => writer.typed::<DoubleType>().write_batch(values, definitions, repetitions).map(drop),
+        Values::Boolean(values) => in_steps(writer.typed::<BoolType>(), column, values.iter().copied()),
+        Values::Int(values) => in_steps(writer.typed::<Int32Type>(), column, values.iter().copied()),
+        Values::Long(values) => in_steps(writer.typed::<Int64Type>(), column, values.iter().copied()),
+        Values::Float(values) => in_steps(writer.typed::<FloatType>(), column, values.iter().copied()),
+        Values::Double(values) => in_steps(writer.typed::<DoubleType>(), column, values.iter().copied()),
         Values::Bytes { data, ends } => {
             let spans = [0].iter().chain(ends).zip(ends).map(|(start, end)| *start as usize..*end as usize);
             in_steps(writer.typed::<ByteArrayType>(), column, spans.map(|span| data.slice(span).into()))
@@ -62,6 +62,7 @@ fn in_steps<T: DataType>(
     let defined = writer.get_descriptor().max_def_level();
     let (mut start, mut step) = (0, Vec::new());
     while start < definitions.len() {
+        budget::give_way();
         let mut end = definitions.len().min(start + LEVELS_PER_STEP);
         // A step holds whole rows.
         end += repetitions.iter().skip(end).take_while(|level| **level > 0).count();

@@ -60,6 +60,8 @@ use std::sync::Arc;
 pub use self::convert::{Encoding, days_of, decimal, nanos_of};
 pub use self::json::MAX_INNER_FIELDS;
 pub use self::misfits::Fit;
+use weir_os::budget;
+
 use self::misfits::Misfits;
 use self::ours::Ours;
 pub(crate) use self::ours::readable;
@@ -146,6 +148,7 @@ impl Rows {
     ///
     /// The caller bounds the periods, and writes the rows before they have 3 GiB.
     pub fn push_in(&mut self, period: Option<i32>, partition: i32, entry: &Entry) -> Result<(), BadRecord> {
+        budget::give_way();
         assert!(self.value_bytes < MAX_BYTES, "the rows were not written in time");
         let mark = self.tree.mark();
         let value_bytes = self.value_bytes;

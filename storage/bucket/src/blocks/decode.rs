@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use weir_os::budget;
 
 use super::cipher::ObjectKey;
 use super::header::{Header, Sealing, clear_tag};
@@ -109,6 +110,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn read(&mut self, block: &[u8]) -> Result<(), BucketError> {
+        budget::give_way();
         let (name, number) = (self.name, self.number);
         let damaged = |what: &str| Err(BucketError::damaged(name, format!("block {number} {what}")));
         if self.has_last_block {

@@ -1,6 +1,7 @@
 //! From content to stored bytes. Content in the clear is copied only where a block spans two pieces.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use weir_os::budget;
 
 use super::header::{Header, Sealing, VERSION, clear_tag};
 use super::{CONTENT_BYTES, HEADER_BYTES, RingKey, TAG_BYTES, padding};
@@ -80,6 +81,7 @@ impl Iterator for Blocks {
         if self.has_ended {
             return None;
         }
+        budget::give_way();
         let length = self.left.min(CONTENT_BYTES);
         (self.left, self.has_ended) = (self.left - length, length < CONTENT_BYTES);
         let first = self.at_most(length);

@@ -7,7 +7,7 @@
 //! must neither look empty nor be written beneath.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, IoSlice, Read, Seek, SeekFrom, Write};
+use std::io::{self, BufWriter, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,6 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use uuid::Uuid;
+use weir_os::budget::{self, SLICE_BYTES};
 
 use super::{Entry, MAX_LISTED, Stream, too_many_objects};
 use crate::error::{Fault, StoreError};
@@ -166,18 +167,12 @@ async fn blocking<T: Send + 'static>(
 }
 
 fn write(path: &Path, stored: &[Bytes]) -> io::Result<()> {
-    let mut file = File::create_new(path)?;
-    let mut slices: Vec<IoSlice<'_>> = stored.iter().map(|piece| IoSlice::new(piece)).collect();
-    let mut rest = &mut slices[..];
-    while !rest.is_empty() {
-        match file.write_vectored(rest) {
-            Ok(0) => return Err(ErrorKind::WriteZero.into()),
-            Ok(written) => IoSlice::advance_slices(&mut rest, written),
-            Err(error) if error.kind() == ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
+    let mut file = BufWriter::with_capacity(SLICE_BYTES, File::create_new(path)?);
+    for slice in stored.iter().flat_map(|piece| piece.chunks(SLICE_BYTES)) {
+        budget::give_way();
+        file.write_all(slice)?;
     }
-    file.sync_all()
+    file.into_inner()?.sync_all()
 }
 
 fn publish(temporary: &Path, path: &Path, root: &Path) -> io::Result<()> {

@@ -13,6 +13,7 @@
 use std::io;
 use std::ops::Range;
 
+use weir_os::budget;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::{BatchHeader, crc_matches};
 
@@ -78,6 +79,7 @@ impl<'a> Walk<'a> {
 
     /// The next piece; `None` at the end of the segment.
     pub(super) fn next_piece(&mut self) -> Result<Option<Found<'_>>, ReadError> {
+        budget::give_way();
         let (position, offset) = (self.position, self.next_offset);
         if position == self.view.size {
             return Ok(None);

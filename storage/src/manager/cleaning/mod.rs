@@ -2,7 +2,7 @@
 //!
 //! Owns the cleaner's threads, its settings, and what is remembered of each log. `choice` decides about one log, `look`
 //! asks it about all and prepares those that are due, `pass` cleans one. `agenda` tells when to look again, `throttle`
-//! how long to wait for the disk, `turn` when to yield the processor, `status` what is said about a log. Corresponds to
+//! how long to wait for the disk, `status` what is said about a log. Corresponds to
 //! Kafka's `LogCleaner` and `LogCleanerManager`.
 //!
 //! A pass ends within one buffer when the log is deleted, moved or cut below what was committed, when its directory
@@ -27,7 +27,6 @@ mod memory;
 mod pass;
 mod status;
 mod throttle;
-mod turn;
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -36,6 +35,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, MutexGuard, RwLock};
+use weir_os::budget::{self, Kind};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::NO_TIMESTAMP;
 
@@ -49,10 +49,6 @@ use agenda::Agenda;
 use choice::{Demands, choose};
 use memory::Memory;
 use throttle::Throttle;
-
-/// Niceness of a cleaner thread (nice(2)): where the processors are busy, it gets a tenth of the time of a normal
-/// thread.
-const CLEANING_NICE: i32 = 10;
 
 /// The shortest time between two looks, whatever `log.cleaner.backoff.ms` says.
 const LEAST_BACKOFF_MS: i64 = 100;
@@ -172,9 +168,7 @@ impl Cleaning {
 
     /// A cleaner thread.
     fn run(&self, shared: &Shared, index: usize) {
-        if let Err(error) = weir_os::lower_thread_priority(CLEANING_NICE) {
-            tracing::warn!(%error, "cannot lower the priority of a cleaner thread");
-        }
+        budget::join(Kind::Compaction);
         while let Some(log) = self.next(shared, index) {
             pass::run(shared, &log, Some(index));
         }

@@ -3,18 +3,18 @@
 //! Tells the pass which segments it may replace, gives it time, memory and room on the disk, and ends it when the log
 //! or the thread is needed otherwise. Afterwards the log's mark moves, and with it the checkpoint on disk.
 
-use std::cell::{Cell, OnceCell};
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use weir_os::budget;
 use weir_protocol::ids::Offset;
 
 use super::choice::{Demands, choose};
 use super::look;
 use super::memory::{Basis, Memory, Setback};
 use super::status::LastPass;
-use super::turn::Turn;
 use crate::cleaner::{self, CleanError, Cleaned, Interrupted, Pace, Pass};
 use crate::log::{CleanedMark, Log};
 use crate::manager::directory::Directory;
@@ -89,8 +89,7 @@ pub(super) fn run(shared: &Shared, log: &Arc<Log>, thread: Option<usize>) -> boo
         let unreadable = if retries { BTreeMap::new() } else { memory.unreadable.clone() };
         Task { demands, retries, unreadable, lagging_replicas: memory.lagging_replicas.clone() }
     };
-    let conditions =
-        Conditions { shared, directory, log, thread, mark, others: OnceCell::new(), turn: Cell::new(None) };
+    let conditions = Conditions { shared, directory, log, thread, mark, others: OnceCell::new() };
     let outcome = clean(&conditions, &task, now_ms);
     let is_postponed = matches!(outcome, Outcome::Postponed);
     let progress = conditions.note(&task, outcome, began);
@@ -176,8 +175,6 @@ struct Conditions<'a> {
     mark: CleanedMark,
     /// The answer about the other replicas, once they were asked.
     others: OnceCell<Result<Offset, String>>,
-    /// `None` before the first yield.
-    turn: Cell<Option<Turn>>,
 }
 
 impl Pace for Conditions<'_> {
@@ -199,11 +196,7 @@ impl Pace for Conditions<'_> {
     }
 
     fn give_way(&self) {
-        let now = Instant::now();
-        if self.turn.get().is_none_or(|turn| turn.is_over(now)) {
-            std::thread::yield_now();
-            self.turn.set(Some(Turn::after_absence(now, Instant::now())));
-        }
+        budget::give_way();
     }
 
     fn cleaned_everywhere(&self) -> Offset {

@@ -23,7 +23,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::low_water::LowWater;
-use super::{Received, SEND_TURN_BYTES, known_room};
+use super::{Received, known_room};
 use crate::net::buffer_pool;
 use crate::net::cold_read::{Warmth, read_hot};
 use crate::net::frame_reader::FrameReader;
@@ -240,14 +240,14 @@ impl TlsTransport {
         outbox: &mut Outbox,
         sent: &mut u64,
     ) -> Poll<io::Result<()>> {
-        let turn_ends = *sent + SEND_TURN_BYTES;
+        let turn_ends = *sent + outbox.turn.begin(outbox.memory_bytes());
         loop {
             ready!(self.poll_outgoing(context))?;
             if outbox.is_empty() {
                 return Poll::Ready(Ok(()));
             }
             if *sent >= turn_ends {
-                context.waker().wake_by_ref();
+                outbox.turn.end(context);
                 return Poll::Pending;
             }
             *sent += ready!(self.poll_encrypt(context, outbox))? as u64;
