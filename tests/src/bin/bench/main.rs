@@ -5,6 +5,7 @@
 //! be measured is reported. `tests/bench/README.md` explains each figure.
 
 mod child;
+mod cores;
 mod latencies;
 mod load;
 mod loops;

@@ -148,6 +148,12 @@ pub(crate) enum Scenario {
     ManyKeys,
     /// 1,000 records/s one at a time, beside a running log cleaner and without one.
     BesideCleaner,
+    /// The same beside a replica that moves between brokers.
+    BesideMove,
+    /// The same beside backups.
+    BesideBackup,
+    /// The same beside a scrub.
+    BesideScrub,
     /// `__consumer_offsets` after millions of commits.
     CommittedOffsets,
     /// Many stable groups of each protocol: memory, and CPU for their heartbeats.

@@ -3,6 +3,7 @@
 mod access;
 mod apply;
 mod balancer;
+mod beside;
 mod bucket;
 mod catch_up;
 mod certificate;
@@ -81,6 +82,9 @@ const SCENARIOS: &[(Scenario, &str, Measure, bool)] = &[
     (Scenario::Compaction, "compaction", cleaner::speed::measure, true),
     (Scenario::ManyKeys, "compaction with many keys", cleaner::many_keys::measure, false),
     (Scenario::BesideCleaner, "produce beside the log cleaner", cleaner::beside_load::measure, false),
+    (Scenario::BesideMove, "produce beside a replica that moves", beside::moves::measure, false),
+    (Scenario::BesideBackup, "produce beside a backup", bucket::beside_backup::measure, false),
+    (Scenario::BesideScrub, "produce beside a scrub", beside::scrub::measure, false),
     (Scenario::CommittedOffsets, "committed offsets", cleaner::committed_offsets::measure, false),
     (Scenario::Heartbeats, "heartbeats of many groups", groups::heartbeats::measure, true),
     (Scenario::Rebalance, "a member leaves a large group, and another joins", groups::rebalance::measure, true),

@@ -1,8 +1,6 @@
 //! Searches through uncompressed JSON that find nothing: their speed, and the latency of acknowledgements beside them.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use weir_admin::search::{Direction, Filter, Query, Search};
@@ -10,15 +8,13 @@ use weir_client::{Client, ClientConfig};
 use weir_protocol::compression::Codec;
 
 use super::Bench;
-use super::cleaner::beside_load::p99;
+use super::beside::Live;
 use super::cleaner::dirty_log::{DirtyLog, Shape};
 use crate::load::VALUE_BYTES;
 use crate::report::{Measured, Sheet};
 use crate::subject::Subject;
 
 const TOPIC: &str = "searched";
-/// The longest measurement of latency. Each round has two.
-const MAX_SECONDS: u64 = 5;
 
 pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let mut subject = Subject::start(measured, bench.work_dir, &[])?;
@@ -32,8 +28,8 @@ pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) 
     let fields = vec!["customer=9007199254740993".parse().map_err(io::Error::other)?];
     let by_field = query(Filter { fields, ..Filter::default() });
     let (bootstrap, megabytes) = (subject.bootstrap(), shape.bytes() as f64 / 1e6);
-    let seconds = bench.options.seconds().min(MAX_SECONDS);
-    for round in 0..bench.options.repeat() {
+    let live = Live::new(bench, &mut subject, &[])?;
+    for _ in 0..bench.options.repeat() {
         let began = Instant::now();
         let queries = [("search.text", &by_text), ("search.backwards", &backwards), ("search.field", &by_field)];
         for (figure, query) in queries {
@@ -42,27 +38,10 @@ pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) 
             sheet.add(figure, measured, megabytes / (subject.cpu_seconds()? - before));
         }
         sheet.add("search.rate", measured, queries.len() as f64 * megabytes / began.elapsed().as_secs_f64());
-        sheet.add("search.none.p99", measured, p99(&mut subject, format!("alone-{round}"), seconds)?);
-        let beside = while_searching(&bootstrap, &by_text, || p99(&mut subject, format!("beside-{round}"), seconds));
-        sheet.add("search.beside.p99", measured, beside?);
+        sheet.add("search.none.p99", measured, live.p99_alone()?);
+        sheet.add("search.beside.p99", measured, live.p99_beside(|_| search(&bootstrap, &by_text))?);
     }
     subject.discard()
-}
-
-/// Repeats a search for as long as `measure` takes.
-fn while_searching(bootstrap: &str, query: &Query, measure: impl FnOnce() -> io::Result<f64>) -> io::Result<f64> {
-    let is_over = AtomicBool::new(false);
-    thread::scope(|scope| {
-        let searcher = scope.spawn(|| {
-            while !is_over.load(Ordering::Relaxed) {
-                search(bootstrap, query)?;
-            }
-            io::Result::Ok(())
-        });
-        let figure = measure();
-        is_over.store(true, Ordering::Relaxed);
-        searcher.join().map_err(|_| io::Error::other("the searcher died"))?.and(figure)
-    })
 }
 
 /// Searches the whole topic.

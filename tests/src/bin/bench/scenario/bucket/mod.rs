@@ -1,6 +1,7 @@
 //! Scenarios with a bucket. Those that measure requests use SeaweedFS behind the tests' proxy, the others a directory.
 //! `zones` has a store in memory.
 
+pub(super) mod beside_backup;
 pub(super) mod many_parts;
 mod memory_store;
 pub(super) mod new_replica;
@@ -25,8 +26,6 @@ use weir_tests::bucket::{Partition, Proxy, SeaweedFs, s3_settings};
 use weir_tests::wire::{PRODUCE, Wire, produce_request};
 
 use super::Bench;
-use crate::load::{self, PARTITIONS, VALUE_BYTES, Work};
-use crate::memory;
 use crate::report::Measured;
 use crate::subject::Subject;
 
@@ -80,21 +79,6 @@ fn wait_until_uploaded(bootstrap: &str, topic: &str, partitions: impl IntoIterat
         }
     }
     Ok(())
-}
-
-/// The 99th percentile of acknowledgements under 1,000 records/s to a new topic, in milliseconds.
-fn p99(subject: &mut Subject, topic: String, configs: &[(&str, &str)], seconds: u64) -> io::Result<f64> {
-    subject.create_topic(&topic, PARTITIONS, configs)?;
-    memory::make_ready(seconds * RECORDS_PER_SECOND * VALUE_BYTES as u64);
-    let records_per_second = RECORDS_PER_SECOND;
-    let run = load::run(&subject.load(Work::Paced {
-        topic,
-        partitions: PARTITIONS,
-        records_per_second,
-        seconds,
-        consumed: false,
-    }))?;
-    run.acknowledgement.map(|latency| latency.p99).ok_or_else(|| io::Error::other("nothing was acknowledged"))
 }
 
 /// Writes a record of 100 bytes to each of these partitions, in one request.

@@ -2,20 +2,18 @@
 //! that consumer, and while the store is away.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::Duration;
 
 use weir_tests::bucket::{Fault, Partition, Verb};
 use weir_tests::usage;
 
-use super::{BATCH_BYTES, OFTEN, ONLY_IN_BUCKET, Store, TIERED, p99, wait_until_uploaded};
-use crate::load::{self, Load, VALUE_BYTES, Work};
+use super::{BATCH_BYTES, OFTEN, ONLY_IN_BUCKET, Store, TIERED, wait_until_uploaded};
+use crate::load::{self, VALUE_BYTES, Work};
 use crate::loops::ranged_gets;
 use crate::memory;
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
-use crate::subject::Subject;
+use crate::scenario::beside::Live;
 
 const TOPIC: &str = "old";
 const SLOW: Fault = Fault::Delay(Duration::from_millis(50));
@@ -43,38 +41,23 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
 
     sheet.add("old.cache", measured, cache_bytes as f64 / 1e6);
     let consume = Work::Consume { topic: TOPIC.to_owned(), partitions: 1, bytes, passes: 1 };
-    let seconds = bench.options.seconds();
-    for round in 0..bench.options.repeat() {
+    let mut live = Live::new(bench, &mut subject, &[TIERED])?;
+    for _ in 0..bench.options.repeat() {
         store.proxy.always(SLOW);
         sheet.add("old.rate", Measured::Loop, ranged_gets::run(store.proxy.address(), &objects)?);
         // A new process has an empty cache.
         subject = subject.stop()?.1.start()?;
+        live.restarted(&mut subject);
         memory::make_ready(cache_bytes);
         let (before, reader) = (subject.resident_bytes()?, subject.load(consume.clone()));
         sheet.add("old.rate", measured, load::run(&reader)?.megabytes_per_second());
         sheet.add("old.memory", measured, (usage::peak_resident_bytes(subject.pid())? - before) / 1e6);
 
-        sheet.add("old.none.p99", measured, p99(&mut subject, format!("alone-{round}"), &[TIERED], seconds)?);
-        sheet.add("old.beside.p99", measured, p99_beside(&reader, &mut subject, format!("beside-{round}"), seconds)?);
+        sheet.add("old.none.p99", measured, live.p99_alone()?);
+        sheet.add("old.beside.p99", measured, live.p99_beside(|_| load::run(&reader).map(drop))?);
         store.proxy.always(Fault::Silence);
-        sheet.add("old.away.p99", measured, p99(&mut subject, format!("away-{round}"), &[TIERED], seconds)?);
+        sheet.add("old.away.p99", measured, live.p99()?);
     }
     store.proxy.heal();
     subject.discard()
-}
-
-/// [`p99`], while `reader` runs again and again.
-fn p99_beside(reader: &Load, subject: &mut Subject, topic: String, seconds: u64) -> io::Result<f64> {
-    let goes_on = AtomicBool::new(true);
-    thread::scope(|scope| {
-        let reading = scope.spawn(|| {
-            while goes_on.load(Ordering::Relaxed) {
-                load::run(reader)?;
-            }
-            io::Result::Ok(())
-        });
-        let p99 = p99(subject, topic, &[TIERED], seconds);
-        goes_on.store(false, Ordering::Relaxed);
-        reading.join().map_err(|_| io::Error::other("the reader panicked"))?.and(p99)
-    })
 }

@@ -2,20 +2,23 @@
 
 use std::io;
 
-use super::{BATCH_BYTES, OFTEN, Store, TIERED, p99, wait_until_uploaded};
+use super::{BATCH_BYTES, OFTEN, Store, TIERED, wait_until_uploaded};
 use crate::load::{self, PARTITIONS, Work};
 use crate::memory;
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
+use crate::scenario::beside::Live;
 use crate::subject::Subject;
 
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let store = Store::start(bench)?;
     let (mut plain, mut tiered) = (Subject::start(measured, bench.work_dir, &[])?, store.start_broker(bench, &OFTEN)?);
-    let (bytes, seconds) = (bench.options.throughput_bytes(), bench.options.seconds());
-    for round in 0..bench.options.repeat() {
-        sheet.add("tiering.off.p99", measured, p99(&mut plain, format!("paced-{round}"), &[], seconds)?);
-        sheet.add("tiering.on.p99", measured, p99(&mut tiered, format!("paced-{round}"), &[TIERED], seconds)?);
+    let bytes = bench.options.throughput_bytes();
+    let off = Live::new(bench, &mut plain, &[])?;
+    let on = Live::new(bench, &mut tiered, &[TIERED])?;
+    for _ in 0..bench.options.repeat() {
+        sheet.add("tiering.off.p99", measured, off.p99()?);
+        sheet.add("tiering.on.p99", measured, on.p99()?);
     }
     for round in 0..bench.options.repeat() {
         let topic = format!("produce-{round}");

@@ -7,14 +7,13 @@ use weir_protocol::compression::Codec;
 
 use super::LOOK_OFTEN;
 use super::dirty_log::{DirtyLog, Shape};
-use crate::load::{self, PARTITIONS, VALUE_BYTES, Work};
-use crate::memory;
+use crate::load::VALUE_BYTES;
 use crate::pace::WARM_UP_SECONDS;
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
+use crate::scenario::beside::Live;
 use crate::subject::Subject;
 
-const RECORDS_PER_SECOND: u64 = 1000;
 /// The logs that keep the cleaner at work: zstd makes them small on the disk and long to clean.
 const SHAPE: Shape = Shape { codec: Codec::Zstd, value_bytes: VALUE_BYTES, keys: 150_000 };
 /// Logs are written for this multiple of the time that they have to last.
@@ -22,16 +21,14 @@ const AMPLE: f64 = 1.5;
 
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let mut subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN])?;
-    let seconds = bench.options.seconds();
-    let needed = (seconds + WARM_UP_SECONDS) as f64 * AMPLE / seconds_of_a_pass(&subject)?;
+    let live = Live::new(bench, &mut subject, &[])?;
+    let needed = (live.seconds + WARM_UP_SECONDS) as f64 * AMPLE / seconds_of_a_pass(&subject)?;
     for round in 0..bench.options.repeat() {
         let write = |index: u32| DirtyLog::write(&subject, &format!("dirty-{round}-{index}"), SHAPE);
         let logs = (0..needed.ceil() as u32).map(write).collect::<io::Result<Vec<DirtyLog>>>()?;
-        // Neither measurement shares the disk with what was written before it.
-        rustix::fs::sync();
-        sheet.add("beside.none.p99", measured, p99(&mut subject, format!("alone-{round}"), seconds)?);
+        sheet.add("beside.none.p99", measured, live.p99_alone()?);
         logs.iter().try_for_each(|log| log.release(&subject))?;
-        sheet.add("beside.cleaner.p99", measured, p99(&mut subject, format!("beside-{round}"), seconds)?);
+        sheet.add("beside.cleaner.p99", measured, live.p99()?);
         let clean = logs.iter().map(|log| log.is_clean(&subject)).collect::<io::Result<Vec<bool>>>()?;
         if clean.iter().all(|clean| *clean) {
             return Err(io::Error::other("the cleaner was done before the measurement"));
@@ -47,18 +44,4 @@ fn seconds_of_a_pass(subject: &Subject) -> io::Result<f64> {
     log.release(subject)?;
     log.wait_until_clean(subject)?;
     Ok(started.elapsed().as_secs_f64())
-}
-
-/// The 99th percentile of acknowledgements, in milliseconds.
-pub(in crate::scenario) fn p99(subject: &mut Subject, topic: String, seconds: u64) -> io::Result<f64> {
-    subject.create_topic(&topic, PARTITIONS, &[])?;
-    memory::make_ready(seconds * RECORDS_PER_SECOND * VALUE_BYTES as u64);
-    let run = load::run(&subject.load(Work::Paced {
-        topic,
-        partitions: PARTITIONS,
-        records_per_second: RECORDS_PER_SECOND,
-        seconds,
-        consumed: false,
-    }))?;
-    run.acknowledgement.map(|latency| latency.p99).ok_or_else(|| io::Error::other("nothing was acknowledged"))
 }
