@@ -9,6 +9,7 @@ use ahash::AHashMap;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use weir_client::ClientError;
+use weir_os::budget;
 use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
@@ -48,6 +49,7 @@ impl Fetcher {
         let mut unfinished = Unfinished::default();
         for topic in response.responses {
             for data in topic.partitions {
+                budget::give_way();
                 let key = (topic.topic_id, PartitionIndex(data.partition_index));
                 self.apply_partition(key, data, &mut unfinished);
             }

@@ -12,6 +12,7 @@ use object_store::client::{
 };
 use parking_lot::Mutex;
 use weir_client::http::{HttpClient, HttpError, Incoming, Method, Url};
+use weir_os::budget;
 
 use super::refusal::{self, Refusal};
 use crate::config::Provider;
@@ -56,7 +57,9 @@ impl Connector {
             let cause = format!("a request is not for the store at {}, and was not sent", self.0.address);
             return Err(StoreError::Failed(Fault::Unexpected, cause));
         }
-        let answer = self.0.client.transfer(request).await.map_err(|error| self.unanswered(&error))?;
+        // The connection writes for as long as its socket has room, which may be megabytes.
+        let request = request.clone().map(|body| body.inspect_frame(|_| budget::give_way()));
+        let answer = self.0.client.transfer(&request).await.map_err(|error| self.unanswered(&error))?;
         let (head, body) = answer.into_parts();
         let clock_ahead_s = refusal::clock_ahead_s(&head.headers);
         *self.0.clock_ahead_s.lock() = clock_ahead_s;

@@ -90,7 +90,9 @@ impl Live {
         let _pinned = Pinned::new(self.load.broker_pids[0])?;
         let mut producer = ChildProcess::start(load::ROLE, &self.load)?;
         let pid = producer.pid().to_string();
-        if let Err(error) = output_of(Command::new("chrt").args(["--all-tasks", "--fifo", "--pid", "1", &pid])) {
+        let raise = || output_of(Command::new("chrt").args(["--all-tasks", "--fifo", "--pid", "1", &pid]));
+        // It fails if one of the threads ends meanwhile.
+        if let Err(error) = raise().or_else(|_| raise()) {
             println!("  the next figure includes the producer's waits for a processor: {error}");
         }
         let run: LoadRun = producer.next()?;

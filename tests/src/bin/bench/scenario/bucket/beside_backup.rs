@@ -22,10 +22,13 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
         Wire::connect(&bootstrap)?.set_topic_config(LARGE, "backup.enable", &with_topic.to_string())?;
         output_of(&mut weir::command(&bootstrap, "backup create")).map(drop)
     };
+    // A backup without the topic leaves no copy that the next could reuse.
+    let copy_anew = || back_up(true).and_then(|()| back_up(false));
+    // The first copy to a new store may wait for longer than a measurement takes.
+    copy_anew()?;
     for _ in 0..bench.options.repeat() {
         sheet.add("backup.none.p99", measured, live.p99_alone()?);
-        // A backup without the topic leaves no copy that the next could reuse.
-        sheet.add("backup.beside.p99", measured, live.p99_beside(|_| back_up(true).and_then(|()| back_up(false)))?);
+        sheet.add("backup.beside.p99", measured, live.p99_beside(|_| copy_anew())?);
     }
     subject.discard()
 }
