@@ -79,6 +79,12 @@ impl Partition {
         Ok(effects.diverging)
     }
 
+    /// See [`LeaderState::may_rest`](super::decide::LeaderState::may_rest).
+    pub(crate) fn may_rest(&self, follower: BrokerId, pulse: &Pulse) -> bool {
+        self.replica
+            .with_tenure(|tenure| tenure.known_leader_state().is_some_and(|it| it.lock().may_rest(follower, pulse)))
+    }
+
     /// Waits for a condition that depends on the followers. Ends at once when this broker is cut off.
     pub(crate) async fn until(
         &self,

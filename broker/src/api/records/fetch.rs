@@ -142,10 +142,10 @@ pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let local = call.node.partitions.local();
     let purgatory = if terms.is_follower { local.appended() } else { local.committed() };
     let mut watched = Watched::resume(call.connection.state.watched.take(), purgatory, now);
-    let rest_ends = watched.on_request(&session, &terms);
+    let is_whole = watched.on_request(&session, &terms).is_none();
     params.pulse = watched.pulse().cloned();
     let notified = watched.take_notified();
-    session.woken = rest_ends.map(|_| notified);
+    session.woken = (!is_whole).then_some(notified);
 
     let is_broker = terms.is_follower && call.allows(Operation::ClusterAction, Resource::Cluster);
     let sessions = if is_broker { &call.node.follower_sessions } else { &call.node.sessions };
@@ -157,10 +157,12 @@ pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
     let waits_for_presence = params.waits_for_presence(&call);
     let results = read_first(&call, &plan, &params);
     let has_partitions = !plan.partitions.is_empty() || plan.incremental.is_some();
+    // After the read: if the pulse has stopped meanwhile, this request has confirmed nothing.
+    let rest_ends = (!is_whole).then(|| watched.rest_ends(&terms));
     let read = FirstRead { findings: &results.findings, has_partitions, waits_for_presence, rest_ends };
     let decision = terms.on_first_read(read, || call.node.durability.tiering().map(|tiering| tiering.fetch_wait()));
 
-    let fetch = Fetch { call, params, plan, epoch, is_whole: rest_ends.is_none(), watched, results };
+    let fetch = Fetch { call, params, plan, epoch, is_whole, watched, results };
     match decision {
         Decision::AnswerNow => Dispatch::Ready(fetch.answer()),
         Decision::WaitUntil(deadline) => Dispatch::Waiting(Box::pin(fetch.wait(deadline))),
@@ -228,7 +230,6 @@ impl Fetch {
         let mut woken = self.plan.partitions.iter().zip(&self.results.partitions).skip(known);
         if self.params.is_follower() && woken.any(|(wanted, result)| result.is_at_end(wanted, &self.params)) {
             self.results.findings.urgency = Some(Urgency::RollCall);
-            self.results.stays_awake = true;
         }
     }
 
@@ -289,9 +290,7 @@ fn name_of(image: &weir_controller::image::MetadataImage, name: &str, by_id: boo
 mod tests {
     use weir_protocol::ids::TopicId;
 
-    use super::read_partitions::PartitionResult;
     use super::*;
-    use crate::partition::tests::world::World;
 
     fn follower(id: i32) -> Requester {
         Requester::Follower { broker: BrokerId(id), broker_epoch: BrokerEpoch(7), sent_after: RollCall::NONE }
@@ -329,15 +328,5 @@ mod tests {
         assert!(!takes_records(follower(2), NO_RECORDS));
         assert!(takes_records(follower(2), 0), "replica.fetch.max.bytes may be 0");
         assert!(takes_records(Requester::Consumer { rack: String::new() }, NO_RECORDS));
-    }
-
-    #[test]
-    fn a_partition_rests_only_for_a_follower_that_is_in_sync() {
-        let mut world = World::new();
-        world.set_isr(&[1, 2]);
-        let leader = world.partition(1);
-        let read = leader.read(Offset(0), LeaderEpoch::NONE, Reader::Follower, 1, true).unwrap();
-        let result = PartitionResult::Read(leader, read);
-        assert_eq!([2, 3].map(|id| result.may_rest(&wanted(1), &params(follower(id)))), [true, false]);
     }
 }

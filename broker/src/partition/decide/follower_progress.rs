@@ -183,6 +183,10 @@ impl FollowerProgress {
         self.pulse = (self.log_end_offset == Some(self.seen_end)).then(|| pulse.clone());
     }
 
+    pub(super) fn has_pulse(&self, pulse: &Pulse) -> bool {
+        self.pulse.as_ref() == Some(pulse)
+    }
+
     /// Keeps the beats so far, and ignores later ones.
     pub(super) fn take_pulse(&mut self) -> Option<Pulse> {
         (self.last_fetch_ms, self.last_caught_up_ms) = (self.last_fetch_ms(), self.last_caught_up_ms());

@@ -326,6 +326,14 @@ impl LeaderState {
         self.followers.iter_mut().filter(|it| it.broker() == broker).for_each(|it| it.on_session(pulse));
     }
 
+    /// Whether `pulse` tells all that a further fetch of this follower would. Only a fetch that is read answers a roll call, or
+    /// brings a follower back into the ISR.
+    pub fn may_rest(&self, broker: BrokerId, pulse: &Pulse) -> bool {
+        let follower = self.followers.iter().find(|it| it.broker() == broker);
+        self.isr.committed().contains(&broker)
+            && follower.is_some_and(|it| it.has_pulse(pulse) && it.answered() >= self.roll_call)
+    }
+
     /// Has the followers' sessions read this partition again.
     pub fn stop_pulses(&mut self) {
         self.followers.iter_mut().filter_map(FollowerProgress::take_pulse).for_each(|pulse| pulse.stop());

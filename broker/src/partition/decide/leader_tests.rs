@@ -574,3 +574,17 @@ fn new_metadata_and_a_fetch_of_another_session_stop_a_pulse() {
     pulse.beat(20_000);
     assert!(pulse.is_stopped() && !leader.is_followed_since(2));
 }
+
+#[test]
+fn a_partition_rests_only_for_a_follower_in_sync_that_has_its_pulse_and_owes_no_answer() {
+    let (mut leader, pulse) = (leader(&[1, 2]), Pulse::default());
+    assert!(!leader.may_rest(BrokerId(2), &pulse), "a new leader state has heard nobody");
+    for broker in [2, 3] {
+        fetch(&mut leader, 1, broker, 100);
+        leader.on_session(BrokerId(broker), &pulse);
+    }
+    assert_eq!([2, 3].map(|broker| leader.may_rest(BrokerId(broker), &pulse)), [true, false]);
+    assert!(!leader.may_rest(BrokerId(2), &Pulse::default()));
+    leader.on_roll_call(RollCall(1), 2);
+    assert!(!leader.may_rest(BrokerId(2), &pulse));
+}

@@ -71,11 +71,9 @@ fn with_results(
     let mut records = Vec::new();
     let mut leaders = Vec::new();
     let mut session = plan.incremental.as_ref().or(plan.started.as_ref()).map(|session| session.lock());
-    // Only a partition that the next request reads answers a roll call.
-    let may_rest = params.by_id && !params.is_called(call) && !results.stays_awake;
     for (wanted, result) in plan.partitions.iter().zip(results.partitions) {
         if let Some(session) = &mut session {
-            if may_rest && result.may_rest(wanted, params) {
+            if params.by_id && result.may_rest(wanted, params) {
                 session.rest(wanted);
             }
             if !session.must_answer(wanted, result.session_answer()) && plan.incremental.is_some() {

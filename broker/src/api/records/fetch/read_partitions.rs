@@ -29,8 +29,6 @@ pub(super) struct FetchResults {
     pub(super) throttled_bytes: usize,
     /// The effect of the limits of serverless mode.
     pub(super) limited: LimitedRead,
-    /// Whether the session's next request must read these partitions, even those that could rest.
-    pub(super) stays_awake: bool,
 }
 
 /// The result for one partition.
@@ -73,13 +71,12 @@ impl PartitionResult {
         wanted.fetch_offset >= end && read.slice.is_none() && params.takes_records(wanted)
     }
 
-    /// Whether later requests of a session may leave the partition out. Each fetch of a follower that is out of sync may
-    /// be the one that brings it back.
+    /// Whether later requests of a session may leave the partition out.
     pub(super) fn may_rest(&self, wanted: &FetchPartition, params: &FetchParams) -> bool {
         self.is_at_end(wanted, params)
             && match (self, &params.requester) {
                 (PartitionResult::Read(partition, _), Requester::Follower { broker, .. }) => {
-                    partition.registration().isr.contains(broker)
+                    params.pulse.as_ref().is_some_and(|pulse| partition.may_rest(*broker, pulse))
                 }
                 _ => true,
             }
@@ -162,7 +159,6 @@ fn read_partitions(
         findings: Findings { urgency: params.is_called(call).then_some(Urgency::RollCall), ..Findings::default() },
         throttled_bytes: 0,
         limited: LimitedRead::default(),
-        stays_awake: false,
     };
     let findings = &mut results.findings;
     let waits_for_presence = params.waits_for_presence(call);

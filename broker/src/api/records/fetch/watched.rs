@@ -53,14 +53,19 @@ impl Watched {
         if let Some(pulse) = self.pulse.as_ref().filter(|_| !request.forgotten.is_empty()) {
             pulse.stop();
         }
-        let confirmed = if self.pulse.as_ref().is_none_or(Pulse::is_stopped) { 0 } else { self.keys.len() };
-        let until = self.all_read_at + terms.max_rest(confirmed);
+        let until = self.rest_ends(terms);
         if continues && terms.arrived_at < until {
             return Some(until);
         }
         self.all_read_at = terms.arrived_at;
         self.pulse = terms.is_follower.then(Pulse::default);
         None
+    }
+
+    /// The time from which a request reads all partitions again.
+    pub(super) fn rest_ends(&self, terms: &Terms) -> Instant {
+        let confirmed = if self.pulse.as_ref().is_none_or(Pulse::is_stopped) { 0 } else { self.keys.len() };
+        self.all_read_at + terms.max_rest(confirmed)
     }
 
     /// The pulse of a follower's session.
