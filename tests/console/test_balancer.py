@@ -64,6 +64,7 @@ def test_another_replication_factor_replaces_the_balancers_move(cluster, moving,
     topic, _ = moving
     assert [it["replication_factor"] for it in cluster.json("topic", "list")] == [2]
     assert cluster.visitor().get(f"topics/{topic}/replicas").select("[name=replicas]")[0]["value"] == "2"
+    assert "2 replicas each" in cluster.visitor().get(f"topics/{topic}")
     assert cluster.json("topic", "alter", topic, "--replication-factor=2")["moves"] == []
     cluster.weir("topic", "alter", topic, "--replication-factor", factor, "--set=min.insync.replicas=1")
     eventually(lambda: [len(it.isrs) for it in partitions(cluster, topic)] == [factor] * 2)

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use weir_admin::finding::counted;
+use weir_admin::moves::Copies;
 use weir_admin::setting::{Setting, Source, settings};
 use weir_admin::text::quantity;
 use weir_admin::text::shell::quoted;
@@ -67,8 +68,9 @@ impl TopicOptions {
 
     /// Tells of the options that had no effect, because the topic existed. Returns the number of its partitions.
     pub(super) async fn compare(&self, admin: &Admin, topic: &str) -> Result<usize, CommandError> {
-        let partitions = topic_lookup::find(admin, topic).await?.partitions;
-        let replicas = partitions.values().map(|it| it.replicas.len()).max().unwrap_or(0);
+        let found = topic_lookup::find(admin, topic).await?;
+        let replicas = Copies::of(admin, &[&found]).await.replication_factor(topic, &found);
+        let partitions = found.partitions;
         if let Some(wanted) = self.replication_factor.filter(|wanted| *wanted as usize != replicas) {
             output::remark(&format!("the topic keeps its {}, not {wanted}", counted(replicas, "replica")));
         }

@@ -83,7 +83,7 @@ fn stats(survey: &Survey, rates: Rates) -> Markup {
         if topic.is_compacted { "compaction leaves fewer records" } else { "records and transaction markers" };
     let sums = survey.sums();
     let measured = if sums.may_lack_replica { "only the replicas that answer" } else { "all replicas" };
-    let counts = partitions.iter().map(|it| it.metadata.replicas.len());
+    let counts = partitions.iter().map(|it| it.replication_factor);
     let replicas = match counts.clone().min().zip(counts.max()) {
         Some((least, most)) if least < most => format!("{least} to {most} replicas each"),
         _ => figures::counted(topic.replicas, "replica") + " each",

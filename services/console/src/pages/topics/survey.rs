@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use weir_admin::moves::Copies;
 use weir_client::PartitionMetadata;
 use weir_private::topics::{Replica, State, Topic, Topics, merge};
-use weir_protocol::ids::{BrokerId, PartitionIndex};
+use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::sums::Sums;
 use crate::problem::Problem;
@@ -18,6 +19,8 @@ pub(super) struct Survey {
 pub(super) struct Partition {
     pub(super) index: PartitionIndex,
     pub(super) metadata: PartitionMetadata,
+    /// The number of replicas without those that a move is adding.
+    pub(super) replication_factor: usize,
     pub(super) replicas: Vec<(BrokerId, Replica)>,
 }
 
@@ -32,10 +35,14 @@ impl Survey {
                 replicas.entry(replica.partition).or_default().push((broker, replica));
             }
         }
-        let join =
-            |(index, metadata)| Partition { index, metadata, replicas: replicas.remove(&index).unwrap_or_default() };
+        let copies = Copies::of(&visit.admin(), &[&metadata]).await;
+        let join = |(index, metadata): (PartitionIndex, PartitionMetadata)| {
+            let replication_factor =
+                copies.originals(&TopicPartition::new(visit.name("topic"), index), &metadata).len();
+            Partition { index, metadata, replication_factor, replicas: replicas.remove(&index).unwrap_or_default() }
+        };
         let partitions: Vec<_> = metadata.partitions.into_iter().map(join).collect();
-        let replicas = partitions.first().map_or(0, |it| it.metadata.replicas.len());
+        let replicas = partitions.first().map_or(0, |it| it.replication_factor);
         Ok(Self { topic: merge(parts).pop().unwrap_or(Topic { replicas, ..Topic::default() }), partitions })
     }
 
