@@ -226,9 +226,9 @@ impl Partition {
     pub fn start_over(self: &Arc<Self>, fetched: Fetched, at: Offset) -> Result<(), FollowError> {
         self.as_follower(fetched, |held, following| {
             let log = held.log();
-            // A link begins its copy at the source's log start.
-            if !self.is_copy() || log.log_end_offset() > Offset(0) {
-            tracing::warn!(partition = %self.topic_partition(), %at, log_end = %log.log_end_offset(), "the leader has deleted what this replica lacks: it starts over");
+            // A new replica begins at its leader's log start, and a link's copy at the source's.
+            if log.log_end_offset() > Offset(0) {
+                tracing::warn!(partition = %self.topic_partition(), %at, log_end = %log.log_end_offset(), "the leader has deleted what this replica lacks: it starts over");
             }
             self.local.logs.start_over(log, at)?;
             self.compare_with_bucket(Role::Follower, log);
