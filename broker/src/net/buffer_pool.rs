@@ -41,7 +41,10 @@ pub(super) fn give_back(mut buffer: BytesMut) {
     buffer.clear();
     // Reclaims the room that was advanced over: otherwise remainders of large allocations would fill the pool.
     let _ = buffer.try_reclaim(buffer.capacity() + 1);
-    if buffer.capacity() < MIN_POOLED_BUFFER_BYTES || buffer.capacity() > MAX_POOLED_BUFFER_BYTES {
+    // Other sizes are not from `take`. They would pile up, and leave no room for the buffers that are used again.
+    if !buffer.capacity().is_power_of_two()
+        || !(MIN_POOLED_BUFFER_BYTES..=MAX_POOLED_BUFFER_BYTES).contains(&buffer.capacity())
+    {
         return;
     }
     // The thread may be ending, with its pool gone; the buffer is then simply freed.
@@ -59,13 +62,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_big_buffer_returns_and_a_small_or_huge_one_does_not() {
+    fn a_big_buffer_returns_and_a_small_foreign_or_huge_one_does_not() {
         let buffer = take(100_000);
         let address = buffer.as_ptr();
         give_back(buffer);
         assert_eq!(take(90_000).as_ptr(), address);
-        give_back(BytesMut::with_capacity(100));
-        give_back(BytesMut::with_capacity(MAX_POOLED_BUFFER_BYTES + 1));
+        for capacity in [128, 10_000, 2 * MAX_POOLED_BUFFER_BYTES] {
+            give_back(BytesMut::with_capacity(capacity));
+        }
         POOL.with_borrow(|pool| assert!(pool.buffers.is_empty() && pool.bytes == 0));
     }
 

@@ -2,6 +2,7 @@
 //! that catches up delays neither producers nor calls.
 
 use std::io;
+use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use weir_os::budget::{self, Kind};
@@ -9,6 +10,8 @@ use weir_schema::limits::STACK_BYTES;
 
 /// The most threads that run jobs.
 const MAX_WORKERS: usize = 4;
+/// Time after which an idle blocking thread of the jobs ends. With a longer one, a trickle of work keeps all threads of a burst.
+const KEEP_ALIVE: Duration = Duration::from_millis(100);
 
 /// Dropping it ends all tasks, and waits for none.
 pub(super) struct Threads {
@@ -33,6 +36,7 @@ impl Threads {
         let jobs = Builder::new_multi_thread()
             .worker_threads(half.min(MAX_WORKERS))
             .thread_name("weir-delivery")
+            .thread_keep_alive(KEEP_ALIVE)
             .thread_stack_size(STACK_BYTES)
             .on_thread_start(on_thread_start)
             .enable_all()
