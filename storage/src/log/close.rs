@@ -20,7 +20,7 @@ use crate::producer_state::ProducerStateEntry;
 pub(super) const TINY_BYTES: u32 = 4096;
 
 /// The most time by which a producer may expire early for want of a snapshot. A replay knows only the timestamp of its
-/// last batch, not the time of the append.
+/// last batch, not the time of the append. A short `producer.id.expiration.ms` lowers it to a thousandth of that.
 const MAX_EARLY_EXPIRY_MS: i64 = 60_000;
 
 /// The derived files that a close writes.
@@ -76,7 +76,7 @@ impl Log {
             state.active.complete_indexes(&state.dir).map_err(|error| self.fail("index write", error))?;
         }
         state.producers.set_end_offset(state.log_end);
-        needs_sync |= if is_lean && state.can_replay_producers() {
+        needs_sync |= if is_lean && state.can_replay_producers(self.producer_id_expiration_ms()) {
             // A recovery may have written the snapshot from which the next start replays.
             state.producers.latest_snapshot_offset().is_some_and(|offset| offset < state.log_end)
         } else {
@@ -123,19 +123,21 @@ impl State {
     }
 
     /// Whether a short replay gives the next start the present producers.
-    fn can_replay_producers(&self) -> bool {
+    fn can_replay_producers(&self, expiration_ms: i64) -> bool {
         let from = match self.producers.latest_snapshot_offset() {
             Some(offset) => offset,
             None if (1..=TINY_BYTES).contains(&self.active.size) => self.active.base_offset(),
             None => return false,
         };
         let expires_on_time = |producer: &ProducerStateEntry| {
-            let earliest_ms = producer.last_timestamp().saturating_sub(MAX_EARLY_EXPIRY_MS);
+            let earliest_ms = producer.last_timestamp().saturating_sub(MAX_EARLY_EXPIRY_MS.min(expiration_ms / 1000));
             producer.last_batch().is_none_or(|batch| batch.timestamp >= earliest_ms)
         };
-        // A replay of an abort would rewrite the transaction index.
-        let has_transactions =
-            self.active.transaction_index.is_some() || self.producers.in_transaction().next().is_some();
+        // A replay of an abort would rewrite the transaction index. A replay checks no CRC, so a corrupt commit marker
+        // would abort its transaction or leave it open.
+        let has_transactions = self.active.transaction_index.is_some()
+            || self.producers.in_transaction().next().is_some()
+            || self.producers.producers().any(|producer| producer.coordinator_epoch() >= 0);
         self.is_short_tail(from) && !has_transactions && self.producers.producers().all(expires_on_time)
     }
 }

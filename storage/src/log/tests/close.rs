@@ -117,6 +117,30 @@ fn a_producer_of_old_records_does_not_expire_early() {
 }
 
 #[test]
+fn a_short_expiration_is_not_shortened_further() {
+    let mut log = new_log(keep_all());
+    log.set_producer_id_expiration_ms(30_000);
+    let later_ms = NOW + 20_000;
+    log.append_as_leader(&mut sequenced(7, 0, 0, 1, false), EPOCH, AppendOrigin::Client, later_ms).unwrap();
+    restart(&mut log, Shutdown::Clean);
+    assert_eq!(log.state.lock().producers.entry(ProducerId(7)).unwrap().last_timestamp(), later_ms);
+}
+
+#[test]
+fn a_corrupt_commit_marker_does_not_reopen_its_transaction() {
+    let mut log = new_log(keep_all());
+    log.append(sequenced(8, 0, 0, 1, true));
+    let marker_position = log.file(SEGMENT).len();
+    log.end_transaction(8, true);
+    log.close_as(Closing::Lean).unwrap();
+    let mut bytes = log.file(SEGMENT);
+    bytes[marker_position + BatchHeader::LEN..].fill(0xff);
+    fs::write(log.dir().join(SEGMENT), bytes).unwrap();
+    log.reopen(Shutdown::Clean);
+    assert_eq!(log.last_stable_offset(), Offset(2));
+}
+
+#[test]
 fn a_corrupt_epoch_in_a_replayed_batch_does_not_overrule_the_file() {
     let mut log = tiny_log();
     log.flush(Offset(1)).unwrap();
