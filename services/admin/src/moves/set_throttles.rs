@@ -3,7 +3,7 @@
 //! The throttle of a move lists replicas as `partition:broker`. An operator's lasting throttle has `*` in the same keys of a
 //! topic. Both use the same rates of the brokers.
 
-use weir_client::{Admin, ConfigResource};
+use weir_client::{Admin, ClientError, ConfigResource};
 use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottledResource};
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
@@ -21,25 +21,41 @@ pub(super) struct SetThrottles(Vec<(ThrottledResource, DescribeConfigsResourceRe
 impl SetThrottles {
     pub(super) async fn find(admin: &Admin) -> Result<Self, Failed> {
         let failed = |error| Failed::new("look for throttles", error);
-        let topics = admin.list_topics().await.map_err(failed)?;
+        let mut found = Self::of_topics(admin).await.map_err(failed)?;
+        let brokers = Vec::from_iter(in_service(admin).await.into_iter().map(ConfigResource::Broker));
+        found.add_rates(admin, &brokers).await.map_err(failed)?;
+        Ok(found)
+    }
+
+    /// Leaves out what cannot be read. A broker that does not answer must not prevent moves, which may be meant to replace it.
+    pub(super) async fn find_lasting(admin: &Admin) -> Self {
+        let mut found = Self::of_topics(admin).await.unwrap_or_default().split().0;
+        if !found.0.is_empty() {
+            for id in in_service(admin).await {
+                let _ = found.add_rates(admin, &[ConfigResource::Broker(id)]).await;
+            }
+        }
+        found
+    }
+
+    async fn of_topics(admin: &Admin) -> Result<Self, ClientError> {
+        let topics = admin.list_topics().await?;
         let names: Vec<&str> = topics.keys().map(|name| &**name).collect();
         let mut found = Vec::new();
-        for (topic, configs) in admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await.map_err(failed)? {
+        for (topic, configs) in admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await? {
             found.extend(configs.into_iter().map(|it| (ThrottledResource::Topic(topic.as_str().into()), it)));
-        }
-        let brokers = Vec::from_iter(in_service(admin).await.into_iter().map(ConfigResource::Broker));
-        for (resource, configs) in admin.describe_configs(&brokers).await.map_err(failed)? {
-            let ConfigResource::Broker(id) = resource else { continue };
-            let own = configs.map_err(failed)?.into_iter().filter(|it| it.config_source == BROKER_CONFIG_SOURCE);
-            let rates = own.filter(|it| RATE_CONFIGS.contains(&&*it.name));
-            found.extend(rates.map(|it| (ThrottledResource::Broker(id), it)));
         }
         Ok(Self(found))
     }
 
-    /// Empty after a failure. A broker that does not answer must not prevent moves, which may be meant to replace it.
-    pub(super) async fn find_lasting(admin: &Admin) -> Self {
-        Self::find(admin).await.unwrap_or_default().split().0
+    async fn add_rates(&mut self, admin: &Admin, brokers: &[ConfigResource]) -> Result<(), ClientError> {
+        for (resource, configs) in admin.describe_configs(brokers).await? {
+            let ConfigResource::Broker(id) = resource else { continue };
+            let own = configs?.into_iter().filter(|it| it.config_source == BROKER_CONFIG_SOURCE);
+            let rates = own.filter(|it| RATE_CONFIGS.contains(&&*it.name));
+            self.0.extend(rates.map(|it| (ThrottledResource::Broker(id), it)));
+        }
+        Ok(())
     }
 
     /// The lasting throttles, and those of moves. The rates are lasting if any topic has `*`.
