@@ -35,8 +35,6 @@ pub const CLEANER_OFFSET_FILE: &str = "cleaner-offset-checkpoint";
 /// The time at which tombstones or transaction markers of each compacted log may go, where the other files have an
 /// offset.
 pub const CLEANER_HORIZON_FILE: &str = "cleaner-horizon-checkpoint";
-/// The leader epochs of the logs that the last clean stop left without a file of them.
-pub const OMITTED_EPOCHS_FILE: &str = "omitted-epochs-checkpoint";
 
 /// An entry of a checkpoint file, which takes one line.
 pub trait CheckpointEntry: Sized {

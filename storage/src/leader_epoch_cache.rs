@@ -6,7 +6,7 @@
 //! file before it moves that point. So a new epoch costs neither an fsync nor a file on the append path. Kafka writes
 //! the file with the first record: in a new partition that is one more file beside two, and makes the creation with the
 //! first record a third more expensive. A file that is ahead of the log (truncated just before a crash) is cut when the
-//! log opens. Without a file, a start reads all epochs from the batches.
+//! log opens.
 
 use std::fmt::Write as _;
 use std::io;
@@ -46,15 +46,12 @@ impl CheckpointEntry for EpochEntry {
 #[derive(Clone, Debug, Default)]
 pub struct LeaderEpochCache {
     entries: Vec<EpochEntry>,
-    /// The number of entries in the file. They are the first of `entries`, unless the file `is_outdated`.
-    written: usize,
-    /// Whether an entry of the file was changed or dropped.
-    is_outdated: bool,
-    has_file: bool,
+    /// Whether the file differs from `entries`.
+    dirty: bool,
 }
 
 impl LeaderEpochCache {
-    /// Reads the file of the partition folder `dir`. An empty file is an error: a power cut has
+    /// Reads the file of the partition folder `dir`, which need not exist. An empty file is an error: a power cut has
     /// torn it, so it does not mean that there are no epochs.
     pub fn load(dir: &Path) -> Result<Self, CheckpointError> {
         let mut cache = Self::default();
@@ -62,39 +59,18 @@ impl LeaderEpochCache {
             cache.assign(entry.epoch, entry.start_offset);
         }
         cache.entries.shrink_to_fit();
-        cache.written = cache.entries.len();
-        cache.has_file = true;
+        cache.dirty = false;
         Ok(cache)
-    }
-
-    /// No epochs, for a folder whose file cannot be read and must be replaced.
-    pub(crate) fn of_corrupt_file() -> Self {
-        Self { is_outdated: true, has_file: true, ..Self::default() }
-    }
-
-    /// Whether the partition's folder has the file.
-    pub(crate) fn has_file(&self) -> bool {
-        self.has_file
-    }
-
-    /// Keeps the present entries from causing a write, unless there is a file, which a start would trust.
-    pub(crate) fn omit_first_file(&mut self) {
-        if !self.has_file {
-            self.written = self.entries.len();
-            self.is_outdated = false;
-        }
     }
 
     /// Writes the file of the partition folder `dir` if it is out of date; returns whether it did. The file's directory
     /// entry is durable once the caller has synced the folder.
     pub fn write_if_dirty(&mut self, dir: &Path, durability: Durability) -> io::Result<bool> {
-        if !self.is_outdated && self.written == self.entries.len() {
+        if !self.dirty {
             return Ok(false);
         }
         checkpoint::replace(&dir.join(LEADER_EPOCH_FILE), checkpoint::encode(&self.entries).as_bytes(), durability)?;
-        self.written = self.entries.len();
-        self.is_outdated = false;
-        self.has_file = true;
+        self.dirty = false;
         Ok(true)
     }
 
@@ -129,12 +105,13 @@ impl LeaderEpochCache {
             return true;
         }
         while self.entries.last().is_some_and(|last| last.epoch >= epoch || last.start_offset >= start_offset) {
-            self.keep_first(self.entries.len() - 1);
+            self.entries.pop();
         }
         if self.entries.is_empty() {
             self.entries.reserve_exact(1);
         }
         self.entries.push(EpochEntry { epoch, start_offset });
+        self.dirty = true;
         true
     }
 
@@ -171,12 +148,10 @@ impl LeaderEpochCache {
     /// Drops the epochs that start at or after `end_offset`, the new end of the log.
     pub fn truncate_from_end(&mut self, end_offset: Offset) {
         let keep = self.entries.partition_point(|entry| entry.start_offset < end_offset);
-        self.keep_first(keep);
-    }
-
-    fn keep_first(&mut self, count: usize) {
-        self.entries.truncate(count);
-        self.is_outdated |= count < self.written;
+        if keep < self.entries.len() {
+            self.entries.truncate(keep);
+            self.dirty = true;
+        }
     }
 
     /// Drops the epochs that end at or before `start_offset`, the new start of the log. The epoch that contains it now
@@ -189,12 +164,13 @@ impl LeaderEpochCache {
         }
         self.entries.drain(..holder);
         self.entries[0].start_offset = start_offset;
-        self.is_outdated = true;
+        self.dirty = true;
     }
 
     /// Forgets every epoch.
     pub fn clear(&mut self) {
-        self.keep_first(0);
+        self.dirty |= !self.entries.is_empty();
+        self.entries.clear();
     }
 }
 

@@ -72,9 +72,6 @@ pub const SHARE_VERSION_FEATURE: &str = "share.version";
 /// The feature whose level 1 allows streams groups (KIP-1071), and their records.
 pub const STREAMS_VERSION_FEATURE: &str = "streams.version";
 
-/// The feature whose level 1 lets a clean stop omit the files that would only repeat the last few batches of a log.
-pub const STORAGE_VERSION_FEATURE: &str = "weir.storage.version";
-
 /// The feature whose level 1 allows transactions and their records, and whose level 2 is the protocol of KIP-890.
 pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 

@@ -1,8 +1,7 @@
 //! Opens a log: creates a new one, or restores it from the folder that an earlier process left (Kafka's `LogLoader`).
 //!
 //! The work depends on how that process stopped:
-//! - After a clean stop, the start reads the sizes of the segments and the end of the last one. It replays the few
-//!   batches for which the stop wrote no files: see [`super::close`].
+//! - After a clean stop, the start reads the sizes of the segments and the end of the last one.
 //! - If the process was killed and the operating system kept running, everything written is still there, except perhaps
 //!   the end of the last write. The start reads the headers beyond the recovery point, and checks the last batch's CRC.
 //! - After a power cut, the start checks every batch at or above the recovery point, and truncates the log at the first
@@ -24,7 +23,6 @@ use std::sync::Arc;
 
 use weir_protocol::ids::{Offset, TopicId, TopicPartition};
 
-use super::close::TINY_BYTES;
 use super::replay::{Replay, rebuild_transaction_indexes, replay_sealed, replay_start};
 use super::sealed_segments::SealedSegments;
 use super::state::State;
@@ -35,7 +33,7 @@ use crate::config::LogConfig;
 use crate::context::{PendingDeletion, StorageContext};
 use crate::encryption::{Keyring, Salt};
 use crate::faults::{self, Operation};
-use crate::leader_epoch_cache::{LEADER_EPOCH_FILE, LeaderEpochCache};
+use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::{ProducerState, snapshot_offset};
 use crate::segment::active::ActiveSegment;
 use crate::segment::data_files::supersedes;
@@ -95,7 +93,6 @@ pub(crate) enum DeletedFiles {
 struct Found {
     segments: BTreeMap<Offset, Kinds>,
     snapshots: Vec<Offset>,
-    has_epochs: bool,
 }
 
 /// The kinds of files that a segment has.
@@ -172,7 +169,7 @@ struct Loader<'a> {
     how: &'a LogLoad,
     deleted: &'a dyn Fn() -> DeletedFiles,
     recovery_point: Offset,
-    /// The leader epoch checkpoint is missing or corrupt, so the epochs are taken from every batch's header.
+    /// The leader epoch checkpoint could not be read, so the epochs are taken from every batch's header.
     epochs_lost: bool,
 }
 
@@ -191,7 +188,7 @@ impl Loader<'_> {
         }
         let first_base = sealed.first().or(last.as_ref()).map(SealedSegment::base_offset);
         let log_start = first_base.map_or(self.how.log_start, |base| base.max(self.how.log_start));
-        let epochs = self.load_epochs(&dir, &found);
+        let epochs = self.load_epochs(&dir);
         let producers = ProducerState::new(log_start, found.snapshots.clone());
         let mut state = State {
             dir: Arc::from(dir.as_path()),
@@ -235,8 +232,6 @@ impl Loader<'_> {
                 queued.push(entry.path());
             } else if name.ends_with(DELETED_SUFFIX) || name.ends_with(".tmp") {
                 remove(&entry.path())?;
-            } else if name == LEADER_EPOCH_FILE {
-                found.has_epochs = true;
             } else if let Some(offset) = snapshot_offset(name) {
                 found.snapshots.push(offset);
             } else if let Some((kind, base_offset)) = SegmentFile::parse(name) {
@@ -357,15 +352,11 @@ impl Loader<'_> {
         Ok(())
     }
 
-    fn load_epochs(&mut self, dir: &Path, found: &Found) -> LeaderEpochCache {
-        if !found.has_epochs {
-            self.epochs_lost = true;
-            return LeaderEpochCache::default();
-        }
+    fn load_epochs(&mut self, dir: &Path) -> LeaderEpochCache {
         LeaderEpochCache::load(dir).unwrap_or_else(|error| {
             tracing::warn!(partition = %self.how.topic_partition, %error, "reading the leader epochs from the batches instead");
             self.epochs_lost = true;
-            LeaderEpochCache::of_corrupt_file()
+            LeaderEpochCache::default()
         })
     }
 
@@ -388,8 +379,8 @@ impl Loader<'_> {
         };
         state.producers.truncate_and_reload(&dir, state.log_start, snapshots_end)?;
         let mut producers_from = self.producers_from(state);
-        if clean && state.producers.needed_no_snapshot() && last.as_ref().is_none_or(|last| last.size > TINY_BYTES) {
-            // A clean stop writes a snapshot if there is any producer, unless the segment is tiny.
+        if clean && state.producers.needed_no_snapshot() {
+            // A clean stop writes a snapshot if there is any producer.
             producers_from = unknown_end;
         }
         state.producers.set_end_offset(producers_from);
@@ -402,7 +393,6 @@ impl Loader<'_> {
             // The batches hold these epochs as well, and a checkpoint that is older than a truncation has them wrong.
             state.epochs.truncate_from_end(self.recovery_point);
         }
-        let written_epochs = (clean && !self.epochs_lost).then(|| state.epochs.clone());
         let visit_from = producers_from.min(epochs_from);
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
         if visit_from < active_base {
@@ -426,11 +416,6 @@ impl Loader<'_> {
         let mut aborted = (producers_from, replay.aborted);
         state.active = loaded.active;
         state.log_end = loaded.next_offset;
-        let is_as_closed = state.log_end == self.recovery_point && state.is_short_tail(producers_from);
-        if let Some(epochs) = written_epochs.filter(|_| is_as_closed) {
-            // No CRC covers the epoch of a batch, so a replay for the producers must not overrule the file.
-            state.epochs = epochs;
-        }
         if !clean && state.active.lacks_index_below(self.recovery_point) {
             // A start after a power cut trusts every index entry of flushed batches, so the entries must be durable.
             state.active.write_indexes(&dir)?;

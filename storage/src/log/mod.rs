@@ -22,14 +22,12 @@
 //! `export` reads batches for an upload, and `tiered` joins the log to the records that were uploaded.
 //! `encrypt` gives a new segment its key, and rewrites plain segments. `scrub` finds and mends damaged batches.
 //! `order` checks the base offsets around a read. `checkpointed` knows the offsets in the directory's checkpoints.
-//! `close` writes the files of a clean stop, and `omitted_epochs` a line in place of one of them.
 
 mod admission;
 mod append;
 mod append_info;
 mod checkpointed;
 mod cleaned;
-mod close;
 mod encrypt;
 mod error;
 mod export;
@@ -37,7 +35,6 @@ mod file_slice;
 mod flush;
 mod invariants;
 mod load;
-mod omitted_epochs;
 mod order;
 mod read;
 mod recall;
@@ -69,7 +66,6 @@ use weir_protocol::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 pub use admission::{Admission, Verification};
 pub use append_info::{AppendInfo, AppendOrigin};
 pub(crate) use cleaned::{CleanedMark, Dirt, DirtySegment};
-pub(crate) use close::Closing;
 pub(crate) use encrypt::COPIED_PIECE_BYTES;
 pub use error::{
     AppendError, EpochEnd, LoadError, LogStartError, ReadError, RefusedRecord, RefusedRecords, ReplaceError,
@@ -80,7 +76,6 @@ pub use file_slice::FileSlice;
 pub use flush::PendingFlush;
 pub(crate) use load::DeletedFiles;
 pub use load::{LogLoad, Shutdown};
-pub(crate) use omitted_epochs::OmittedEpochs;
 pub use read::{LogRead, ReadUpperBound};
 pub(crate) use replace::SegmentsKept;
 pub use replace::{ReplaceableSegment, Replacement};

@@ -1,7 +1,6 @@
 mod append;
 mod claims;
 mod cleaned;
-mod close;
 mod copied;
 pub(crate) mod disk;
 mod encryption;
@@ -15,6 +14,7 @@ mod replace;
 mod retention;
 mod roll;
 mod scrub;
+mod snapshots;
 mod tiered;
 mod torn;
 mod transactions;

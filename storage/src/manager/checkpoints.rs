@@ -11,10 +11,9 @@ use parking_lot::Mutex;
 use weir_protocol::ids::{Offset, TopicPartition};
 
 use super::directory::Directory;
-use crate::absent::if_there;
 use crate::checkpoint::{
-    self, CLEANER_HORIZON_FILE, CLEANER_OFFSET_FILE, HIGH_WATERMARK_FILE, LOG_START_FILE, OMITTED_EPOCHS_FILE,
-    PartitionOffset, RECOVERY_POINT_FILE,
+    self, CLEANER_HORIZON_FILE, CLEANER_OFFSET_FILE, HIGH_WATERMARK_FILE, LOG_START_FILE, PartitionOffset,
+    RECOVERY_POINT_FILE,
 };
 use crate::log::Log;
 
@@ -147,14 +146,4 @@ pub(super) fn write_high_watermarks(directory: &Directory, logs: &[Arc<Log>]) ->
     let told = logs.iter().map(|log| (log.topic_partition().clone(), log.high_watermark()));
     let entries = entries(directory, told, |found| found.high_watermark);
     directory.high_watermarks.write(directory, HIGH_WATERMARK_FILE, &entries)
-}
-
-/// Writes the leader epochs that closed logs have no file for, or removes those of an earlier stop.
-pub(super) fn write_omitted_epochs(directory: &Directory, logs: &[Arc<Log>]) -> io::Result<u64> {
-    let path = directory.path.join(OMITTED_EPOCHS_FILE);
-    let entries: Vec<_> = logs.iter().filter_map(|log| log.omitted_epochs()).collect();
-    if entries.is_empty() {
-        return if_there(std::fs::remove_file(path)).map(|_| 0);
-    }
-    checkpoint::write(&path, &entries).map(|()| 1)
 }

@@ -6,7 +6,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::BrokerEpoch;
 
@@ -15,10 +14,10 @@ use super::checkpoints;
 use super::directory::Directory;
 use super::partition_metadata;
 use super::state::Shared;
-use crate::log::{Closing, Log};
+use crate::log::Log;
 
 /// Number of logs from which they always share one sync of the file system. Even a log without unflushed records may
-/// have a producer snapshot to write, and so many fsyncs would take too long. Fewer logs get all of Kafka's files.
+/// have a producer snapshot to write, and so many fsyncs would take too long.
 const MANY_LOGS: usize = 256;
 
 /// Closes every directory that can be written.
@@ -34,17 +33,10 @@ fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoc
     let logs = shared.logs_of(directory);
     let unflushed = logs.iter().filter(|log| log.recovery_point() < log.log_end_offset()).count();
     let to_sync = if logs.len() >= MANY_LOGS { logs.len() } else { unflushed };
-    let closing = if logs.len() < MANY_LOGS {
-        Closing::Complete
-    } else if shared.may_stop_lean.load(Ordering::Acquire) {
-        Closing::Lean
-    } else {
-        Closing::Sparing
-    };
     let closed = if bulk_flush::is_used_for(to_sync) {
-        close_together(shared, directory, &logs, closing)
+        close_together(shared, directory, &logs)
     } else {
-        in_parallel(shared, &logs, |part| part.iter().try_for_each(|log| close_log(log, closing))).map(drop)
+        in_parallel(shared, &logs, |part| part.iter().try_for_each(close_log)).map(drop)
     };
     if let Err(error) = closed {
         tracing::error!(dir = %directory.path.display(), %error, "cannot close the logs cleanly: the next start recovers them");
@@ -56,7 +48,6 @@ fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoc
     }
     let _checkpointing = directory.checkpointing.lock();
     let written = checkpoints::write_all(directory, &logs).and_then(|_| {
-        checkpoints::write_omitted_epochs(directory, &logs)?;
         // A partition that could not be opened was not closed either, so the stop does not count as clean.
         if directory.is_whole() { directory.identity.lock().write_clean_shutdown(broker_epoch) } else { Ok(()) }
     });
@@ -68,16 +59,17 @@ fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoc
 
 /// Closes every log with one sync of the file system, which also covers the producer snapshots of logs without
 /// unflushed records.
-fn close_together(shared: &Shared, directory: &Directory, logs: &[Arc<Log>], closing: Closing) -> io::Result<()> {
-    let pending = in_parallel(shared, logs, |part| bulk_flush::hand_over(part, |log| log.begin_close(closing)))?;
+fn close_together(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -> io::Result<()> {
+    let begin = if logs.len() >= MANY_LOGS { Log::begin_close_sparingly } else { Log::begin_close };
+    let pending = in_parallel(shared, logs, |part| bulk_flush::hand_over(part, begin))?;
     bulk_flush::finish(directory, pending.into_iter().flatten().collect())
 }
 
-fn close_log(log: &Arc<Log>, closing: Closing) -> io::Result<()> {
+fn close_log(log: &Arc<Log>) -> io::Result<()> {
     if log.recovery_point() < log.log_end_offset() {
         partition_metadata::sync_before_first_flush(log)?;
     }
-    log.close_as(closing).map_err(io::Error::other)
+    log.close().map_err(io::Error::other)
 }
 
 /// Does `work` on equal parts of `logs`, one part per thread.

@@ -23,7 +23,6 @@ use super::spare_room::SpareRoom;
 use crate::context::StorageContext;
 use crate::faults::{self, Operation};
 use crate::identity::{DirectoryIdentity, LastStop};
-use crate::log::OmittedEpochs;
 use crate::stall::StallWatch;
 
 /// One of `log.dirs`.
@@ -48,8 +47,6 @@ pub(super) struct Directory {
     /// open yet or failed to open. New checkpoints repeat them; without them a later start would take flushed records
     /// for unflushed ones.
     pub(super) found: Mutex<HashMap<TopicPartition, FoundOffsets>>,
-    /// Leader epochs from the last clean stop, for the partitions in `found`.
-    pub(super) omitted_epochs: Mutex<HashMap<TopicPartition, OmittedEpochs>>,
     /// Partitions whose folders are gone, but which the checkpoints on disk may still name. A new partition of the same
     /// name must not get their offsets. Emptied with each checkpoint.
     pub(super) retired: Mutex<HashSet<TopicPartition>>,
@@ -92,7 +89,6 @@ impl Directory {
             cleaned_offsets: LastWritten::default(),
             cleaner_horizons: LastWritten::default(),
             found: Mutex::default(),
-            omitted_epochs: Mutex::default(),
             retired: Mutex::default(),
             checkpointing: Mutex::default(),
             recovery_points_known: AtomicBool::new(false),
@@ -146,7 +142,6 @@ impl Directory {
     /// Notes that a partition's folder is gone or has another name.
     pub(super) fn forget(&self, partition: &TopicPartition) {
         self.found.lock().remove(partition);
-        self.omitted_epochs.lock().remove(partition);
         self.retired.lock().insert(partition.clone());
     }
 
@@ -196,9 +191,6 @@ impl Directory {
     }
 
     pub(super) fn set_loaded(&self) {
-        // The load has emptied these maps, which would keep their memory.
-        self.found.lock().shrink_to_fit();
-        self.omitted_epochs.lock().shrink_to_fit();
         self.loaded.store(true, Ordering::Release);
     }
 }

@@ -24,12 +24,11 @@ use super::partition_metadata;
 use super::state::{DueFolder, Shared, Slot};
 use super::{duplicates, futures};
 use crate::checkpoint::{
-    self, CLEANER_HORIZON_FILE, CLEANER_OFFSET_FILE, HIGH_WATERMARK_FILE, LOG_START_FILE, OMITTED_EPOCHS_FILE,
-    RECOVERY_POINT_FILE,
+    self, CLEANER_HORIZON_FILE, CLEANER_OFFSET_FILE, HIGH_WATERMARK_FILE, LOG_START_FILE, RECOVERY_POINT_FILE,
 };
 use crate::config::LogConfig;
 use crate::identity::LastStop;
-use crate::log::{DeletedFiles, Log, LogLoad, OmittedEpochs, Shutdown};
+use crate::log::{DeletedFiles, Log, LogLoad, Shutdown};
 use crate::shortage::Shortage;
 
 /// Topic of the controller's Raft log, which is in a log directory but belongs to the controller.
@@ -198,8 +197,6 @@ fn survey(shared: &Shared, directory: &Arc<Directory>, metadata: Metadata<'_>) -
     directory.retired.lock().extend(recovery_points.keys().filter(|partition| !present.contains(partition)).cloned());
     let entries = partitions.iter().map(|partition| (partition.clone(), found_of(partition)));
     directory.found.lock().extend(entries);
-    let epochs = omitted_epochs(directory).into_iter().filter(|line| present.contains(&line.partition));
-    directory.omitted_epochs.lock().extend(epochs.map(|line| (line.partition.clone(), line)));
     Some(Found { directory: Arc::clone(directory), partitions, copies, next: AtomicUsize::new(0) })
 }
 
@@ -269,15 +266,6 @@ fn offsets(directory: &Directory, file: &str) -> Option<HashMap<TopicPartition, 
     }
 }
 
-/// Reads the leader epochs of the last stop, if that was clean. Otherwise the logs may have changed since.
-fn omitted_epochs(directory: &Directory) -> Vec<OmittedEpochs> {
-    if !matches!(directory.last_stop, LastStop::Clean(_)) {
-        return Vec::new();
-    }
-    let read = checkpoint::read(&directory.path.join(OMITTED_EPOCHS_FILE));
-    read.inspect_err(|error| tracing::warn!(%error, "starting without this checkpoint")).unwrap_or_default()
-}
-
 /// Runs a recovery thread, which opens the directory's partitions one after the other.
 fn work(shared: &Shared, found: &Found, assign: Assign<'_>, on_ready: OnReady<'_>) {
     while !shared.is_closed() && !found.directory.context.is_offline() {
@@ -344,10 +332,6 @@ fn try_load(
         now_ms: shared.now_ms(),
     };
     let log = Arc::new(Log::open_with(how, &|| deleted_files(shared, directory))?);
-    let epochs = directory.omitted_epochs.lock().remove(partition);
-    if let Some(epochs) = epochs {
-        log.restore_epochs(&epochs);
-    }
     if let Some(high_watermark) = offsets.high_watermark {
         log.set_high_watermark(high_watermark);
     }

@@ -6,7 +6,7 @@
 //!
 //! Invariants: the state describes exactly the batches below `end_offset`; a snapshot file named for an offset
 //! describes the batches below that offset; a partition without batches of producers with an id allocates nothing and
-//! writes no snapshot, so *no snapshot file* means *no producer before the active segment*.
+//! writes no snapshot, so *no snapshot file* means *no producer known*.
 
 mod append;
 mod entry;

@@ -224,18 +224,6 @@ impl ActiveSegment {
         first.is_some_and(|entry| i64::from(OffsetIndexEntry::decode(*entry).relative_offset) < relative)
     }
 
-    /// The offset that the last entry of the offset index names.
-    pub(crate) fn last_indexed_offset(&self) -> Option<Offset> {
-        let last = OffsetIndexEntry::decode(*self.offset_index.tail.last()?);
-        Some(self.base_offset() + i64::from(last.relative_offset))
-    }
-
-    /// Whether the index files are those of the last clean stop, and lack no entry.
-    pub(crate) fn has_indexes_as_loaded(&self) -> bool {
-        let offsets = &self.offset_index.tail;
-        self.index_writes.0 == 0 && offsets.len() > 0 && !offsets.is_dirty()
-    }
-
     /// Makes the offset and time index files and their names durable.
     pub(crate) fn sync_indexes(&mut self, dir: &Path) -> io::Result<()> {
         for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex] {

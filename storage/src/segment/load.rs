@@ -115,10 +115,7 @@ pub(crate) fn load(
     let indexed = adopt_indexes(&mut active, dir, extent, how)?;
     let from = first_position(&active, dir, extent, indexed, how)?;
     active.largest_timestamp = active.time_index.last();
-    // Without an index, the walk takes in the first batch.
-    if indexed.is_some()
-        && let Some(first) = extent.header_at(0)?
-    {
+    if let Some(first) = extent.header_at(0)? {
         active.set_rolling_timestamp(first.max_timestamp);
     }
     let mut walk = Walk { active, file: &file, how, indexed, next_offset: base_offset };
@@ -152,8 +149,9 @@ fn adopt_indexes(
     let base_offset = active.base_offset();
     let all = how.doubt_indexes;
     let open = |kind| if_there(File::open(active.segment.path(dir, kind)));
-    let Some(offsets) = open(SegmentFile::OffsetIndex)? else { return Ok(None) };
-    let Some(times) = open(SegmentFile::TimeIndex)? else { return Ok(None) };
+    let (Some(offsets), Some(times)) = (open(SegmentFile::OffsetIndex)?, open(SegmentFile::TimeIndex)?) else {
+        return Ok(None);
+    };
     let Some(mut len) = offset_index::believable_entries(&offsets, extent.size, all)? else {
         tracing::warn!(dir = %dir.display(), %base_offset, "offset index is not plausible, rebuilding it");
         return Ok(None);

@@ -7,7 +7,6 @@ mod crashes;
 mod directories;
 mod encryption;
 mod flushes;
-mod lean_stops;
 mod moves;
 mod stops;
 

@@ -8,7 +8,7 @@
 
 use std::path::Path;
 
-use super::{Found, Loader, Shutdown, TINY_BYTES};
+use super::{Found, Loader, Shutdown};
 use crate::checkpoint;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log::LoadError;
@@ -27,13 +27,10 @@ impl Loader<'_> {
         found: &Found,
         segments: &mut [SealedSegment],
     ) -> Result<(), LoadError> {
-        let Some(active) = segments.last() else { return Ok(()) };
-        let active_base = active.base_offset();
-        // The active segment gets its offset index late. Unless a snapshot lies in it, the start replays it anyway:
-        // after a crash, or if it is tiny.
-        let is_tiny = active.size <= TINY_BYTES && self.how.log_start <= active_base;
+        let Some(active_base) = segments.last().map(SealedSegment::base_offset) else { return Ok(()) };
+        // The active segment gets its offset index late. Unless a snapshot lies in it, the start replays it anyway.
         let is_active_replayed =
-            (self.how.shutdown != Shutdown::Clean || is_tiny) && found.snapshots.iter().all(|it| *it <= active_base);
+            self.how.shutdown != Shutdown::Clean && found.snapshots.iter().all(|it| *it <= active_base);
         let is_lost = |segment: &SealedSegment| {
             let kinds = found.segments.get(&segment.base_offset()).copied().unwrap_or_default();
             let is_replayed = is_active_replayed && segment.base_offset() == active_base;

@@ -146,7 +146,7 @@ fn no_more_than_a_stretch_of_the_log_is_walked() {
         if rolls {
             log.roll(NOW).unwrap();
         } else {
-            log.begin_close(Closing::Complete).unwrap();
+            log.begin_close().unwrap();
             log.reopen(Shutdown::Clean);
         }
         // Batches after the snapshot do not count towards the limit.

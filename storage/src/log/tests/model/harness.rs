@@ -18,7 +18,7 @@ use crate::config::LogConfig;
 use crate::context::StorageContext;
 use crate::encryption::Keyring;
 use crate::file_cache::FileCache;
-use crate::log::{AppendError, AppendOrigin, Closing, LoadError, Log, LogLoad, Shutdown};
+use crate::log::{AppendError, AppendOrigin, LoadError, Log, LogLoad, Shutdown};
 use crate::segment::SegmentFile;
 
 pub(super) struct Harness {
@@ -70,16 +70,6 @@ impl Harness {
             producer_id_expiration_ms: i64::MAX,
             now_ms: NOW,
         })
-    }
-
-    /// The last sequence and offset of each producer.
-    fn producers(&self) -> BTreeMap<i64, (i32, Offset)> {
-        let state = self.log.state.lock();
-        state
-            .producers
-            .producers()
-            .map(|it| (it.producer_id().0, (it.last_sequence(), it.last_data_offset())))
-            .collect()
     }
 
     pub(super) fn mark_durable(&mut self) {
@@ -277,13 +267,6 @@ impl Harness {
                 self.log.close().unwrap();
                 self.mark_durable();
                 self.reopen(Shutdown::Clean);
-            }
-            Op::LeanRestart(shutdown) => {
-                let producers = self.producers();
-                self.log.close_as(Closing::Lean).unwrap();
-                self.mark_durable();
-                self.reopen(shutdown);
-                assert_eq!(self.producers(), producers);
             }
             Op::Kill { torn_bytes, lost_index } => self.kill(torn_bytes, lost_index),
             Op::PowerCut { seed } => self.power_cut(seed),

@@ -4,7 +4,6 @@ use proptest::prelude::*;
 
 use super::{EIO, ENOSPC};
 use crate::faults::{Operation, Trouble};
-use crate::log::Shutdown;
 
 #[derive(Clone, Debug)]
 pub(super) enum Op {
@@ -47,8 +46,6 @@ pub(super) enum Op {
     RetentionByTime,
     Flush,
     Restart,
-    /// A lean stop. The start follows a crash if the marker of the stop was not written.
-    LeanRestart(Shutdown),
     Kill {
         torn_bytes: u8,
         /// The newest file with this suffix is lost.
@@ -172,8 +169,6 @@ pub(super) fn op() -> impl Strategy<Value = Op> {
         1 => prop::bool::weighted(0.2).prop_map(|yes| if yes { Op::RetentionByTime } else { Op::Roll }),
         2 => Just(Op::Flush),
         2 => Just(Op::Restart),
-        3 => Just(Op::LeanRestart(Shutdown::Clean)),
-        1 => prop::sample::select(vec![Shutdown::SameBoot, Shutdown::Unclean]).prop_map(Op::LeanRestart),
         2 => (0u8..255, prop::option::of(prop::sample::select(vec![".index", ".timeindex"])))
             .prop_map(|(torn_bytes, lost_index)| Op::Kill { torn_bytes, lost_index }),
         2 => any::<u64>().prop_map(|seed| Op::PowerCut { seed }),
