@@ -8,6 +8,7 @@ fn flushed_log() -> TestLog {
     let log = new_log(keep_all());
     log.append(sequenced(7, 0, 0, 1, false));
     log.flush(Offset(1)).unwrap();
+    log.set_checkpointed_recovery_point(Offset(1));
     log
 }
 
