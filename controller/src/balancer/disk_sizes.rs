@@ -1,7 +1,8 @@
 //! Counts the files of deleted logs as free space, while they wait for `log.segment.delete.delay.ms`.
 //!
-//! Those files are neither logs nor free, so their disk seems smaller. The balancer would shed further replicas, and fetch them
-//! back later. So a disk has the largest size that it had within the delay. Other programs' new files are noticed that much later.
+//! Until they are removed, they count neither as logs nor as free space, so the balancer would move too many replicas away.
+//! Therefore each disk reports the largest size that it had within the delay. Space that other programs take is noticed only
+//! after the delay.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

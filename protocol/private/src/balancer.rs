@@ -40,7 +40,7 @@ pub struct Status {
     pub reason: String,
     /// The number of its moves that are under way.
     pub moving_partitions: usize,
-    /// Those moves.
+    /// The balancer's moves that are under way.
     pub moving: Vec<Moving>,
     /// The number of its planned moves that have not begun.
     pub waiting_partitions: usize,
