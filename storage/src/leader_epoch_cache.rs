@@ -6,7 +6,7 @@
 //! file before it moves that point. So a new epoch costs neither an fsync nor a file on the append path. Kafka writes
 //! the file with the first record: in a new partition that is one more file beside two, and makes the creation with the
 //! first record a third more expensive. A file that is ahead of the log (truncated just before a crash) is cut when the
-//! log opens.
+//! log opens. A missing file says nothing: the epochs are then in the [`crate::stop_checkpoint`], or in the batches.
 
 use std::fmt::Write as _;
 use std::io;
@@ -46,31 +46,57 @@ impl CheckpointEntry for EpochEntry {
 #[derive(Clone, Debug, Default)]
 pub struct LeaderEpochCache {
     entries: Vec<EpochEntry>,
-    /// Whether the file differs from `entries`.
-    dirty: bool,
+    /// The lowest start offset at which the file may differ from `entries`.
+    dirty_from: Option<Offset>,
+    has_file: bool,
 }
 
 impl LeaderEpochCache {
-    /// Reads the file of the partition folder `dir`, which need not exist. An empty file is an error: a power cut has
-    /// torn it, so it does not mean that there are no epochs.
+    /// Reads the file of the partition folder `dir`. An empty file is an error: a power cut has torn it, so it does not
+    /// mean that there are no epochs.
     pub fn load(dir: &Path) -> Result<Self, CheckpointError> {
-        let mut cache = Self::default();
-        for entry in checkpoint::read_unless_empty::<EpochEntry>(&dir.join(LEADER_EPOCH_FILE))? {
+        let entries = checkpoint::read_unless_empty(&dir.join(LEADER_EPOCH_FILE))?;
+        Ok(Self { dirty_from: None, ..Self::unwritten(&entries, true) })
+    }
+
+    /// Epochs that are yet to be written to a folder, which may have an unreadable file.
+    pub(crate) fn unwritten(entries: &[EpochEntry], has_file: bool) -> Self {
+        let mut cache = Self { has_file, ..Self::default() };
+        for entry in entries {
             cache.assign(entry.epoch, entry.start_offset);
         }
         cache.entries.shrink_to_fit();
-        cache.dirty = false;
-        Ok(cache)
+        cache
+    }
+
+    /// Whether the folder has a file, up to date or not.
+    pub(crate) fn has_file(&self) -> bool {
+        self.has_file
+    }
+
+    /// Whether the file is out of date for a record below `offset`.
+    pub(crate) fn is_dirty_below(&self, offset: Offset) -> bool {
+        self.dirty_from.is_some_and(|from| from < offset)
+    }
+
+    /// Leaves the changes so far unwritten. Only for a closed log.
+    pub(crate) fn skip_write(&mut self) {
+        self.dirty_from = None;
+    }
+
+    fn note_change(&mut self, offset: Offset) {
+        self.dirty_from = Some(self.dirty_from.map_or(offset, |from| from.min(offset)));
     }
 
     /// Writes the file of the partition folder `dir` if it is out of date; returns whether it did. The file's directory
     /// entry is durable once the caller has synced the folder.
     pub fn write_if_dirty(&mut self, dir: &Path, durability: Durability) -> io::Result<bool> {
-        if !self.dirty {
+        if self.dirty_from.is_none() {
             return Ok(false);
         }
         checkpoint::replace(&dir.join(LEADER_EPOCH_FILE), checkpoint::encode(&self.entries).as_bytes(), durability)?;
-        self.dirty = false;
+        self.dirty_from = None;
+        self.has_file = true;
         Ok(true)
     }
 
@@ -104,14 +130,14 @@ impl LeaderEpochCache {
             self.truncate_from_end(start_offset);
             return true;
         }
-        while self.entries.last().is_some_and(|last| last.epoch >= epoch || last.start_offset >= start_offset) {
-            self.entries.pop();
+        while let Some(last) = self.entries.pop_if(|last| last.epoch >= epoch || last.start_offset >= start_offset) {
+            self.note_change(last.start_offset);
         }
         if self.entries.is_empty() {
             self.entries.reserve_exact(1);
         }
         self.entries.push(EpochEntry { epoch, start_offset });
-        self.dirty = true;
+        self.note_change(start_offset);
         true
     }
 
@@ -150,7 +176,7 @@ impl LeaderEpochCache {
         let keep = self.entries.partition_point(|entry| entry.start_offset < end_offset);
         if keep < self.entries.len() {
             self.entries.truncate(keep);
-            self.dirty = true;
+            self.note_change(end_offset);
         }
     }
 
@@ -164,13 +190,12 @@ impl LeaderEpochCache {
         }
         self.entries.drain(..holder);
         self.entries[0].start_offset = start_offset;
-        self.dirty = true;
+        self.note_change(Offset(0));
     }
 
     /// Forgets every epoch.
     pub fn clear(&mut self) {
-        self.dirty |= !self.entries.is_empty();
-        self.entries.clear();
+        self.truncate_from_end(Offset(0));
     }
 }
 

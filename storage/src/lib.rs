@@ -38,5 +38,6 @@ pub mod retention_hold;
 pub mod segment;
 pub mod shortage;
 mod stall;
+pub mod stop_checkpoint;
 pub mod time_index;
 pub mod transaction_index;

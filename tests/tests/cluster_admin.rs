@@ -342,11 +342,15 @@ fn a_new_cluster_of_three_has_every_feature_at_the_highest_level_that_it_uses() 
             let told = Wire::connect(address)?.call(&request, 4)?;
             // Level 2 of this feature waits for the first ACL for a range of addresses.
             let used = |name: &str, highest| if name == "weir.security.version" { 1 } else { highest };
-            // These wait for a broker with a bucket, a delivery, a link and a relayed topic.
+            // These wait for a broker with a bucket, a delivery, a link, a relayed topic and many partitions.
             let supported = told.supported_features.iter().filter(|it| {
                 !matches!(
                     &*it.name,
-                    "weir.bucket.version" | "weir.delivery.version" | "weir.link.version" | "weir.relay.version"
+                    "weir.bucket.version"
+                        | "weir.delivery.version"
+                        | "weir.link.version"
+                        | "weir.relay.version"
+                        | "weir.storage.version"
                 )
             });
             let highest: Vec<_> = supported.map(|it| (&*it.name, used(&it.name, it.max_version))).collect();

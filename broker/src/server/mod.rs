@@ -33,6 +33,7 @@ mod zone;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use weir_controller::image::STORAGE_VERSION_FEATURE;
 use weir_controller::record::BrokerEndpoint;
 
 use crate::api::{Apis, ControllerApis};
@@ -234,6 +235,9 @@ impl Server {
         broker.administration.security.audit.flush();
         broker.replicas.stop();
         broker.moves.stop();
+        if broker.image().feature_level(STORAGE_VERSION_FEATURE) >= 1 {
+            broker.logs.allow_lean_stop();
+        }
         self.disks.close(broker.lifecycle.epoch());
         drop(broker);
         self.tasks.stop(Stage::Closed);

@@ -13,12 +13,15 @@ use super::common_bucket::has_any_bucket;
 use super::{Defaults, FeatureUpdate, FeatureUpdateType, config_changes};
 use crate::image::{
     BUCKET_VERSION_FEATURE, ConfigResource, DELIVERY_VERSION_FEATURE, LINK_VERSION_FEATURE, MetadataImage,
-    RELAY_VERSION_FEATURE, SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES,
+    RELAY_VERSION_FEATURE, SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES, STORAGE_VERSION_FEATURE,
 };
 use crate::record::MetadataRecord;
 
 /// The config that lists the automatic features that an operator turned off or lowered.
 pub const HELD_FEATURES: &str = "controller.held.features";
+
+/// Number of partitions from which the files of each log make a clean stop take about a second.
+const MANY_PARTITIONS: usize = 10_000;
 
 /// The updates that the cluster has yet to make by itself: each automatic feature that is not held, to the level
 /// that it aims at.
@@ -80,7 +83,8 @@ fn held_features(image: &MetadataImage) -> BTreeSet<&str> {
 }
 
 /// The highest level of this build that the cluster has a use for. A cluster without a range in an ACL, a bucket, a
-/// delivery, a link or a relayed topic stays below the level for it, and so open to the releases that lack that level.
+/// delivery, a link, a relayed topic or many partitions stays below the level for it, and so open to the releases that
+/// lack that level.
 fn aim(defaults: &Defaults, name: &str, image: &MetadataImage) -> i16 {
     let highest = defaults.supported_features.get(name).map_or(0, |(_, highest)| *highest);
     match name {
@@ -89,6 +93,11 @@ fn aim(defaults: &Defaults, name: &str, image: &MetadataImage) -> i16 {
         DELIVERY_VERSION_FEATURE if !image.has_deliveries() => 0,
         LINK_VERSION_FEATURE if image.links().is_unused() => 0,
         RELAY_VERSION_FEATURE if image.feature_level(name) == 0 && !image.has_relayed_topic() => 0,
+        STORAGE_VERSION_FEATURE if image.feature_level(name) == 0 && !has_many_partitions(image) => 0,
         _ => highest,
     }
+}
+
+fn has_many_partitions(image: &MetadataImage) -> bool {
+    image.topics().take(MANY_PARTITIONS).map(|topic| topic.partition_count()).sum::<usize>() >= MANY_PARTITIONS
 }

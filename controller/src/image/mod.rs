@@ -72,6 +72,9 @@ pub const SHARE_VERSION_FEATURE: &str = "share.version";
 /// The feature whose level 1 allows streams groups (KIP-1071), and their records.
 pub const STREAMS_VERSION_FEATURE: &str = "streams.version";
 
+/// The feature whose level 1 lets a clean stop write one checkpoint for a log directory instead of files for each log.
+pub const STORAGE_VERSION_FEATURE: &str = "weir.storage.version";
+
 /// The feature whose level 1 allows transactions and their records, and whose level 2 is the protocol of KIP-890.
 pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 

@@ -5,7 +5,9 @@ use weir_controller::decide::{
     AlterConfigsRequest, FeatureUpdate, FeatureUpdateType, ResourceConfigValues, UpdateFeaturesRequest, bucket_feature,
     first_feature_levels, pending_features,
 };
-use weir_controller::image::{BUCKET_VERSION_FEATURE, ConfigResource, DELIVERY_VERSION_FEATURE, MetadataImage};
+use weir_controller::image::{
+    BUCKET_VERSION_FEATURE, ConfigResource, DELIVERY_VERSION_FEATURE, MetadataImage, STORAGE_VERSION_FEATURE,
+};
 use weir_controller::record::{BrokerFeature, MetadataRecord};
 use weir_protocol::own_topics::DELIVERIES_TOPIC;
 
@@ -159,4 +161,13 @@ fn the_feature_of_deliveries_comes_only_on_request_and_adopts_no_topic_of_a_user
     assert!(pending(&cluster).is_empty());
     let refusal = decided!(cluster, UpdateFeatures(request(DELIVERY_VERSION_FEATURE, 1, Upgrade))).1.unwrap_err();
     assert!(refusal.message.unwrap().contains("Delete it first") && !cluster.image.has_deliveries());
+}
+
+#[test]
+fn the_feature_of_lean_stops_waits_for_many_partitions() {
+    let mut cluster = Cluster::of(&[1]).with_topic("wide", Uuid::from_u128(77), &vec![&[1][..]; 9_999]);
+    cluster.defaults.supported_features.insert(STORAGE_VERSION_FEATURE.into(), (0, 1));
+    cluster.defaults.automatic_features.insert(STORAGE_VERSION_FEATURE.into());
+    assert!(pending(&cluster).is_empty());
+    assert_eq!(pending(&cluster.with_topic("last", Uuid::from_u128(78), &[&[1]])), ["weir.storage.version=1"]);
 }

@@ -20,7 +20,7 @@ use weir_protocol::ids::Offset;
 
 use super::{Log, StorageError};
 use crate::absent::if_there;
-use crate::checkpoint::{self, Durability};
+use crate::checkpoint::Durability;
 use crate::faults::{self, Operation};
 use crate::producer_state::snapshot_file_name;
 use crate::segment::{Segment, SegmentFile};
@@ -29,9 +29,6 @@ use crate::shortage::Shortage;
 /// Number of appended bytes after which a flush takes another snapshot of the producers. This bounds the part of the
 /// log that a recovery walks, whatever the size of a segment.
 const SNAPSHOT_EVERY_BYTES: u64 = 64 << 20;
-
-/// The size up to which a log is read with one call, and needs no index: the default of `index.interval.bytes`.
-const TINY_BYTES: u32 = 4096;
 
 /// A log that is durable once its file system has been synced; see [`Log::begin_flush`].
 #[derive(Debug)]
@@ -78,16 +75,6 @@ impl Log {
         Ok(self.recovery_point())
     }
 
-    /// Closes the log. Makes everything durable, and leaves the folder as a clean stop does: with complete indexes, a
-    /// producer snapshot and the leader epochs. The log takes no appends afterwards. After an error, a second call does
-    /// what is left to do.
-    pub fn close(&self) -> Result<(), StorageError> {
-        self.complete_files(Durability::OwnFsync, true)?;
-        self.flush(Offset(i64::MAX))?;
-        self.close_handles();
-        Ok(())
-    }
-
     /// First half of a flush of many logs: hands all data of this log to the operating system. The caller then syncs
     /// the whole file system and calls [`Self::finish_flush`]. `None` if there is nothing to sync.
     pub fn begin_flush(&self) -> Result<Option<PendingFlush>, StorageError> {
@@ -95,58 +82,11 @@ impl Log {
         Ok(round.map(PendingFlush))
     }
 
-    /// First half of closing many logs, otherwise like [`Self::begin_flush`]. The log takes no appends afterwards.
-    pub fn begin_close(&self) -> Result<Option<PendingFlush>, StorageError> {
-        self.begin_close_with(true)
-    }
-
-    /// The same, but a tiny log gets no index files. They would be half of the files that its close creates, and a start
-    /// reads all of such a log anyway.
-    pub(crate) fn begin_close_sparingly(&self) -> Result<Option<PendingFlush>, StorageError> {
-        self.begin_close_with(false)
-    }
-
-    fn begin_close_with(&self, always_index: bool) -> Result<Option<PendingFlush>, StorageError> {
-        self.complete_files(Durability::FileSystemSync, always_index)?;
-        let pending = self.begin_flush();
-        self.close_handles();
-        pending
-    }
-
     /// Second half of a flush: moves the recovery point. The caller has synced the file system since `pending` began.
     /// After a truncation in between, the log is flushed by itself.
     pub fn finish_flush(&self, pending: PendingFlush) -> Result<(), StorageError> {
         if !self.finish_round(&pending.0)? {
             self.flush(pending.0.log_end)?;
-        }
-        Ok(())
-    }
-
-    /// Stops appends, and completes the files that a clean stop leaves. Does nothing if the partition was deleted or
-    /// moved away.
-    fn complete_files(&self, durability: Durability, always_index: bool) -> Result<(), StorageError> {
-        let _segments = self.lock_segments()?;
-        let mut state = self.state.lock();
-        if state.abandoned {
-            return Ok(());
-        }
-        self.check_online()?;
-        self.mend(&mut state)?;
-        // An earlier attempt may have written files that it could not sync.
-        let is_repeated = std::mem::replace(&mut state.closed, true);
-        let super::state::State { active, sealed, dir, producers, epochs, log_end, .. } = &mut *state;
-        let is_tiny = sealed.is_empty() && active.size <= TINY_BYTES && active.offset_index.tail.len() == 0;
-        if always_index || !is_tiny || active.transaction_index.is_some() {
-            active.complete_indexes(dir).map_err(|error| self.fail("index write", error))?;
-        }
-        producers.set_end_offset(*log_end);
-        let snapshot_taken = producers.take_snapshot(dir).map_err(|error| self.fail("producer snapshot", error))?;
-        let epochs_replaced =
-            epochs.write_if_dirty(dir, durability).map_err(|error| self.fail("leader epoch checkpoint", error))?;
-        if durability == Durability::OwnFsync && (snapshot_taken || epochs_replaced || is_repeated) {
-            // The flush may find no batch to sync, but the next start trusts these files.
-            let synced = producers.sync_latest_snapshot(dir).and_then(|()| checkpoint::sync_dir(dir));
-            synced.map_err(|error| self.fail_fsync(error))?;
         }
         Ok(())
     }
@@ -318,7 +258,7 @@ impl Log {
     }
 
     /// Fsyncs a file or a folder, unless a deletion, a truncation or a move has removed it.
-    fn sync_if_there(&self, path: &Path, sync: fn(&File) -> io::Result<()>) -> Result<(), StorageError> {
+    pub(super) fn sync_if_there(&self, path: &Path, sync: fn(&File) -> io::Result<()>) -> Result<(), StorageError> {
         let opened = if_there(faults::meet(Operation::Open).and_then(|()| File::open(path)));
         let file = opened.map_err(|error| self.fail("opening a file to sync it", error))?;
         file.map_or(Ok(()), |file| self.fsync(|| sync(&file)))

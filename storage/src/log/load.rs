@@ -1,7 +1,8 @@
 //! Opens a log: creates a new one, or restores it from the folder that an earlier process left (Kafka's `LogLoader`).
 //!
 //! The work depends on how that process stopped:
-//! - After a clean stop, the start reads the sizes of the segments and the end of the last one.
+//! - After a clean stop, the start reads the sizes of the segments and the end of the last one. A folder that lacks
+//!   both a file and its entry in the [`crate::stop_checkpoint`] is replayed.
 //! - If the process was killed and the operating system kept running, everything written is still there, except perhaps
 //!   the end of the last write. The start reads the headers beyond the recovery point, and checks the last batch's CRC.
 //! - After a power cut, the start checks every batch at or above the recovery point, and truncates the log at the first
@@ -13,6 +14,7 @@
 
 mod check;
 mod lost_aborts;
+mod stop_entry;
 pub(super) mod swap;
 
 use std::collections::BTreeMap;
@@ -33,12 +35,13 @@ use crate::config::LogConfig;
 use crate::context::{PendingDeletion, StorageContext};
 use crate::encryption::{Keyring, Salt};
 use crate::faults::{self, Operation};
-use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::leader_epoch_cache::{LEADER_EPOCH_FILE, LeaderEpochCache};
 use crate::producer_state::{ProducerState, snapshot_offset};
 use crate::segment::active::ActiveSegment;
 use crate::segment::data_files::supersedes;
 use crate::segment::load::{self, SegmentLoad};
 use crate::segment::{CLEANED_SUFFIX, DELETED_SUFFIX, SWAP_SUFFIX, SealedSegment, Segment, SegmentFile};
+use crate::stop_checkpoint::StopEntry;
 use crate::transaction_index::AbortedTransaction;
 
 /// The way in which the last process stopped.
@@ -93,6 +96,7 @@ pub(crate) enum DeletedFiles {
 struct Found {
     segments: BTreeMap<Offset, Kinds>,
     snapshots: Vec<Offset>,
+    has_epochs: bool,
 }
 
 /// The kinds of files that a segment has.
@@ -128,6 +132,7 @@ impl Log {
             recovery_point: start,
             producers: ProducerState::new(start, Vec::new()),
             epochs: LeaderEpochCache::default(),
+            stop_entry: None,
             unflushed_bytes: 0,
             bytes_since_snapshot: 0,
             verifications: Default::default(),
@@ -144,13 +149,18 @@ impl Log {
     /// Opens the log in an existing folder. The high watermark begins at the log start; the caller raises it to the
     /// checkpointed value.
     pub fn open(how: LogLoad) -> Result<Self, LoadError> {
-        Self::open_with(how, &|| DeletedFiles::Remove)
+        Self::open_with(how, None, &|| DeletedFiles::Remove)
     }
 
-    /// [`Self::open`], with a choice about the files of deleted segments, which is made only if there are any.
-    pub(crate) fn open_with(how: LogLoad, deleted: &dyn Fn() -> DeletedFiles) -> Result<Self, LoadError> {
+    /// [`Self::open`], with the log's entry in the stop checkpoint, and a choice about the files of deleted segments, which
+    /// is made only if there are any.
+    pub(crate) fn open_with(
+        how: LogLoad,
+        stop_entry: Option<Arc<StopEntry>>,
+        deleted: &dyn Fn() -> DeletedFiles,
+    ) -> Result<Self, LoadError> {
         let recovery_point = how.recovery_point.unwrap_or(Offset(0));
-        let state = load_state(&how, deleted)?;
+        let state = load_state(&how, stop_entry, deleted)?;
         let LogLoad { topic_partition, topic_id, context, config, producer_id_expiration_ms, .. } = how;
         let log = Self::from_state(topic_partition, topic_id, context, config, state);
         log.set_checkpointed_recovery_point(recovery_point);
@@ -160,17 +170,22 @@ impl Log {
 }
 
 /// Loads the state of a log from its folder.
-pub(super) fn load_state(how: &LogLoad, deleted: &dyn Fn() -> DeletedFiles) -> Result<State, LoadError> {
+pub(super) fn load_state(
+    how: &LogLoad,
+    stop_entry: Option<Arc<StopEntry>>,
+    deleted: &dyn Fn() -> DeletedFiles,
+) -> Result<State, LoadError> {
     let recovery_point = how.recovery_point.unwrap_or(Offset(0));
-    Loader { how, deleted, recovery_point, epochs_lost: false }.run()
+    Loader { how, deleted, recovery_point, stop_entry, epochs_end: None }.run()
 }
 
 struct Loader<'a> {
     how: &'a LogLoad,
     deleted: &'a dyn Fn() -> DeletedFiles,
     recovery_point: Offset,
-    /// The leader epoch checkpoint could not be read, so the epochs are taken from every batch's header.
-    epochs_lost: bool,
+    stop_entry: Option<Arc<StopEntry>>,
+    /// Set if the folder has no readable leader epochs: the offset from which they are taken from the batches' headers.
+    epochs_end: Option<Offset>,
 }
 
 impl Loader<'_> {
@@ -181,6 +196,7 @@ impl Loader<'_> {
         if self.how.shutdown == Shutdown::Unclean {
             self.check_batches(&dir, &mut sealed)?;
         }
+        self.check_stop_entry(&sealed)?;
         self.restore_transaction_indexes(&dir, &found, &mut sealed)?;
         let last = sealed.pop();
         if self.how.shutdown != Shutdown::Clean || sealed.iter().any(|segment| !has_indexes(&found, segment)) {
@@ -188,8 +204,9 @@ impl Loader<'_> {
         }
         let first_base = sealed.first().or(last.as_ref()).map(SealedSegment::base_offset);
         let log_start = first_base.map_or(self.how.log_start, |base| base.max(self.how.log_start));
-        let epochs = self.load_epochs(&dir);
-        let producers = ProducerState::new(log_start, found.snapshots.clone());
+        let epochs = self.load_epochs(&found, first_base.unwrap_or(log_start));
+        let producers =
+            ProducerState::new(log_start, found.snapshots.clone()).with_stop_entry(self.stop_entry.as_ref());
         let mut state = State {
             dir: Arc::from(dir.as_path()),
             sealed: sealed.into(),
@@ -200,6 +217,7 @@ impl Loader<'_> {
             recovery_point: self.recovery_point,
             producers,
             epochs,
+            stop_entry: self.stop_entry.clone(),
             unflushed_bytes: 0,
             bytes_since_snapshot: 0,
             verifications: Default::default(),
@@ -210,7 +228,7 @@ impl Loader<'_> {
             abandoned: false,
             torn: None,
         };
-        self.load_active(&mut state, last)?;
+        self.load_active(&mut state, &found, last)?;
         self.settle(&mut state)?;
         Ok(state)
     }
@@ -232,6 +250,8 @@ impl Loader<'_> {
                 queued.push(entry.path());
             } else if name.ends_with(DELETED_SUFFIX) || name.ends_with(".tmp") {
                 remove(&entry.path())?;
+            } else if name == LEADER_EPOCH_FILE {
+                found.has_epochs = true;
             } else if let Some(offset) = snapshot_offset(name) {
                 found.snapshots.push(offset);
             } else if let Some((kind, base_offset)) = SegmentFile::parse(name) {
@@ -329,6 +349,7 @@ impl Loader<'_> {
                 check_tail: false,
                 trusted: false,
                 doubt_indexes: false,
+                has_indexes: true,
                 index_interval_bytes: self.how.config.index_interval_bytes,
                 now_ms: self.how.now_ms,
             };
@@ -352,16 +373,25 @@ impl Loader<'_> {
         Ok(())
     }
 
-    fn load_epochs(&mut self, dir: &Path) -> LeaderEpochCache {
-        LeaderEpochCache::load(dir).unwrap_or_else(|error| {
-            tracing::warn!(partition = %self.how.topic_partition, %error, "reading the leader epochs from the batches instead");
-            self.epochs_lost = true;
-            LeaderEpochCache::default()
-        })
+    fn load_epochs(&mut self, found: &Found, first_base: Offset) -> LeaderEpochCache {
+        if found.has_epochs {
+            match LeaderEpochCache::load(&self.how.dir) {
+                Ok(epochs) => return epochs,
+                Err(error) => {
+                    tracing::warn!(partition = %self.how.topic_partition, %error, "reading the leader epochs from the batches instead");
+                }
+            }
+        }
+        let entry = self.stop_entry.as_ref().filter(|entry| !entry.epochs.is_empty());
+        let end = entry.map_or(first_base, |entry| entry.end_offset());
+        let mut epochs = LeaderEpochCache::unwritten(entry.map_or(&[], |entry| &entry.epochs), found.has_epochs);
+        epochs.truncate_from_end(end);
+        self.epochs_end = Some(end);
+        epochs
     }
 
     /// Loads the last segment, and brings producers and epochs up to its end.
-    fn load_active(&self, state: &mut State, last: Option<SealedSegment>) -> Result<(), LoadError> {
+    fn load_active(&self, state: &mut State, found: &Found, last: Option<SealedSegment>) -> Result<(), LoadError> {
         let how = self.how;
         let clean = how.shutdown == Shutdown::Clean;
         let dir = Arc::clone(&state.dir);
@@ -380,23 +410,22 @@ impl Loader<'_> {
         state.producers.truncate_and_reload(&dir, state.log_start, snapshots_end)?;
         let mut producers_from = self.producers_from(state);
         if clean && state.producers.needed_no_snapshot() {
-            // A clean stop writes a snapshot if there is any producer.
-            producers_from = unknown_end;
+            // A clean stop that stores the epochs also stores a snapshot, if there is any producer.
+            producers_from = producers_from.max(self.epochs_end.unwrap_or(unknown_end));
         }
         state.producers.set_end_offset(producers_from);
-        let epochs_from = match (self.epochs_lost, clean) {
-            (true, _) => state.log_start,
-            (false, true) => unknown_end,
-            (false, false) => self.recovery_point,
-        };
+        let epochs_from = self.epochs_end.unwrap_or(if clean { unknown_end } else { self.recovery_point });
         if !clean {
             // The batches hold these epochs as well, and a checkpoint that is older than a truncation has them wrong.
             state.epochs.truncate_from_end(self.recovery_point);
         }
         let visit_from = producers_from.min(epochs_from);
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
+        replay.checks_crcs = clean;
         if visit_from < active_base {
             replay_sealed(&mut replay, &state.sealed, &dir, &how.context, visit_from, active_base)?;
+        } else if self.stop_entry.is_some() {
+            replay.begin_segment(&dir, active_base)?;
         }
         let Some(last) = last else {
             state.producers.truncate_fully_and_start_at(&dir, state.log_start)?;
@@ -408,6 +437,7 @@ impl Loader<'_> {
             check_tail: !clean,
             trusted: clean,
             doubt_indexes: how.shutdown == Shutdown::Unclean,
+            has_indexes: has_indexes(found, &last),
             index_interval_bytes: how.config.index_interval_bytes,
             now_ms: how.now_ms,
         };
@@ -428,6 +458,9 @@ impl Loader<'_> {
         let has_index = last.has_transaction_index || state.sealed.iter().any(|sealed| sealed.has_transaction_index);
         if has_index || !aborted.1.is_empty() {
             rebuild_transaction_indexes(state, aborted.0, &aborted.1)?;
+        }
+        if clean && producers_from < state.log_end {
+            self.replace_omitted_snapshot(state);
         }
         Ok(())
     }

@@ -22,12 +22,14 @@
 //! `export` reads batches for an upload, and `tiered` joins the log to the records that were uploaded.
 //! `encrypt` gives a new segment its key, and rewrites plain segments. `scrub` finds and mends damaged batches.
 //! `order` checks the base offsets around a read. `checkpointed` knows the offsets in the directory's checkpoints.
+//! `close` leaves the files of a clean stop.
 
 mod admission;
 mod append;
 mod append_info;
 mod checkpointed;
 mod cleaned;
+mod close;
 mod encrypt;
 mod error;
 mod export;
@@ -66,6 +68,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 pub use admission::{Admission, Verification};
 pub use append_info::{AppendInfo, AppendOrigin};
 pub(crate) use cleaned::{CleanedMark, Dirt, DirtySegment};
+pub(crate) use close::Closing;
 pub(crate) use encrypt::COPIED_PIECE_BYTES;
 pub use error::{
     AppendError, EpochEnd, LoadError, LogStartError, ReadError, RefusedRecord, RefusedRecords, ReplaceError,

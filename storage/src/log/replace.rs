@@ -175,7 +175,7 @@ impl Log {
     ) -> Result<Replacement<'_>, ReplaceError> {
         let only = self.replacement.try_lock().ok_or(ReplaceError::Busy)?;
         let (dir, old, views, cuts) = {
-            let state = self.lock_answering()?;
+            let mut state = self.lock_answering()?;
             self.check_online()?;
             let first = state.sealed.partition_point(|sealed| sealed.base_offset() < offsets.start);
             let after = (first..=state.sealed.len()).find(|at| state.base_offset_at(*at) >= offsets.end);
@@ -185,6 +185,7 @@ impl Log {
             if run.is_empty() || found != offsets || !is_replaceable {
                 return Err(no_such_segments(&offsets));
             }
+            self.write_omitted_epochs(&mut state)?;
             let views: Vec<_> = run.clone().rev().map(|at| state.view(at)).collect();
             (Arc::clone(&state.dir), state.sealed[run].to_vec(), views, self.cleaned_mark().cuts)
         };

@@ -2,7 +2,7 @@
 //!
 //! Producers start from their newest snapshot. Without a snapshot they start empty at the active segment's base,
 //! because a segment that begins with known producers has a snapshot at its base. Only headers are read, and the one
-//! record of each transaction marker.
+//! record of each transaction marker, unless the caller asks for CRCs.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,7 +19,7 @@ use crate::context::StorageContext;
 use crate::data_file::DataFile;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::{PendingProducers, ProducerState, Validation};
-use crate::segment::load::{data_size, visit_batches};
+use crate::segment::load::{check_crc, data_size, visit_batches};
 use crate::segment::scan::Scanned;
 use crate::segment::{SealedSegment, SegmentFile};
 use crate::transaction_index::{AbortedTransaction, TransactionIndex};
@@ -30,12 +30,15 @@ pub(super) struct Replay<'a> {
     pub(super) epochs: &'a mut LeaderEpochCache,
     /// Transactions that the batches abort. The transaction indexes may lack some of them.
     pub(super) aborted: Vec<AbortedTransaction>,
+    /// Whether a batch must match its CRC to count for an idempotent producer. A corrupt sequence could make a new batch
+    /// pass for a duplicate. A transactional batch counts in any case, because it may begin or end a transaction.
+    pub(super) checks_crcs: bool,
     first_own_epoch: LeaderEpoch,
 }
 
 impl<'a> Replay<'a> {
     pub(super) fn new(producers: &'a mut ProducerState, epochs: &'a mut LeaderEpochCache, config: &LogConfig) -> Self {
-        Self { producers, epochs, aborted: Vec::new(), first_own_epoch: config.first_own_epoch }
+        Self { producers, epochs, aborted: Vec::new(), checks_crcs: false, first_own_epoch: config.first_own_epoch }
     }
 
     /// Begins the segment at `base_offset`, after all batches before it. Takes a producer snapshot there if none
@@ -69,6 +72,9 @@ impl<'a> Replay<'a> {
 
     fn take_in_producer(&mut self, file: &DataFile, scanned: &Scanned) -> Result<(), SegmentLoadError> {
         let header = &scanned.header;
+        if self.checks_crcs && !header.is_transactional() && check_crc(file, scanned, &mut Vec::new())?.is_some() {
+            return Ok(());
+        }
         let mut marker = Vec::new();
         if header.is_control() {
             marker.resize(scanned.size() as usize, 0);

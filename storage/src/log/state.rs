@@ -11,6 +11,7 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::ProducerState;
 use crate::segment::active::ActiveSegment;
 use crate::segment::{SealedSegment, SegmentFile};
+use crate::stop_checkpoint::StopEntry;
 
 /// Segments, offsets, producers and leader epochs of a log.
 #[derive(Debug)]
@@ -25,6 +26,8 @@ pub(super) struct State {
     pub(super) recovery_point: Offset,
     pub(super) producers: ProducerState,
     pub(super) epochs: LeaderEpochCache,
+    /// The log's entry in the directory's stop checkpoint.
+    pub(super) stop_entry: Option<Arc<StopEntry>>,
     pub(super) unflushed_bytes: u64,
     /// Bytes appended since the newest producer snapshot. A recovery has to walk them.
     pub(super) bytes_since_snapshot: u64,

@@ -1,6 +1,7 @@
 mod append;
 mod claims;
 mod cleaned;
+mod close;
 mod copied;
 pub(crate) mod disk;
 mod encryption;

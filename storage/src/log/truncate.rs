@@ -68,6 +68,9 @@ impl Log {
             self.start_over(&mut state, offset, &config, now_ms)?;
             return Ok(state.log_end);
         }
+        if state.stop_entry.as_ref().is_some_and(|entry| offset < entry.end_offset()) {
+            self.write_omitted_epochs(&mut state)?;
+        }
         state.generation = state.generation.wrapping_add(1);
         let before = Torn::of(&state, now_ms);
         let outcome = self.cut(&mut state, offset, &config, now_ms);
@@ -147,7 +150,7 @@ impl Log {
             producer_id_expiration_ms: self.producer_id_expiration_ms.load(Ordering::Relaxed),
             now_ms: torn.now_ms,
         };
-        let loaded = load_state(&how, &|| DeletedFiles::Remove);
+        let loaded = load_state(&how, state.stop_entry.clone(), &|| DeletedFiles::Remove);
         let loaded = loaded.map_err(|error| self.fail("reading a log again", error.into()))?;
         let (high_watermark, generation) = (state.high_watermark, state.generation.wrapping_add(1));
         **state = State {
@@ -182,6 +185,7 @@ impl Log {
         let before = Torn::of(state, now_ms);
         state.generation = state.generation.wrapping_add(1);
         self.cut_cleaned_mark(offset, state.high_watermark);
+        state.void_stop_entry_from(Offset(0));
         let dir = Arc::clone(&state.dir);
         let mut gone = state.sealed.edit(std::mem::take);
         gone.push(state.active.seal());
@@ -255,6 +259,7 @@ impl Log {
             check_tail: false,
             trusted: false,
             doubt_indexes: false,
+            has_indexes: true,
             index_interval_bytes: config.index_interval_bytes,
             now_ms,
         };
@@ -285,6 +290,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<(), SegmentLoadError> {
         self.cut_cleaned_mark(log_end, state.high_watermark);
+        state.void_stop_entry_from(log_end);
         state.log_end = log_end;
         state.log_start = state.log_start.min(log_end);
         state.high_watermark = state.high_watermark.min(log_end);

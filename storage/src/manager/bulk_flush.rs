@@ -41,7 +41,7 @@ pub(super) fn flush(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -
 /// Stops at an error.
 pub(super) fn hand_over<'a>(
     logs: impl IntoIterator<Item = &'a Arc<Log>>,
-    begin: fn(&Log) -> Result<Option<PendingFlush>, StorageError>,
+    begin: impl Fn(&Log) -> Result<Option<PendingFlush>, StorageError>,
 ) -> io::Result<Vec<(&'a Arc<Log>, PendingFlush)>> {
     let mut pending = Vec::new();
     for log in logs {

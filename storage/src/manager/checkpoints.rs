@@ -91,6 +91,8 @@ pub(super) fn write_recovery_points(directory: &Directory, logs: &[Arc<Log>]) ->
     let points: Vec<_> = logs.iter().map(|log| log.recovery_point_to_checkpoint()).collect();
     let told = logs.iter().zip(&points).map(|(log, point)| (log.topic_partition().clone(), *point));
     let entries = entries(directory, told, |found| found.recovery_point);
+    // After the points were read: a truncation voids its entry before it lowers its recovery point.
+    directory.stop_entries.remove_void(&directory.path)?;
     let files = directory.recovery_points.write(directory, RECOVERY_POINT_FILE, &entries)?;
     logs.iter().zip(points).for_each(|(log, point)| log.set_checkpointed_recovery_point(point));
     Ok(files)

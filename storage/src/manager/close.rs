@@ -6,6 +6,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::BrokerEpoch;
 
@@ -14,10 +15,10 @@ use super::checkpoints;
 use super::directory::Directory;
 use super::partition_metadata;
 use super::state::Shared;
-use crate::log::Log;
+use crate::log::{Closing, Log};
 
 /// Number of logs from which they always share one sync of the file system. Even a log without unflushed records may
-/// have a producer snapshot to write, and so many fsyncs would take too long.
+/// have a producer snapshot to write, and so many fsyncs would take too long. Fewer logs get all of Kafka's files.
 const MANY_LOGS: usize = 256;
 
 /// Closes every directory that can be written.
@@ -48,6 +49,8 @@ fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoc
     }
     let _checkpointing = directory.checkpointing.lock();
     let written = checkpoints::write_all(directory, &logs).and_then(|_| {
+        // After the recovery points: a start ignores an entry above its log's, but can still use the previous entry.
+        write_stop_entries(directory, &logs)?;
         // A partition that could not be opened was not closed either, so the stop does not count as clean.
         if directory.is_whole() { directory.identity.lock().write_clean_shutdown(broker_epoch) } else { Ok(()) }
     });
@@ -60,9 +63,22 @@ fn write_down_directory(shared: &Shared, directory: &Arc<Directory>, broker_epoc
 /// Closes every log with one sync of the file system, which also covers the producer snapshots of logs without
 /// unflushed records.
 fn close_together(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -> io::Result<()> {
-    let begin = if logs.len() >= MANY_LOGS { Log::begin_close_sparingly } else { Log::begin_close };
-    let pending = in_parallel(shared, logs, |part| bulk_flush::hand_over(part, begin))?;
+    let closing = if logs.len() < MANY_LOGS {
+        Closing::Complete
+    } else if shared.may_stop_lean.load(Ordering::Acquire) {
+        Closing::Lean
+    } else {
+        Closing::Sparing
+    };
+    let pending = in_parallel(shared, logs, |part| bulk_flush::hand_over(part, |log| log.begin_close_with(closing)))?;
     bulk_flush::finish(directory, pending.into_iter().flatten().collect())
+}
+
+/// Partitions that could not be opened keep their earlier entries.
+fn write_stop_entries(directory: &Directory, logs: &[Arc<Log>]) -> io::Result<()> {
+    let mut entries: Vec<_> = logs.iter().filter_map(|log| log.stop_entry()).collect();
+    entries.extend(directory.found.lock().keys().filter_map(|partition| directory.stop_entries.get(partition)));
+    directory.stop_entries.replace(&directory.path, &entries)
 }
 
 fn close_log(log: &Arc<Log>) -> io::Result<()> {

@@ -20,6 +20,7 @@ use super::flusher::FlushQueue;
 use super::forecast::{Forecast, TimeLeft};
 use super::letter_case;
 use super::spare_room::SpareRoom;
+use super::stop_entries::StopEntries;
 use crate::context::StorageContext;
 use crate::faults::{self, Operation};
 use crate::identity::{DirectoryIdentity, LastStop};
@@ -43,6 +44,7 @@ pub(super) struct Directory {
     pub(super) high_watermarks: LastWritten,
     pub(super) cleaned_offsets: LastWritten,
     pub(super) cleaner_horizons: LastWritten,
+    pub(super) stop_entries: StopEntries,
     /// Checkpointed offsets of partitions that were found at the start but are not in service, because they are not
     /// open yet or failed to open. New checkpoints repeat them; without them a later start would take flushed records
     /// for unflushed ones.
@@ -88,6 +90,7 @@ impl Directory {
             high_watermarks: LastWritten::default(),
             cleaned_offsets: LastWritten::default(),
             cleaner_horizons: LastWritten::default(),
+            stop_entries: StopEntries::default(),
             found: Mutex::default(),
             retired: Mutex::default(),
             checkpointing: Mutex::default(),
@@ -142,6 +145,9 @@ impl Directory {
     /// Notes that a partition's folder is gone or has another name.
     pub(super) fn forget(&self, partition: &TopicPartition) {
         self.found.lock().remove(partition);
+        if let Some(entry) = self.stop_entries.get(partition) {
+            entry.void();
+        }
         self.retired.lock().insert(partition.clone());
     }
 
@@ -191,6 +197,8 @@ impl Directory {
     }
 
     pub(super) fn set_loaded(&self) {
+        // The load has emptied the map, which would keep its memory.
+        self.found.lock().shrink_to_fit();
         self.loaded.store(true, Ordering::Release);
     }
 }

@@ -195,6 +195,7 @@ fn survey(shared: &Shared, directory: &Arc<Directory>, metadata: Metadata<'_>) -
     // A new partition must not get the offsets of a folder that was removed.
     let present: HashSet<_> = partitions.iter().collect();
     directory.retired.lock().extend(recovery_points.keys().filter(|partition| !present.contains(partition)).cloned());
+    directory.stop_entries.read(&directory.path, |partition| present.contains(partition));
     let entries = partitions.iter().map(|partition| (partition.clone(), found_of(partition)));
     directory.found.lock().extend(entries);
     Some(Found { directory: Arc::clone(directory), partitions, copies, next: AtomicUsize::new(0) })
@@ -331,7 +332,8 @@ fn try_load(
         producer_id_expiration_ms: shared.producer_id_expiration_ms.load(Ordering::Relaxed),
         now_ms: shared.now_ms(),
     };
-    let log = Arc::new(Log::open_with(how, &|| deleted_files(shared, directory))?);
+    let log =
+        Arc::new(Log::open_with(how, directory.stop_entries.get(partition), &|| deleted_files(shared, directory))?);
     if let Some(high_watermark) = offsets.high_watermark {
         log.set_high_watermark(high_watermark);
     }

@@ -42,6 +42,7 @@ mod relief;
 mod spare_room;
 mod state;
 mod status;
+mod stop_entries;
 mod watcher;
 
 use std::collections::HashMap;
@@ -146,6 +147,7 @@ impl LogManager {
             alarm,
             flush_ms: AtomicI64::new(i64::MAX),
             surveyed: AtomicBool::new(false),
+            may_stop_lean: AtomicBool::new(false),
             closed: AtomicBool::new(false),
         });
         let schedule = Arc::new(Mutex::new(Schedule::new(&shared, shared.monotonic_ms())));
@@ -581,6 +583,12 @@ impl LogManager {
     /// [`LogManagerConfig::monotonic_clock`]. For owners without the background threads.
     pub fn clean_due(&self, now_ms: i64) -> i64 {
         self.shared.cleaning.clean_due(&self.shared, now_ms)
+    }
+
+    /// Lets a clean stop of many logs write one [`crate::stop_checkpoint`] instead of files for each. The caller ensures
+    /// that no earlier release opens the directories afterwards: it would miss producers and leader epochs.
+    pub fn allow_lean_stop(&self) {
+        self.shared.may_stop_lean.store(true, Ordering::Release);
     }
 
     /// Stops the manager. With `clean`, flushes and checkpoints every log, and writes `.kafka_cleanshutdown` with this

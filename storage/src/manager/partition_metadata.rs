@@ -10,8 +10,8 @@
 //! A folder without a readable file belongs to no topic. It was created just before a power cut, and no record in it
 //! was ever reported as durable, because the file is made durable before the first flush of the log ends.
 
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs::File;
+use std::io::{self, Read, Write};
 use std::path::Path;
 
 use weir_protocol::ids::TopicId;
@@ -25,10 +25,15 @@ use crate::log::Log;
 /// The file's name in a partition folder.
 pub const PARTITION_METADATA_FILE: &str = "partition.metadata";
 
+/// The part of the file that is read. Its two lines have 43 bytes.
+const MAX_READ_BYTES: usize = 512;
+
 /// The topic id in the folder's file; `None` if there is no readable one.
 pub(super) fn read(dir: &Path) -> io::Result<Option<TopicId>> {
-    let bytes = if_there(fs::read(dir.join(PARTITION_METADATA_FILE)))?;
-    Ok(bytes.and_then(|bytes| parse(std::str::from_utf8(&bytes).ok()?)))
+    let Some(file) = if_there(File::open(dir.join(PARTITION_METADATA_FILE)))? else { return Ok(None) };
+    let mut bytes = Vec::with_capacity(MAX_READ_BYTES);
+    file.take(MAX_READ_BYTES as u64).read_to_end(&mut bytes)?;
+    Ok(std::str::from_utf8(&bytes).ok().and_then(parse))
 }
 
 /// Writes the folder's file. It is not durable yet: creating a thousand partitions must not cost a thousand fsyncs.
@@ -72,6 +77,8 @@ fn parse(text: &str) -> Option<TopicId> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -63,6 +63,8 @@ pub(super) struct Shared {
     /// Whether every partition on disk is in the map. Until then no partition may be created, because it may already
     /// exist on disk.
     pub(super) surveyed: AtomicBool,
+    /// See [`super::LogManager::allow_lean_stop`].
+    pub(super) may_stop_lean: AtomicBool,
     pub(super) closed: AtomicBool,
 }
 

@@ -6,7 +6,8 @@
 //!
 //! Invariants: the state describes exactly the batches below `end_offset`; a snapshot file named for an offset
 //! describes the batches below that offset; a partition without batches of producers with an id allocates nothing and
-//! writes no snapshot, so *no snapshot file* means *no producer known*.
+//! writes no snapshot, so *no snapshot file* means *no producer known*. The exception is the snapshot of a clean stop,
+//! which may be in the directory's [`crate::stop_checkpoint`] instead of a file.
 
 mod append;
 mod entry;
@@ -16,8 +17,11 @@ mod snapshot;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::path::Path;
+use std::sync::Arc;
 
 use weir_protocol::ids::{Offset, ProducerId};
+
+use crate::stop_checkpoint::StopEntry;
 
 pub use append::{
     CompletedTransaction, EndTransaction, LAST_COORDINATOR_EPOCH, PendingProducers, ProducerBatch, ProducerStateError,
@@ -38,6 +42,8 @@ pub struct ProducerState {
     table: Option<Box<Table>>,
     /// The offsets of the snapshot files beside the log, ascending.
     snapshots: Vec<Offset>,
+    /// Holds one more snapshot, which has no file.
+    stop_entry: Option<Arc<StopEntry>>,
     end_offset: Offset,
     last_snapshot_offset: Offset,
     /// Whether a snapshot was deleted because it could not be read.
@@ -72,7 +78,23 @@ impl ProducerState {
         snapshots.sort_unstable();
         snapshots.dedup();
         snapshots.shrink_to_fit();
-        Self { table: None, snapshots, end_offset: start, last_snapshot_offset: start, has_dropped_snapshot: false }
+        Self {
+            table: None,
+            snapshots,
+            stop_entry: None,
+            end_offset: start,
+            last_snapshot_offset: start,
+            has_dropped_snapshot: false,
+        }
+    }
+
+    /// Adds the snapshot of `entry`, if it has one, to those that a reload can start from.
+    pub(crate) fn with_stop_entry(self, entry: Option<&Arc<StopEntry>>) -> Self {
+        Self { stop_entry: entry.filter(|entry| !entry.snapshot.is_empty()).cloned(), ..self }
+    }
+
+    fn has_snapshot(&self) -> bool {
+        !self.snapshots.is_empty() || self.stop_entry.is_some()
     }
 
     /// The offset below which every batch is reflected in this state.
@@ -87,7 +109,7 @@ impl ProducerState {
 
     /// Whether there was no producer when the last snapshot was due: the log has no snapshot, and has lost none.
     pub(crate) fn needed_no_snapshot(&self) -> bool {
-        self.snapshots.is_empty() && !self.has_dropped_snapshot
+        !self.has_snapshot() && !self.has_dropped_snapshot
     }
 
     /// Number of known producer ids.
@@ -226,21 +248,22 @@ impl ProducerState {
     /// Expired producers are loaded too: the caller removes them with `remove_expired_after_load`.
     pub fn truncate_and_reload(&mut self, dir: &Path, log_start: Offset, log_end: Offset) -> io::Result<()> {
         self.retain_snapshots(dir, |offset| offset <= log_end && offset >= log_start)?;
-        let awaits_snapshot = log_end == log_start && self.table.is_none() && !self.snapshots.is_empty();
+        self.stop_entry.take_if(|entry| !(log_start..=log_end).contains(&entry.end_offset()));
+        let awaits_snapshot = log_end == log_start && self.table.is_none() && self.has_snapshot();
         if log_end == self.end_offset && !awaits_snapshot {
             self.on_log_start_offset_incremented(log_start);
             return Ok(());
         }
         self.table = None;
-        while let Some(offset) = self.latest_snapshot_offset() {
-            match snapshot::read(dir, offset) {
+        while let Some((offset, read)) = self.read_latest_snapshot(dir) {
+            match read {
                 Ok(entries) => {
                     self.load(entries);
                     if let Some(table) = &mut self.table {
                         table.told_by_snapshot = Some(offset);
                         table.loaded_to = offset;
                     }
-                    self.last_snapshot_offset = offset;
+                    self.last_snapshot_offset = self.latest_snapshot_offset().unwrap_or(log_start + -1);
                     self.end_offset = offset;
                     return Ok(());
                 }
@@ -248,13 +271,26 @@ impl ProducerState {
                 Err(error) => {
                     tracing::warn!(dir = %dir.display(), %offset, %error, "dropping a producer snapshot that does not read");
                     self.has_dropped_snapshot = true;
-                    self.remove_snapshot(dir, offset)?;
+                    if self.latest_snapshot_offset() == Some(offset) {
+                        self.remove_snapshot(dir, offset)?;
+                    } else {
+                        self.stop_entry = None;
+                    }
                 }
             }
         }
         self.last_snapshot_offset = log_start;
         self.end_offset = log_start;
         Ok(())
+    }
+
+    /// The offset and the producers of the newest snapshot. At the same offset, a file is newer than the stop's entry.
+    fn read_latest_snapshot(&self, dir: &Path) -> Option<(Offset, Result<Vec<ProducerStateEntry>, SnapshotError>)> {
+        let in_file = self.latest_snapshot_offset();
+        match self.stop_entry.as_ref().filter(|entry| Some(entry.end_offset()) > in_file) {
+            Some(entry) => Some((entry.end_offset(), decode_snapshot(&entry.snapshot))),
+            None => in_file.map(|offset| (offset, snapshot::read(dir, offset))),
+        }
     }
 
     /// The state that a snapshot at `offset` describes. It belongs to no folder.
@@ -279,6 +315,7 @@ impl ProducerState {
     /// Forgets everything, deletes every snapshot and begins again at `offset`.
     pub fn truncate_fully_and_start_at(&mut self, dir: &Path, offset: Offset) -> io::Result<()> {
         self.table = None;
+        self.stop_entry = None;
         self.retain_snapshots(dir, |_| false)?;
         self.end_offset = offset;
         self.last_snapshot_offset = offset;
@@ -290,10 +327,7 @@ impl ProducerState {
     /// with the next flush or clean stop. Until then a power cut may damage it, and a start replays from an earlier
     /// offset.
     pub fn take_snapshot(&mut self, dir: &Path) -> io::Result<bool> {
-        if self.end_offset <= self.last_snapshot_offset {
-            return Ok(false);
-        }
-        if self.producer_count() == 0 && self.snapshots.is_empty() {
+        if !self.is_snapshot_due() {
             return Ok(false);
         }
         let bytes = encode_snapshot(self.producers());
@@ -303,6 +337,11 @@ impl ProducerState {
         }
         self.last_snapshot_offset = self.end_offset;
         Ok(true)
+    }
+
+    /// Whether [`Self::take_snapshot`] would write a file.
+    pub(crate) fn is_snapshot_due(&self) -> bool {
+        self.end_offset > self.last_snapshot_offset && (self.producer_count() > 0 || self.has_snapshot())
     }
 
     /// Replaces the producers by those of `other`, which describes the same batches up to `log_end`, and writes a
@@ -319,12 +358,12 @@ impl ProducerState {
         self.latest_snapshot_offset().map_or(Ok(()), |offset| snapshot::sync(dir, offset))
     }
 
-    /// The offset of the newest snapshot.
+    /// The offset of the newest snapshot file.
     pub fn latest_snapshot_offset(&self) -> Option<Offset> {
         self.snapshots.last().copied()
     }
 
-    /// The offsets of all snapshots, ascending.
+    /// The offsets of all snapshot files, ascending.
     pub fn snapshot_offsets(&self) -> &[Offset] {
         &self.snapshots
     }

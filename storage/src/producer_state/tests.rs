@@ -82,7 +82,7 @@ fn a_partition_without_producers_costs_nothing() {
     assert!(state.table.is_none());
     assert!(!state.take_snapshot(dir.path()).unwrap());
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
-    assert!(size_of::<ProducerState>() <= 56);
+    assert!(size_of::<ProducerState>() <= 64);
 }
 
 #[test]

@@ -54,11 +54,31 @@ impl RecentBatches {
     }
 }
 
+/// Identifies the last batch of a segment. Its leader epoch and producer are left out, so that a corrupt one is overruled
+/// by the stop checkpoint. Its CRC is left out because it would tell of encrypted records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LastBatch {
+    pub(crate) position: u32,
+    pub(crate) size: u32,
+    pub(crate) end_offset: Offset,
+    pub(crate) max_timestamp: i64,
+}
+
+impl LastBatch {
+    pub(crate) fn of(header: &BatchHeader, position: u32) -> Self {
+        let end_offset = Offset(header.next_offset());
+        Self { position, size: header.size_bytes() as u32, end_offset, max_timestamp: header.max_timestamp }
+    }
+}
+
 /// The active segment.
 #[derive(Debug)]
 pub(crate) struct ActiveSegment {
     pub(crate) segment: Segment,
     pub(crate) size: u32,
+    /// The size for which an earlier clean stop has completed the index files.
+    pub(crate) completed_size: u32,
+    pub(crate) last_batch: Option<LastBatch>,
     pub(crate) offset_index: OffsetIndex,
     pub(crate) time_index: TimeIndex,
     /// The largest timestamp so far; -1 with the base offset while no record has a timestamp.
@@ -85,6 +105,8 @@ impl ActiveSegment {
         Self {
             segment: Segment::new(base_offset),
             size: 0,
+            completed_size: 0,
+            last_batch: None,
             offset_index: OffsetIndex::new(base_offset),
             time_index: TimeIndex::new(base_offset),
             largest_timestamp: TimestampOffset { timestamp: -1, offset: base_offset },
@@ -112,6 +134,7 @@ impl ActiveSegment {
             position: self.size,
             size: header.size_bytes() as u32,
         });
+        self.last_batch = Some(LastBatch::of(header, self.size));
         self.index(header, self.size, index_interval_bytes);
         self.size += header.size_bytes() as u32;
     }

@@ -13,7 +13,7 @@ use std::path::Path;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::{self, BatchHeader};
 
-use super::active::ActiveSegment;
+use super::active::{ActiveSegment, LastBatch};
 use super::locate::Extent;
 use super::scan::{BatchScanner, LONG_WALK_BYTES, ScanError, Scanned};
 use super::{Segment, SegmentFile, cut_data_file};
@@ -42,6 +42,8 @@ pub(crate) struct SegmentLoad {
     /// Whether a power cut may have damaged the indexes. Then every entry is checked, not only the last, and only those
     /// below the recovery point are trusted: beyond it one file may have reached the disk without the other.
     pub(crate) doubt_indexes: bool,
+    /// False if the caller knows that an index file is missing.
+    pub(crate) has_indexes: bool,
     pub(crate) index_interval_bytes: u32,
     pub(crate) now_ms: i64,
 }
@@ -112,10 +114,13 @@ pub(crate) fn load(
         return Ok(LoadedSegment { active, next_offset: base_offset });
     }
     let extent = Extent { file: &file, base_offset, size };
-    let indexed = adopt_indexes(&mut active, dir, extent, how)?;
+    let indexed = if how.has_indexes { adopt_indexes(&mut active, dir, extent, how)? } else { None };
     let from = first_position(&active, dir, extent, indexed, how)?;
     active.largest_timestamp = active.time_index.last();
-    if let Some(first) = extent.header_at(0)? {
+    // Without an index, the walk takes in the first batch.
+    if indexed.is_some()
+        && let Some(first) = extent.header_at(0)?
+    {
         active.set_rolling_timestamp(first.max_timestamp);
     }
     let mut walk = Walk { active, file: &file, how, indexed, next_offset: base_offset };
@@ -135,6 +140,8 @@ pub(crate) fn load(
         cut_index_files(&active, dir)?;
         // The process that wrote the entries may not have fsynced them.
         active.index_writes += 1;
+    } else if indexed.is_some() && valid == size && !active.offset_index.tail.is_dirty() {
+        active.completed_size = size;
     }
     Ok(LoadedSegment { active, next_offset })
 }
@@ -280,6 +287,7 @@ impl Walk<'_> {
 
     fn take_in(&mut self, scanned: &Scanned, visit: &mut Visit<'_>) -> Result<(), SegmentLoadError> {
         self.next_offset = Offset(scanned.header.next_offset());
+        self.active.last_batch = Some(LastBatch::of(&scanned.header, scanned.position));
         let interval = self.how.index_interval_bytes;
         match self.indexed {
             Some(last) if scanned.position < last.position => {}
@@ -397,7 +405,7 @@ pub(crate) fn check_batches(
 }
 
 /// The error if the batch does not match its CRC.
-fn check_crc(file: &DataFile, scanned: &Scanned, bytes: &mut Vec<u8>) -> io::Result<Option<String>> {
+pub(crate) fn check_crc(file: &DataFile, scanned: &Scanned, bytes: &mut Vec<u8>) -> io::Result<Option<String>> {
     bytes.resize(scanned.size() as usize, 0);
     file.read_exact_at(bytes, u64::from(scanned.position))?;
     Ok(batch::verify_crc(bytes).err().map(|error| error.to_string()))

@@ -54,7 +54,7 @@ impl Extent<'_> {
     }
 
     /// The batch header at this position; `None` if there is none.
-    pub(super) fn header_at(&self, position: u32) -> io::Result<Option<BatchHeader>> {
+    pub(crate) fn header_at(&self, position: u32) -> io::Result<Option<BatchHeader>> {
         if u64::from(position) + BatchHeader::LEN as u64 > u64::from(self.size) {
             return Ok(None);
         }

@@ -7,6 +7,7 @@ mod crashes;
 mod directories;
 mod encryption;
 mod flushes;
+mod lean_stops;
 mod moves;
 mod stops;
 

@@ -67,6 +67,9 @@ impl Finalizing {
         };
         if records.iter().any(matters) {
             self.schedule_round(now);
+        } else if records.iter().any(|record| matches!(record, MetadataRecord::Partition(_))) {
+            // A round counts the partitions, so a burst of new topics shares one.
+            self.schedule_round(now + RETRY_INTERVAL);
         }
     }
 

@@ -24,6 +24,7 @@ use crate::checkpoint::{self, CLEANER_OFFSET_FILE, LOG_START_FILE, RECOVERY_POIN
 use crate::identity::{CLEAN_SHUTDOWN_FILE, META_PROPERTIES_FILE};
 use crate::manager::partition_dir;
 use crate::segment::SegmentFile;
+use crate::stop_checkpoint::{self, STOP_CHECKPOINT_FILE};
 use segment::LogWalk;
 
 /// The most findings of damage that the report of one partition lists, and the most other findings.
@@ -129,6 +130,13 @@ impl<'a> Verifier<'a> {
         let recovery_points = read(RECOVERY_POINT_FILE).filter(|_| is_log_directory);
         let log_starts = read(LOG_START_FILE).unwrap_or_default();
         let compacted = read(CLEANER_OFFSET_FILE).unwrap_or_default().into_keys().collect();
+        if let Err(error) = stop_checkpoint::read(directory) {
+            let problem = match error.kind() {
+                io::ErrorKind::InvalidData => Problem::InvalidCheckpoint(error.to_string()),
+                _ => Problem::Io(error),
+            };
+            findings.push(Finding { path: directory.join(STOP_CHECKPOINT_FILE), position: None, problem });
+        }
         let is_stopped_cleanly = !access.is_in_use() && directory.join(CLEAN_SHUTDOWN_FILE).exists();
         (Self { target, access, recovery_points, log_starts, compacted, is_stopped_cleanly }, findings)
     }

@@ -29,8 +29,9 @@ impl Loader<'_> {
     ) -> Result<(), LoadError> {
         let Some(active_base) = segments.last().map(SealedSegment::base_offset) else { return Ok(()) };
         // The active segment gets its offset index late. Unless a snapshot lies in it, the start replays it anyway.
-        let is_active_replayed =
-            self.how.shutdown != Shutdown::Clean && found.snapshots.iter().all(|it| *it <= active_base);
+        let in_entry = self.stop_entry.as_ref().map(|entry| entry.end_offset());
+        let is_active_replayed = self.how.shutdown != Shutdown::Clean
+            && found.snapshots.iter().chain(&in_entry).all(|it| *it <= active_base);
         let is_lost = |segment: &SealedSegment| {
             let kinds = found.segments.get(&segment.base_offset()).copied().unwrap_or_default();
             let is_replayed = is_active_replayed && segment.base_offset() == active_base;

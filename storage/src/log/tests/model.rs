@@ -20,6 +20,7 @@ mod crashes;
 mod encrypting;
 mod expected;
 mod harness;
+mod lean_stops;
 mod operations;
 mod regressions;
 mod shortages;

@@ -18,8 +18,9 @@ use crate::config::LogConfig;
 use crate::context::StorageContext;
 use crate::encryption::Keyring;
 use crate::file_cache::FileCache;
-use crate::log::{AppendError, AppendOrigin, LoadError, Log, LogLoad, Shutdown};
+use crate::log::{AppendError, AppendOrigin, DeletedFiles, LoadError, Log, LogLoad, Shutdown};
 use crate::segment::SegmentFile;
+use crate::stop_checkpoint::StopEntry;
 
 pub(super) struct Harness {
     pub(super) root: tempfile::TempDir,
@@ -29,6 +30,7 @@ pub(super) struct Harness {
     pub(super) model: Model,
     /// The files in the folder when it was last flushed.
     pub(super) durable: BTreeMap<PathBuf, Vec<u8>>,
+    pub(super) stop_entry: Option<Arc<StopEntry>>,
 }
 
 impl Harness {
@@ -39,7 +41,7 @@ impl Harness {
         let context = StorageContext::new(root.path(), Arc::new(FileCache::new(16)));
         let config = Arc::new(config);
         let log = Log::create(dir, partition(), TopicId::from_u128(1), Arc::clone(&context), Arc::clone(&config), NOW);
-        Self { root, context, config, log, model: Model::default(), durable: BTreeMap::new() }
+        Self { root, context, config, log, model: Model::default(), durable: BTreeMap::new(), stop_entry: None }
     }
 
     pub(super) fn dir(&self) -> PathBuf {
@@ -58,7 +60,7 @@ impl Harness {
     }
 
     pub(super) fn open(&self, shutdown: Shutdown) -> Result<Log, LoadError> {
-        Log::open(LogLoad {
+        let how = LogLoad {
             dir: self.dir(),
             topic_partition: partition(),
             topic_id: TopicId::from_u128(1),
@@ -69,7 +71,8 @@ impl Harness {
             shutdown,
             producer_id_expiration_ms: i64::MAX,
             now_ms: NOW,
-        })
+        };
+        Log::open_with(how, self.stop_entry.clone(), &|| DeletedFiles::Remove)
     }
 
     pub(super) fn mark_durable(&mut self) {
@@ -265,9 +268,11 @@ impl Harness {
             Op::Flush => self.flush(),
             Op::Restart => {
                 self.log.close().unwrap();
+                self.stop_entry = None;
                 self.mark_durable();
                 self.reopen(Shutdown::Clean);
             }
+            Op::LeanRestart { loses_entry } => self.restart_lean(loses_entry),
             Op::Kill { torn_bytes, lost_index } => self.kill(torn_bytes, lost_index),
             Op::PowerCut { seed } => self.power_cut(seed),
             Op::Clean(cleaning) => self.clean(cleaning),

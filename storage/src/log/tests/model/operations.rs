@@ -46,6 +46,10 @@ pub(super) enum Op {
     RetentionByTime,
     Flush,
     Restart,
+    /// A restart with a stop checkpoint, which may be lost in between.
+    LeanRestart {
+        loses_entry: bool,
+    },
     Kill {
         torn_bytes: u8,
         /// The newest file with this suffix is lost.
@@ -169,6 +173,7 @@ pub(super) fn op() -> impl Strategy<Value = Op> {
         1 => prop::bool::weighted(0.2).prop_map(|yes| if yes { Op::RetentionByTime } else { Op::Roll }),
         2 => Just(Op::Flush),
         2 => Just(Op::Restart),
+        3 => prop::bool::weighted(0.25).prop_map(|loses_entry| Op::LeanRestart { loses_entry }),
         2 => (0u8..255, prop::option::of(prop::sample::select(vec![".index", ".timeindex"])))
             .prop_map(|(torn_bytes, lost_index)| Op::Kill { torn_bytes, lost_index }),
         2 => any::<u64>().prop_map(|seed| Op::PowerCut { seed }),
