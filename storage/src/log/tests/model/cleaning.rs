@@ -100,6 +100,11 @@ impl Harness {
 
     /// Whether the log has exactly these batches.
     fn holds(&self, expected: &[ModelBatch]) -> bool {
+        // Only the size tells of the batches below the log start.
+        let stored = expected.iter().filter(|batch| batch.header.base_offset >= self.log.first_segment_base_offset().0);
+        if stored.map(|batch| batch.bytes.len() as u64).sum::<u64>() != self.log.size_bytes() {
+            return false;
+        }
         let mut expected = expected.iter().filter(|batch| batch.header.last_offset() >= self.model.log_start);
         let mut from = self.model.log_start;
         while from < self.model.log_end {

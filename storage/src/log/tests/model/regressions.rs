@@ -1,7 +1,7 @@
 //! Sequences of operations that once broke a rule.
 
 use super::harness::Harness;
-use super::operations::{Change, Op};
+use super::operations::{Change, Cleaning, Op};
 use crate::config::LogConfig;
 use crate::faults::{Operation, Trouble};
 
@@ -22,6 +22,24 @@ fn check(segment_bytes: u32, index_interval_bytes: u32, ops: &[Op]) {
         harness.apply(op);
         harness.check();
     }
+}
+
+#[test]
+fn a_crashed_cleaning_that_would_only_remove_batches_below_the_log_start() {
+    let ops = [
+        append(1, 0, 0),
+        append(1, 0, 0),
+        Op::Roll,
+        append(1, 0, 0),
+        Op::DeleteRecords { permille: 400 },
+        Op::CrashWhileCleaning {
+            cleaning: Cleaning { permille: 0, segments: 1, fates: 0b1100 },
+            permille: 0,
+            undone: 0,
+        },
+        Op::TruncateTo { permille: 0 },
+    ];
+    check(6500, 0, &ops);
 }
 
 #[test]
