@@ -9,6 +9,7 @@
 use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::io;
+use std::os::unix::fs::DirEntryExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -217,6 +218,7 @@ pub fn has_partitions(dir: &Path) -> bool {
     folders(dir).is_ok_and(|folders| folders.iter().any(|(_, folder)| matches!(folder, Folder::Partition(_))))
 }
 
+/// Lists the folders by their inode numbers, which is roughly their order on the disk. A listing has the order of a hash.
 pub(super) fn folders(dir: &Path) -> io::Result<Vec<(String, Folder)>> {
     let mut folders = Vec::new();
     for entry in fs::read_dir(dir)? {
@@ -225,10 +227,11 @@ pub(super) fn folders(dir: &Path) -> io::Result<Vec<(String, Folder)>> {
             && let Ok(name) = entry.file_name().into_string()
         {
             let folder = Folder::of(&name);
-            folders.push((name, folder));
+            folders.push((entry.ino(), name, folder));
         }
     }
-    Ok(folders)
+    folders.sort_unstable_by_key(|(inode, ..)| *inode);
+    Ok(folders.into_iter().map(|(_, name, folder)| (name, folder)).collect())
 }
 
 /// Puts a found partition into the map; `false` if another directory has the folder that is used. If neither of two folders
