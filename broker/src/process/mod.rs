@@ -38,7 +38,7 @@
 //! | `weir-telemetry` | decodes the metrics that clients push |
 //! | `weir-web` | the services: connections of the web listener, the schema registry |
 //! | `weir-delivery`, `weir-compute` | the jobs of deliveries; their computing |
-//! | the main thread | waits for signals, and stops the node |
+//! | the main thread | waits for signals, and stops the node; returns free memory to the kernel |
 //! | short-lived, with their parent's name | start the node and the runtimes of deliveries; load and close logs in parallel |
 //! | one with the main thread's name | waits for the end of input or for a lock, if `weir serve` is to stop then |
 

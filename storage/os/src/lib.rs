@@ -6,6 +6,7 @@
 //! | `portable` | the same names on POSIX calls; the feature `portable` selects them on Linux too |
 //! | `budget` | the slices and shares of background work |
 //! | `lock` | file locks, whose rules are the kernel's whatever the feature |
+//! | `heap` | the return of free memory to the kernel |
 //!
 //! Invariant: a fallback may be slower or know less, but it never pretends that data is durable or that a process is
 //! confined. Such a call fails, and a constant tells the caller beforehand.
@@ -14,6 +15,7 @@
 //! data in the disk's cache.
 
 pub mod budget;
+pub mod heap;
 #[cfg(target_os = "linux")]
 pub mod linux;
 mod lock;

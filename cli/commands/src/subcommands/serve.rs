@@ -4,6 +4,7 @@ use std::io::Write;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use clap::{Args, ValueEnum};
 use tokio::runtime::Runtime;
@@ -17,6 +18,7 @@ use weir_broker::server::Node;
 use weir_bucket::BucketConfig;
 use weir_client::host::ConsoleMode;
 use weir_client::one_thread_runtime;
+use weir_os::heap;
 use weir_protocol::ids::BrokerId;
 use weir_services::{NewConsole, Services};
 
@@ -128,6 +130,7 @@ struct WebUrls {
 }
 
 pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), String> {
+    heap::limit_free_memory();
     let temporary = arguments.temporary.then(Temporary::of_this_process);
     let format = match arguments.log_format {
         Format::Text => LogFormat::Text,
@@ -153,6 +156,7 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     let runtime = runtime.map_err(unwatched)?;
     let _entered = runtime.enter();
     runtime.spawn(orphans::collect());
+    runtime.spawn(release_free_memory());
     // Signals are watched before the start, so that one that comes during it is not lost.
     let watch = |kind| signal(kind).map_err(unwatched);
     let mut hangup = Hangup::watch().map_err(unwatched)?;
@@ -229,6 +233,17 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     tracing::info!(target: LOG_TARGET, "stopped");
     hangup.pass_on();
     stopped.map(drop)
+}
+
+/// Returns free memory to the kernel now and then. That blocks allocations, so it gets a thousandth of the time at most.
+async fn release_free_memory() {
+    let mut took = Duration::ZERO;
+    loop {
+        tokio::time::sleep(Duration::from_secs(10).max(took * 1000)).await;
+        let began = Instant::now();
+        heap::release_free_memory();
+        took = began.elapsed();
+    }
 }
 
 /// Applies the files of `--apply`.
