@@ -64,8 +64,6 @@ def groups(scene):
     for protocol, is_new in itertools.cycle(itertools.product(["classic", "consumer"], [True, True, False])):
         name = unique("member")
         settings = {"client.id": name, "group.protocol": protocol, "auto.offset.reset": "latest", "enable.auto.commit": True}
-        # The lasting readers name no zone: librdkafka can stop at a partition whose follower becomes the leader.
-        # https://github.com/confluentinc/librdkafka/pull/5593
         settings["client.rack"] = "zone-a"
         with closing(scene.cluster.consumer(name if is_new else f"lasting-{protocol}", settings, scene.user)) as consumer:
             consumer.subscribe(["orders"])

@@ -31,7 +31,7 @@ def writers(scene):
 
 def readers(scene):
     return {
-        "classic group": read(scene, "classic", {topic: topic for topic in CLASSIC_TOPICS}, {}),
+        "classic group": read(scene, "classic", {topic: topic for topic in CLASSIC_TOPICS}, {"client.rack": "zone-a"}),
         "consumer group": read(scene, "consumer", {"orders": "orders", "payments-copy": "payments"}, {"group.protocol": "consumer"}),
         "dead letters": read(scene, "dead-letters", {"dlq.jobs": "jobs"}, {}),
         "queue": work(scene),

@@ -12,6 +12,7 @@ mod docs;
 mod fetch_min_bytes;
 mod fetch_sessions;
 mod floor_plan;
+mod follower_reads;
 mod foreign_directories;
 mod frozen_disk;
 mod full_data_disk;

@@ -9,6 +9,7 @@
 
 mod answer;
 mod decide;
+mod misrouted;
 mod read_partitions;
 mod relayed;
 mod watched;

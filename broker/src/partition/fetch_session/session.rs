@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ahash::{AHashMap, AHashSet};
+use weir_controller::image::{MetadataImage, PartitionRegistration};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 
@@ -29,6 +30,17 @@ pub struct FetchPartition {
     pub log_start_offset: Offset,
     /// The most bytes to return for this partition.
     pub max_bytes: i32,
+}
+
+impl FetchPartition {
+    /// The partition's entry in the metadata.
+    pub fn registration<'a>(&self, image: &'a MetadataImage) -> Option<&'a Arc<PartitionRegistration>> {
+        if self.topic_id.is_nil() {
+            image.partition_by_name(&self.topic, self.partition)
+        } else {
+            image.partition(self.topic_id, self.partition)
+        }
+    }
 }
 
 /// The part of a response that concerns one partition.

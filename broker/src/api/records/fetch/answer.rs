@@ -242,11 +242,7 @@ fn leader_of(call: &Call, wanted: &FetchPartition, code: ErrorCode) -> Option<Le
         return None;
     }
     let image = call.image();
-    let registration = if wanted.topic_id.is_nil() {
-        image.partition_by_name(&wanted.topic, wanted.partition)
-    } else {
-        image.partition(wanted.topic_id, wanted.partition)
-    }?;
+    let registration = wanted.registration(&image)?;
     let id = call.leader_to_name(&image, (wanted.topic_id, &*wanted.topic), registration);
     // librdkafka reads uninitialised memory if a hint with the id -1 comes beside the hint of another partition.
     if id.get() < 0 {

@@ -10,7 +10,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::decide::{Findings, News, Urgency};
-use super::{FetchParams, Requester, relayed};
+use super::{FetchParams, Requester, misrouted, relayed};
 use crate::api::call::Call;
 use crate::api::limiting::LimitedRead;
 use crate::durability::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
@@ -182,7 +182,17 @@ fn read_partitions(
             read_partition(call, partition, &image, wanted, params, (max_bytes, min_one, is_first))
         };
         let known = unchanged.next().flatten().filter(|_| !waits_for_presence);
-        let result = known.map_or_else(read, Ok).unwrap_or_else(PartitionResult::Failed);
+        let result = known.map_or_else(read, Ok).unwrap_or_else(|failure| {
+            match misrouted::redirect(call, &image, wanted, params, failure.error.code) {
+                Some(replica) => PartitionResult::Elsewhere {
+                    replica,
+                    high_watermark: Offset(-1),
+                    last_stable_offset: Offset(-1),
+                    log_start_offset: Offset(-1),
+                },
+                None => PartitionResult::Failed(failure),
+            }
+        });
         match throttling {
             Throttling::HeldBack(until) => {
                 findings.held_back_until = Some(findings.held_back_until.map_or(until, |earliest| earliest.min(until)));
