@@ -2,6 +2,10 @@
 
 use std::io::{self, BufRead, Write};
 
+/// The most bytes of an upload in one system call. The kernel may not preempt a call, and one of megabytes would delay the
+/// benchmark's producer on the same core by milliseconds.
+pub(super) const CALL_BYTES: usize = 32 << 10;
+
 /// The first line and the headers of a request or a response.
 #[derive(Clone, Debug)]
 pub struct Head {
@@ -40,7 +44,8 @@ impl Head {
     pub(super) fn read_body(&self, reader: &mut impl BufRead) -> io::Result<Vec<u8>> {
         if self.header("transfer-encoding").is_none() {
             let mut body = vec![0; self.content_length().unwrap_or(0) as usize];
-            return reader.read_exact(&mut body).map(|()| body);
+            body.chunks_mut(CALL_BYTES).try_for_each(|piece| reader.read_exact(piece))?;
+            return Ok(body);
         }
         let mut body = Vec::new();
         loop {

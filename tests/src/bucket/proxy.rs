@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
 
-use super::message::Head;
+use super::message::{CALL_BYTES, Head};
 
 /// The operations of S3 that brokers use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -157,7 +157,7 @@ fn serve(mut client: &TcpStream, server: SocketAddr, state: &Weak<Mutex<State>>)
         let mut to_server = TcpStream::connect(server)?;
         to_server.set_nodelay(true)?;
         head.write(&mut to_server)?;
-        to_server.write_all(&body)?;
+        body.chunks(CALL_BYTES).try_for_each(|piece| to_server.write_all(piece))?;
         let mut from_server = BufReader::with_capacity(256 << 10, to_server);
         let answer = Head::read(&mut from_server)?;
         let length = if head.word(0) == "HEAD" { Some(0) } else { answer.content_length() };
