@@ -5,15 +5,10 @@
 use std::io;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
-use std::time::Duration;
 
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::Notify;
 use weir_os::budget::{self, Kind};
-
-/// Time after which an idle blocking thread ends. They take work in turn, so with a longer one a trickle of work would keep
-/// all threads of a burst, and with each the memory that its allocator holds.
-const KEEP_ALIVE: Duration = Duration::from_millis(100);
 
 /// The thread, as its owner sees it.
 pub(crate) struct RuntimeThread {
@@ -45,7 +40,7 @@ impl RuntimeThread {
             }
         })?;
         let runtime = tokio::runtime::Builder::new_current_thread()
-            .thread_keep_alive(KEEP_ALIVE)
+            .thread_keep_alive(budget::THREAD_KEEP_ALIVE)
             .on_thread_start(on_start)
             .enable_all()
             .build()?;

@@ -71,6 +71,11 @@ pub fn preallocate(_file: &File, _bytes: u64) -> Result<(), Errno> {
 /// Does nothing: the next sync writes the range.
 pub fn begin_write_back(_file: &File, _range: Range<u64>) {}
 
+/// Does nothing: the next sync writes the bytes.
+pub fn continue_write_back(_file: &File, _end: u64, _awaited_end: u64) -> io::Result<()> {
+    Ok(())
+}
+
 /// Unknown.
 pub fn disk_sequence(_device: &str) -> Option<String> {
     None

@@ -1,8 +1,7 @@
-//! The threads of deliveries. Jobs wait and call at the usual priority, and compute within the [`budget`], so that a table
-//! that catches up delays neither producers nor calls.
+//! The threads of deliveries, which all draw on the [`budget`]. Jobs wait and call at the usual priority, and compute at a low
+//! one, so that a table that catches up delays neither producers nor calls.
 
 use std::io;
-use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, Runtime};
 use weir_os::budget::{self, Kind};
@@ -10,8 +9,6 @@ use weir_schema::limits::STACK_BYTES;
 
 /// The most threads that run jobs.
 const MAX_WORKERS: usize = 4;
-/// Time after which an idle blocking thread of the jobs ends. With a longer one, a trickle of work keeps all threads of a burst.
-const KEEP_ALIVE: Duration = Duration::from_millis(100);
 
 /// Dropping it ends all tasks, and waits for none.
 pub(super) struct Threads {
@@ -36,9 +33,12 @@ impl Threads {
         let jobs = Builder::new_multi_thread()
             .worker_threads(half.min(MAX_WORKERS))
             .thread_name("weir-delivery")
-            .thread_keep_alive(KEEP_ALIVE)
+            .thread_keep_alive(budget::THREAD_KEEP_ALIVE)
             .thread_stack_size(STACK_BYTES)
-            .on_thread_start(on_thread_start)
+            .on_thread_start(move || {
+                on_thread_start();
+                budget::join(Kind::DeliveryTraffic);
+            })
             .enable_all()
             .build()?;
         let computer = Builder::new_current_thread()
@@ -70,5 +70,6 @@ mod tests {
         let (usual, threads) = (niceness(), Threads::start(|| ()).unwrap());
         assert_eq!(threads.computer.spawn_blocking(niceness).await.unwrap(), (usual + 10).min(19));
         assert_eq!(threads.jobs.spawn(async move { niceness() }).await.unwrap(), usual);
+        assert!(threads.jobs.spawn(async { budget::is_background() }).await.unwrap());
     }
 }

@@ -23,6 +23,9 @@ const TOLERATED_DEBT: Duration = Duration::from_secs(1);
 /// The largest debt, which a suspended process would otherwise exceed by far.
 const MAX_DEBT: Duration = Duration::from_secs(3);
 
+/// The longest pause for the requests of a disk. It also bounds the delay of a shutdown.
+const MAX_DISK_PAUSE: Duration = Duration::from_millis(100);
+
 /// A kind of background work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -30,6 +33,8 @@ pub enum Kind {
     Compaction,
     /// The computing of deliveries.
     Delivery,
+    /// The fetches, calls and uploads of deliveries.
+    DeliveryTraffic,
     /// Searches for records.
     Search,
     /// Fetches of replicas that are behind, or move to this broker.
@@ -45,12 +50,12 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Whether a low priority would harm clients: uploads must keep up with producers, and the others block appends in
-    /// their last step.
+    /// Whether a low priority would harm clients: uploads and calls must keep up with producers, and the others block
+    /// appends in their last step.
     fn is_urgent(self) -> bool {
         match self {
             Self::Compaction | Self::Delivery | Self::Search | Self::CatchUp => false,
-            Self::Bucket | Self::Move | Self::Scrub | Self::Encryption => true,
+            Self::DeliveryTraffic | Self::Bucket | Self::Move | Self::Scrub | Self::Encryption => true,
         }
     }
 
@@ -68,6 +73,16 @@ impl Kind {
     pub(super) fn slice_after(self, absence: Duration) -> Duration {
         let percent = self.min_percent();
         SLICE.max(absence.min(LONG_ABSENCE) * percent / (100 - percent))
+    }
+
+    /// The longest pause after a slice that has used a disk for the time `used`. Work that must overtake producers keeps
+    /// half of its time, and other work a quarter.
+    pub(super) fn disk_pause_after(self, used: Duration) -> Duration {
+        let factor = match self {
+            Self::Compaction | Self::Delivery | Self::DeliveryTraffic | Self::CatchUp | Self::Bucket | Self::Move => 1,
+            Self::Search | Self::Scrub | Self::Encryption => 3,
+        };
+        MAX_DISK_PAUSE.min(used * factor)
     }
 
     /// The bytes of the slice that follows an absence, for work that shares its thread with requests.
@@ -110,7 +125,7 @@ mod tests {
     use super::Kind::*;
     use super::*;
 
-    const KINDS: [Kind; 8] = [Compaction, Delivery, Search, CatchUp, Bucket, Move, Scrub, Encryption];
+    const KINDS: [Kind; 9] = [Compaction, Delivery, DeliveryTraffic, Search, CatchUp, Bucket, Move, Scrub, Encryption];
 
     /// Runs a thread of which each yield takes `absence`. Returns its share in percent, and its longest time without a yield.
     fn simulate(kind: Kind, absence: Duration) -> (u32, Duration) {
@@ -147,6 +162,14 @@ mod tests {
             for absence in [200, 1_000, 1_999, 2_000, 50_000, 1_000_000].map(Duration::from_micros) {
                 assert!(simulate(kind, absence).0 >= kind.min_percent(), "{kind:?} {absence:?}");
             }
+        }
+    }
+
+    #[test]
+    fn no_kind_starves_on_a_disk_or_pauses_for_long_after_it_has_hung() {
+        for kind in KINDS {
+            assert!((SLICE..=3 * SLICE).contains(&kind.disk_pause_after(SLICE)), "{kind:?}");
+            assert_eq!(kind.disk_pause_after(Duration::from_secs(3600)), MAX_DISK_PAUSE);
         }
     }
 

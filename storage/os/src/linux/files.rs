@@ -4,7 +4,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSliceMut};
 use std::num::NonZeroU64;
 use std::ops::Range;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
@@ -52,6 +52,32 @@ pub fn begin_write_back(file: &File, range: Range<u64>) {
     // The kernel begins to write dirty pages when it is told that they are not needed (posix_fadvise(2)). An error
     // only means that the next fsync has more to write.
     let _ = fadvise(file, range.start, NonZeroU64::new(range.end - range.start), Advice::DontNeed);
+}
+
+/// Has the disk write the bytes below `end`, and waits for those below `awaited_end`. Makes nothing durable.
+///
+/// An error is that of a write, and the next fsync of this handle does not repeat it.
+pub fn continue_write_back(file: &File, end: u64, awaited_end: u64) -> io::Result<()> {
+    sync_below(file, end, libc::SYNC_FILE_RANGE_WRITE)?;
+    sync_below(file, awaited_end, libc::SYNC_FILE_RANGE_WAIT_BEFORE)
+}
+
+#[expect(unsafe_code, reason = "no library in the build has this call")]
+fn sync_below(file: &File, end: u64, flags: libc::c_uint) -> io::Result<()> {
+    // To the kernel, a length of zero means the whole file.
+    if end == 0 {
+        return Ok(());
+    }
+    // SAFETY: the descriptor is open while `file` lives, and the call takes no memory.
+    if unsafe { libc::sync_file_range(file.as_raw_fd(), 0, end as _, flags) } == 0 {
+        return Ok(());
+    }
+    let error = io::Error::last_os_error();
+    match Errno::from_io_error(&error) {
+        // A sandbox lacks or forbids the call. The next fsync writes the bytes.
+        Some(Errno::NOSYS | Errno::PERM | Errno::OPNOTSUPP) => Ok(()),
+        _ => Err(error),
+    }
 }
 
 /// The kernel's sequence number of the disk with the device number `MAJOR:MINOR`. A partition has that of its disk.
