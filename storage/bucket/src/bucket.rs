@@ -13,6 +13,7 @@ use crate::error::BucketError;
 use crate::folder::{FILES_FOLDER, TABLES_FOLDER};
 use crate::ring::{self, KeyWrap, Ring, RingKeys};
 use crate::store::{Download, Entry, MAX_DELETED, Store, retrying};
+use crate::transfers::Transfers;
 
 /// The most content of an object. One request carries it, and it lies in memory as a whole.
 const MAX_CONTENT_BYTES: u64 = 2 * 1024 * 1024 * 1024;
@@ -30,6 +31,7 @@ pub struct Bucket {
     store: Arc<Store>,
     ring: Option<Arc<Ring>>,
     buffers: Arc<Buffers>,
+    transfers: Arc<Transfers>,
 }
 
 /// An object in a listing.
@@ -57,7 +59,7 @@ impl Bucket {
     /// Prepares the connections, and asks the store nothing.
     pub fn open(config: &BucketConfig, keys: Option<Arc<dyn KeyWrap>>) -> Result<Self, BucketError> {
         let (store, ring) = (Arc::new(Store::open(config)?), keys.map(|keys| Arc::new(Ring::new(keys))));
-        Ok(Self { store, ring, buffers: Arc::default() })
+        Ok(Self { store, ring, buffers: Arc::default(), transfers: Arc::default() })
     }
 
     /// The bucket's name in messages.
@@ -95,11 +97,13 @@ impl Bucket {
         } else {
             blocks::encode(name, content, key.as_ref(), &mut BytesMut::new())
         };
+        let store = self.store.clone();
+        let name = name.to_owned();
         // A repeat sends the same bytes, so it does not matter which attempt the store keeps.
-        retrying(|| self.store.put(name, stored.clone())).await
+        self.transfers.run(size as u64, async move { retrying(|| store.put(&name, stored.clone())).await }).await
     }
 
-    /// The whole content of an object.
+    /// The whole content of an object. Its size is unknown, so it is not counted among the bytes in flight.
     pub async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
         retrying(|| self.read(name, None, false)).await
     }
@@ -109,13 +113,13 @@ impl Bucket {
         if range.start > range.end || range.end > MAX_CONTENT_BYTES {
             return Err(BucketError::damaged(name, format!("no object has the bytes {range:?}")));
         }
-        if range.is_empty() { Ok(Bytes::new()) } else { retrying(|| self.read(name, Some(&range), false)).await }
+        self.read_range(name, range, false).await
     }
 
     /// The same, but the object may end within the range.
     pub async fn get_up_to(&self, name: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
         let range = range.start..range.end.min(MAX_CONTENT_BYTES);
-        if range.is_empty() { Ok(Bytes::new()) } else { retrying(|| self.read(name, Some(&range), true)).await }
+        self.read_range(name, range, true).await
     }
 
     /// All objects below `folder`, at any depth, sorted by name. The top folder is `""`.
@@ -218,6 +222,16 @@ impl Bucket {
 
     pub(crate) fn store(&self) -> &Store {
         &self.store
+    }
+
+    async fn read_range(&self, name: &str, range: Range<u64>, may_end: bool) -> Result<Bytes, BucketError> {
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        let bytes = range.end - range.start;
+        let bucket = self.clone();
+        let name = name.to_owned();
+        self.transfers.run(bytes, async move { retrying(|| bucket.read(&name, Some(&range), may_end)).await }).await
     }
 
     /// Verifies each chunk as it arrives, so that the runtime is never held for long.

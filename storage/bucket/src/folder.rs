@@ -7,10 +7,12 @@ use std::time::{Duration, SystemTime};
 
 use bytes::{Bytes, BytesMut};
 use weir_client::http::HttpClient;
+use weir_os::budget;
 
 use crate::config::{BucketConfig, CloudBucket};
 use crate::error::BucketError;
 use crate::store::{Entry, MAX_DELETED, Store, check_name, retrying};
+use crate::transfers::Transfers;
 
 /// The folder of tables below `bucket.url`.
 pub const TABLES_FOLDER: &str = "tables";
@@ -21,6 +23,7 @@ pub const FILES_FOLDER: &str = "files";
 #[derive(Clone, Debug)]
 pub struct Folder {
     store: Arc<Store>,
+    transfers: Arc<Transfers>,
     /// The way from the store's top, with a slash at its end unless it is empty.
     prefix: Arc<str>,
     url: Arc<str>,
@@ -49,14 +52,14 @@ impl Folder {
     }
 
     fn top_of(store: Store) -> Self {
-        Self { url: store.url().into(), prefix: "".into(), store: Arc::new(store) }
+        Self { url: store.url().into(), prefix: "".into(), store: Arc::new(store), transfers: Arc::default() }
     }
 
     /// A folder below this one, on the same connections.
     pub fn below(&self, name: &str) -> Result<Self, BucketError> {
         check_name(name)?;
         let prefix = format!("{}/", self.path(name)).into();
-        Ok(Self { store: self.store.clone(), prefix, url: self.url_of(name).into() })
+        Ok(Self { prefix, url: self.url_of(name).into(), ..self.clone() })
     }
 
     /// Such as `s3://bucket/folder` or `file:///folder`, without a final slash. Nothing is escaped, as in Iceberg.
@@ -92,13 +95,20 @@ impl Folder {
     pub async fn put_joined(&self, name: &str, mut pieces: Vec<Bytes>) -> Result<(), BucketError> {
         pieces.retain(|piece| !piece.is_empty());
         let path = self.path(name);
-        retrying(|| self.store.put(&path, pieces.clone())).await
+        let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
+        let store = self.store.clone();
+        self.transfers.run(bytes, async move { retrying(|| store.put(&path, pieces.clone())).await }).await
     }
 
     /// A whole object. One of more than `max_bytes` is refused before it is read.
     pub async fn get(&self, name: &str, max_bytes: u64) -> Result<Bytes, BucketError> {
+        /// The most that is counted as in flight. Many callers pass a limit far above the size.
+        const MAX_COUNTED_BYTES: u64 = 4 << 20;
+
         let path = self.path(name);
-        retrying(|| self.read(&path, None, max_bytes)).await
+        let folder = self.clone();
+        let read = async move { retrying(|| folder.read(&path, None, max_bytes)).await };
+        self.transfers.run(max_bytes.min(MAX_COUNTED_BYTES), read).await
     }
 
     /// Exactly these bytes of an object. The object counts as damaged if it ends before them.
@@ -107,9 +117,11 @@ impl Folder {
             return Ok(Bytes::new());
         }
         let (path, size) = (self.path(name), range.end - range.start);
-        let content = retrying(|| self.read(&path, Some(range.clone()), size)).await?;
+        let folder = self.clone();
+        let read = async move { retrying(|| folder.read(&path, Some(range.clone()), size)).await };
+        let content = self.transfers.run(size, read).await?;
         if (content.len() as u64) < size {
-            return Err(BucketError::damaged(&path, "it ends before the range that is read"));
+            return Err(BucketError::damaged(&self.path(name), "it ends before the range that is read"));
         }
         Ok(content)
     }
@@ -153,6 +165,7 @@ impl Folder {
         }
         let mut content = BytesMut::with_capacity(size.min(MAX_RESERVED_BYTES) as usize);
         while let Some(chunk) = download.next().await? {
+            budget::give_way();
             content.extend_from_slice(&chunk);
         }
         Ok(content.freeze())

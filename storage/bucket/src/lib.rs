@@ -9,6 +9,7 @@
 //! | `pieces` | the content of an object while it is built |
 //! | `ring` | the keys under `keys/`, from which the key of each object is derived |
 //! | `store` | bytes under names, in S3, Azure, Google Cloud or a directory; the sources of credentials |
+//! | `transfers` | the wait of background work for its share of the bytes in flight |
 //! | `check` | the trial of a store behind `weir bucket check` |
 //! | [`layout`] | the names of objects that hold logs, and the formats of their content |
 //! | `config`, `error` | where the bucket is; what can go wrong, with the remedy |
@@ -37,6 +38,7 @@ mod ring;
 mod store;
 #[cfg(test)]
 mod tests;
+mod transfers;
 
 pub use bucket::{Bucket, Listed};
 pub use buffers::Buffers;

@@ -8,7 +8,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use ahash::AHashMap;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use weir_bucket::Buffers;
 use weir_bucket::layout::{CHUNK_BYTES, Folder};
 use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::{Extent, ObjectId};
@@ -109,9 +110,12 @@ impl Copier {
     /// Copies partitions into objects of their own.
     pub(super) async fn copy(mut self, store: &Store, noted: Vec<Noted>) -> Result<Self, String> {
         self.jobs.extend(noted.into_iter().filter(|it| it.end.kind != Kind::Unsaved).map(|it| (it, None)));
+        let buffers = Arc::new(Buffers::default());
         while !self.jobs.is_empty() {
+            let buffers = buffers.clone();
             let object;
-            (object, self) = on_disk(move || (self.fill(), self)).await.ok_or("it stops")?;
+            (object, self) =
+                on_disk(move || (buffers.with(|buffer| self.fill(buffer)), self)).await.ok_or("it stops")?;
             if !store.is_own() {
                 return Err("the bucket is not this cluster's".to_owned());
             }
@@ -128,7 +132,7 @@ impl Copier {
     }
 
     /// Reads disks.
-    fn fill(&mut self) -> CopyObject {
+    fn fill(&mut self, buffer: &mut BytesMut) -> CopyObject {
         let mut object = CopyObject::new(self.number);
         while object.size < OBJECT_BYTES
             && let Some((noted, copies)) = self.jobs.pop_front()
@@ -138,7 +142,7 @@ impl Copier {
                 self.erase_before_start(&noted, &mut copies, &mut object);
                 copies
             });
-            let outcome = self.add_copy(&noted, &mut copies, &mut object);
+            let outcome = self.add_copy(&noted, &mut copies, &mut object, buffer);
             if outcome == Ok(true) {
                 self.jobs.push_front((noted, Some(copies)));
                 continue;
@@ -209,13 +213,23 @@ impl Copier {
     }
 
     /// Adds the next batches of a partition. Returns whether there may be more.
-    fn add_copy(&mut self, noted: &Noted, copies: &mut Vec<Copied>, object: &mut CopyObject) -> Result<bool, String> {
+    fn add_copy(
+        &mut self,
+        noted: &Noted,
+        copies: &mut Vec<Copied>,
+        object: &mut CopyObject,
+        buffer: &mut BytesMut,
+    ) -> Result<bool, String> {
         let (log, end) = (&noted.log, noted.end.offset);
         let (start, level_ms) = copies.last().map_or((noted.start, self.cut_ms), |last| (last.end, last.level_ms));
         if start < end && self.written_bytes >= MAX_ATTEMPT_BYTES {
             return Err("its first copy is under way".to_owned());
         }
-        let export = if start < end { log.export(start, end, CHUNK_BYTES).map_err(|it| it.to_string())? } else { None };
+        let export = if start < end {
+            log.export_into(buffer, start, end, CHUNK_BYTES).map_err(|it| it.to_string())?
+        } else {
+            None
+        };
         // After the read: only this leadership keeps the log from being truncated.
         noted.partition.check_leadership(noted.end.leader_epoch).map_err(|_| "its leader has changed")?;
         // Compaction may have dropped tombstones sooner under other settings. A copy that begins now needs none of those.
@@ -441,7 +455,7 @@ mod tests {
             copier
                 .jobs
                 .push_back((Noted { end, stable: offset, start: Offset(0), pointer: None, log, partition }, None));
-            copier.fill();
+            copier.fill(&mut BytesMut::new());
             copier.failure
         };
         assert_eq!(failure(1), None);

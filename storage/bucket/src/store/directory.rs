@@ -17,7 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use uuid::Uuid;
-use weir_os::budget::{self, SLICE_BYTES};
+use weir_os::budget::{self, SLICE_BYTES, disk};
 
 use super::{Entry, MAX_LISTED, Stream, too_many_objects};
 use crate::error::{Fault, StoreError};
@@ -168,9 +168,16 @@ async fn blocking<T: Send + 'static>(
 
 fn write(path: &Path, stored: &[Bytes]) -> io::Result<()> {
     let mut file = BufWriter::with_capacity(SLICE_BYTES, File::create_new(path)?);
+    let mut size = 0;
     for slice in stored.iter().flat_map(|piece| piece.chunks(SLICE_BYTES)) {
         budget::give_way();
         file.write_all(slice)?;
+        let start = size;
+        size += slice.len() as u64;
+        if let Some(end) = disk::write_back_end(start..size).filter(|_| budget::is_background()) {
+            file.flush()?;
+            disk::write_back(file.get_ref(), end)?;
+        }
     }
     file.into_inner()?.sync_all()
 }

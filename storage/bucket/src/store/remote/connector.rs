@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use weir_client::http::{HttpClient, HttpError, Incoming, Method, Url};
 use weir_os::budget;
 
+use super::checked_upload::CheckedUpload;
 use super::refusal::{self, Refusal};
 use crate::config::Provider;
 use crate::error::{Fault, StoreError};
@@ -125,7 +126,10 @@ impl HttpConnector for Connector {
 
 #[async_trait]
 impl HttpService for Connector {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, client::HttpError> {
+    async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, client::HttpError> {
+        if let Some(upload) = request.extensions_mut().remove::<CheckedUpload>() {
+            upload.sign(&mut request, &self.0.region).map_err(|error| pack(super::unpack(error)))?;
+        }
         self.exchange(&request).await.map_err(pack)
     }
 }

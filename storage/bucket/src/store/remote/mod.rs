@@ -10,11 +10,13 @@
 //! |---|---|
 //! | `s3`, `azure`, `google` | each store's builder, and its differences |
 //! | `connector` | the requests of `object_store`, on the node's HTTP client |
+//! | `checked_upload` | the checksum and the signature of an upload to S3 |
 //! | `refusal` | the meaning of a store's errors |
 //! | `credentials` | keys from their source, renewed in time |
 //! | `signer` | signatures with such keys for other services |
 
 mod azure;
+mod checked_upload;
 mod connector;
 mod credentials;
 mod google;
@@ -32,6 +34,7 @@ use object_store::path::Path;
 use object_store::{GetOptions, GetRange, ObjectStore, PutOptions, PutPayload, RetryConfig};
 use weir_client::TlsConfig;
 use weir_client::http::{HttpClient, Limits, Proxies, Url, system_authorities};
+use weir_os::budget::SLICE_BYTES;
 
 use super::{Entry, MAX_LISTED, Stream, too_many_objects};
 use crate::config::{CloudConfig, CloudSource, Provider, S3Config};
@@ -93,10 +96,12 @@ impl Remote {
 
     pub(super) async fn put(&self, name: &str, stored: Vec<Bytes>) -> Result<(), StoreError> {
         let path = self.path(name);
-        let payload: PutPayload = stored.into_iter().collect();
+        // The checksum and the connection give way between pieces.
+        let slices = stored.iter().flat_map(|piece| piece.chunks(SLICE_BYTES).map(|slice| piece.slice_ref(slice)));
+        let payload: PutPayload = slices.collect();
         match &self.dialect {
-            Dialect::S3(s3) => s3.put(&*self.store, &path, payload).await,
-            Dialect::Azure(_) | Dialect::Google => put(&*self.store, &path, payload).await,
+            Dialect::S3(s3) => s3.put(&path, payload).await,
+            Dialect::Azure(_) | Dialect::Google => put(&*self.store, &path, payload, PutOptions::default()).await,
         }
     }
 
@@ -148,8 +153,8 @@ impl Remote {
     }
 }
 
-async fn put(store: &dyn ObjectStore, path: &Path, payload: PutPayload) -> Result<(), StoreError> {
-    store.put_opts(path, payload, PutOptions::default()).await.map(drop).map_err(unpack)
+async fn put(store: &dyn ObjectStore, path: &Path, payload: PutPayload, options: PutOptions) -> Result<(), StoreError> {
+    store.put_opts(path, payload, options).await.map(drop).map_err(unpack)
 }
 
 async fn delete(store: &dyn ObjectStore, paths: Vec<Path>) -> Result<(), StoreError> {

@@ -6,19 +6,23 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey, Checksum};
+use object_store::aws::{AmazonS3, AmazonS3Builder, AmazonS3ConfigKey};
 use object_store::path::Path;
-use object_store::{ObjectStore, PutPayload};
+use object_store::{ObjectStore, PutOptions, PutPayload};
 use weir_client::http::{HttpClient, Url};
 
+use super::checked_upload::{CheckedUpload, Checksums};
 use super::connector::Connector;
 use super::credentials::Credentials;
-use super::{Dialect, Remote, delete, invalid, no_retries, put};
+use super::{Dialect, Remote, delete, invalid, no_retries, put, unpack};
 use crate::config::{PayloadCheck, Provider, S3Config, ServerEncryption};
 use crate::error::{BucketError, Fault, StoreError};
 
 pub(super) struct S3 {
-    /// The same store, with a checksum header on each upload and a request for each deleted object.
+    /// The same store, without signatures: see [`CheckedUpload`].
+    uploads: AmazonS3,
+    payload_check: PayloadCheck,
+    /// The same store, with a request for each deleted object.
     fallback: AmazonS3,
     needs_checksum: AtomicBool,
     lacks_bulk_delete: AtomicBool,
@@ -37,9 +41,6 @@ pub(super) fn open(config: &S3Config, client: HttpClient) -> Result<Remote, Buck
         .with_http_connector(connector.clone())
         .with_retry(no_retries())
         .with_unsigned_payload(config.payload_check != PayloadCheck::Sha256);
-    if config.payload_check == PayloadCheck::Crc64Nvme {
-        builder = builder.with_checksum_algorithm(Checksum::CRC64NVME);
-    }
     if let Some(ServerEncryption { algorithm, kms_key_id }) = &config.server_encryption {
         // `object_store` exports these two keys only by their names.
         for (key, value) in
@@ -50,31 +51,37 @@ pub(super) fn open(config: &S3Config, client: HttpClient) -> Result<Remote, Buck
             }
         }
     }
-    let checksum = if config.payload_check == PayloadCheck::Sha256 { Checksum::SHA256 } else { Checksum::CRC64NVME };
-    let fallback = builder.clone().with_checksum_algorithm(checksum).with_disable_bulk_delete(true);
-    let fallback = fallback.build().map_err(invalid)?;
-    let dialect = Dialect::S3(S3 { fallback, needs_checksum: false.into(), lacks_bulk_delete: false.into() });
+    let dialect = Dialect::S3(S3 {
+        uploads: builder.clone().with_skip_signature(true).build().map_err(invalid)?,
+        payload_check: config.payload_check,
+        fallback: builder.clone().with_disable_bulk_delete(true).build().map_err(invalid)?,
+        needs_checksum: false.into(),
+        lacks_bulk_delete: false.into(),
+    });
     Remote::new(builder.build().map_err(invalid)?, dialect, &config.prefix, connector)
 }
 
 impl S3 {
-    pub(super) async fn put(
-        &self,
-        store: &dyn ObjectStore,
-        path: &Path,
-        payload: PutPayload,
-    ) -> Result<(), StoreError> {
+    pub(super) async fn put(&self, path: &Path, payload: PutPayload) -> Result<(), StoreError> {
         if !self.needs_checksum.load(Ordering::Relaxed) {
-            match put(store, path, payload.clone()).await {
+            match self.put_checked(path, payload.clone(), false).await {
                 Err(StoreError::Failed(Fault::NeedsChecksum, _)) => {}
                 outcome => return outcome,
             }
         }
-        put(&self.fallback, path, payload).await?;
+        self.put_checked(path, payload, true).await?;
         if !self.needs_checksum.swap(true, Ordering::Relaxed) {
             tracing::info!("the store demands a checksum header, so every upload gets one");
         }
         Ok(())
+    }
+
+    async fn put_checked(&self, path: &Path, payload: PutPayload, needs_header: bool) -> Result<(), StoreError> {
+        let checksums = Checksums::of(&payload, self.payload_check, needs_header);
+        let keys = self.uploads.credentials().get_credential().await.map_err(unpack)?;
+        let mut options = PutOptions::default();
+        options.extensions.insert(CheckedUpload { checksums, keys });
+        put(&self.uploads, path, payload, options).await
     }
 
     pub(super) async fn delete(&self, store: &dyn ObjectStore, paths: Vec<Path>) -> Result<(), StoreError> {
