@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use weir_os::budget::{self, SLICE_BYTES};
 
 const MAGIC: &str = "weir-files-1 ";
 
@@ -52,7 +53,10 @@ impl Bundle {
 
 fn fingerprint(pieces: &[Bytes]) -> Fingerprint {
     let mut crc = flate2::Crc::new();
-    pieces.iter().for_each(|piece| crc.update(piece));
+    for slice in pieces.iter().flat_map(|piece| piece.chunks(SLICE_BYTES)) {
+        budget::give_way();
+        crc.update(slice);
+    }
     Fingerprint { size_bytes: pieces.iter().map(|piece| piece.len() as u64).sum(), crc32: crc.sum() }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use flate2::write::GzEncoder;
 use weir_admin::records::csv::Cells;
+use weir_os::budget;
 use weir_protocol::ids::TopicPartition;
 use weir_table::entry::{BadRecord, Entry};
 use weir_table::mask::Mask;
@@ -158,15 +159,24 @@ fn compress(text: Vec<u8>, compression: Compression) -> io::Result<Bytes> {
         Compression::None => text,
         Compression::Gzip => {
             let mut encoder = GzEncoder::new(Vec::new(), flate2::Compression::default());
-            encoder.write_all(&text)?;
+            write_in_slices(&mut encoder, &text)?;
             encoder.finish()?
         }
         Compression::Zstd => {
             let mut encoder = zstd::Encoder::new(Vec::new(), ZSTD_LEVEL)?;
             encoder.include_checksum(true)?;
             encoder.set_pledged_src_size(Some(text.len() as u64))?;
-            encoder.write_all(&text)?;
+            write_in_slices(&mut encoder, &text)?;
             encoder.finish()?
         }
     }))
+}
+
+fn write_in_slices(encoder: &mut impl Write, text: &[u8]) -> io::Result<()> {
+    /// The text that gzip compresses in about a slice.
+    const STEP_BYTES: usize = 4 << 10;
+    text.chunks(STEP_BYTES).try_for_each(|step| {
+        budget::give_way();
+        encoder.write_all(step)
+    })
 }

@@ -2,6 +2,7 @@
 
 use std::mem::take;
 
+use weir_os::budget;
 use weir_protocol::ids::TopicPartition;
 
 use super::open_files::OpenFiles;
@@ -34,6 +35,7 @@ impl Pending {
         self.counts.filtered += take(&mut chunk.filtered);
         self.counts.skipped += take(&mut chunk.gap);
         for (index, entry) in chunk.entries.iter().enumerate() {
+            budget::give_way();
             if index > 0 && self.is_full(max_bytes) {
                 self.positions.insert(chunk.partition, chunk.position_at(entry.record.offset));
                 chunk.entries.drain(..index);

@@ -13,6 +13,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parquet::data_type::{ByteArrayType, Int32Type, Int64Type};
+use weir_os::budget;
 
 use super::scratch::{Array, BLOCK_BYTES, Scratch};
 use crate::change::Stamp;
@@ -107,7 +108,7 @@ impl Index {
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
         for rows in columns.steps(BLOCK_ROWS) {
             bytes.clear();
-            for (key, partition) in keys.read(rows)?.zip(partitions.read(rows)?) {
+            for (key, partition) in budget::in_slices(keys.read(rows)?.zip(partitions.read(rows)?)) {
                 let hash = key.map_or(0, |key| self.indexer.hash(key.data()));
                 let partition = partition.map_or(u16::MAX, |partition| *partition as u16);
                 bytes.extend_from_slice(&(hash << u16::BITS | u128::from(partition)).to_le_bytes());

@@ -7,6 +7,8 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
+use weir_os::budget;
+
 use super::changes::{Change, Changes, Origin, Truncate};
 use super::columns::tombstone_schema;
 use super::index::{Index, Indexed, Indexer};
@@ -30,7 +32,7 @@ impl Join {
     pub fn new(changes: Arc<Changes>, indexer: &Indexer, truncate: Option<Truncate>) -> Self {
         let truncates: Vec<_> = truncate.into_iter().chain(changes.truncates.values().copied()).collect();
         let mut latest = HashMap::<u128, u32>::with_capacity(changes.list.len());
-        for (index, change) in (0..).zip(&changes.list) {
+        for (index, change) in budget::in_slices((0..).zip(&changes.list)) {
             if !truncates.iter().any(|truncate| truncate.removes(&change.origin)) {
                 let known = latest.entry(indexer.hash(changes.key(change))).or_insert(index);
                 if change.origin.follows(&changes.list[*known as usize].origin) {
@@ -39,7 +41,7 @@ impl Join {
             }
         }
         let mut filter = vec![0; (latest.len() * FILTER_BITS_PER_KEY / 64).next_power_of_two()];
-        for hash in latest.keys() {
+        for hash in budget::in_slices(latest.keys()) {
             let (word, bits) = place(*hash, &filter);
             filter[word] |= bits;
         }
@@ -85,7 +87,7 @@ impl Join {
     /// The rows of the commit's own data file that are not current.
     pub fn superseded(&self) -> RowSet {
         let current: RowSet = self.winners().filter_map(|change| change.row).map(u64::from).collect();
-        (0..self.changes.rows.into()).filter(|row| !current.contains(*row)).collect()
+        budget::in_slices(0..u64::from(self.changes.rows)).filter(|row| !current.contains(*row)).collect()
     }
 
     /// Writes the deletes from `horizon_micros` on as a tombstone file, and returns it with the time of its last delete.
@@ -100,7 +102,7 @@ impl Join {
     }
 
     fn winners(&self) -> impl Iterator<Item = &Change> {
-        self.latest.values().map(|index| &self.changes.list[*index as usize])
+        budget::in_slices(self.latest.values()).map(|index| &self.changes.list[*index as usize])
     }
 
     #[inline]

@@ -7,6 +7,8 @@
 use std::collections::HashMap;
 use std::io;
 
+use weir_os::budget;
+
 use super::changes::{Changes, Origin, Truncate};
 use super::index::{Index, Indexer};
 use crate::parquet::RowSet;
@@ -49,8 +51,9 @@ impl Lineage {
     /// `truncate` is the last one of earlier commits.
     pub fn new(changes: Changes, indexer: &Indexer, truncate: Option<Truncate>) -> Self {
         let hash = |index: usize| indexer.hash(changes.key(&changes.list[index]));
-        let mut versions: HashMap<_, _> = changes.unchanged.keys().map(|index| (hash(*index), Vec::new())).collect();
-        for (index, change) in changes.list.iter().enumerate() {
+        let mut versions: HashMap<_, _> =
+            budget::in_slices(changes.unchanged.keys()).map(|index| (hash(*index), Vec::new())).collect();
+        for (index, change) in budget::in_slices(&changes.list).enumerate() {
             if let Some(versions) = versions.get_mut(&hash(index))
                 && !truncate.iter().chain(changes.truncates.values()).any(|it| it.removes(&change.origin))
             {
@@ -65,7 +68,7 @@ impl Lineage {
             others.sort_unstable_by_key(|index| (origin(*index).partition, origin(*index).offset));
             Some((hash, History { last, others, stored: None }))
         };
-        let keys = versions.into_iter().filter_map(history).collect();
+        let keys = budget::in_slices(versions).filter_map(history).collect();
         Self { changes, may_lack_changes: false, keys }
     }
 

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use uuid::Uuid;
+use weir_os::budget;
 
 pub(super) const BLOCK_BYTES: usize = 64 << 10;
 
@@ -58,6 +59,7 @@ impl Array {
 
     pub(super) fn append(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
+            budget::give_way();
             let used = self.length % BLOCK_BYTES;
             if used == 0 {
                 self.starts.push(self.scratch.allocate());
@@ -76,6 +78,7 @@ impl Array {
 
     /// Replaces the content of `out` by one block.
     pub(super) fn read(&self, block: usize, out: &mut Vec<u8>) -> io::Result<()> {
+        budget::give_way();
         out.resize(BLOCK_BYTES.min(self.length - block * BLOCK_BYTES), 0);
         self.scratch.file.read_exact_at(out, self.starts[block])
     }
