@@ -17,7 +17,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use rustix::io::Errno;
-use weir_os::budget::{self, SLICE_BYTES};
+use weir_os::budget::{self, SLICE_BYTES, disk};
 
 use crate::encryption::{FileCipher, Keyring};
 
@@ -121,9 +121,23 @@ impl DataFile {
     pub fn read_in_slices_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
         for (slice, position) in buffer.chunks_mut(SLICE_BYTES).zip((position..).step_by(SLICE_BYTES)) {
             budget::give_way();
-            self.read_exact_at(slice, position)?;
+            // The second read reports an error that lasts.
+            let cached = self.read_cached_at(&mut [IoSliceMut::new(slice)], position).unwrap_or(0);
+            if cached < slice.len() {
+                self.disk_slice(|| self.read_exact_at(&mut slice[cached..], position + cached as u64))?;
+            }
         }
         Ok(())
+    }
+
+    /// Runs an `access` to this file as a [slice](disk::slice) of background work.
+    pub(crate) fn disk_slice<T>(&self, access: impl FnOnce() -> T) -> T {
+        disk::slice(&self.file, access)
+    }
+
+    /// Has background work on this file's disk give way, until the result is dropped.
+    pub fn disk_request(&self) -> disk::Request {
+        disk::Request::new(&self.file)
     }
 
     /// Reads into `buffers` from `position` on, and returns the number of bytes; 0 at the end of the file.
@@ -207,5 +221,28 @@ impl DataFile {
     /// Sets the time of the last write.
     pub(crate) fn set_modified(&self, time: SystemTime) -> io::Result<()> {
         self.file.set_modified(time)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_read_in_slices_joins_cached_and_cold_bytes_and_fails_beyond_the_end() {
+        let content: Vec<u8> = (0..3 * SLICE_BYTES).map(|at| (at % 251) as u8).collect();
+        for keyring in [None, Some(&Keyring::new([1; 32]))] {
+            let file = DataFile::temporary_in(&std::env::temp_dir(), keyring).unwrap();
+            for (page, position) in content.chunks(4096).zip((0..).step_by(4096)) {
+                file.write_all_at(page, position).unwrap();
+            }
+            file.sync_all().unwrap();
+            // Drops these pages, because they are clean.
+            file.begin_write_back(SLICE_BYTES as u64 / 2..content.len() as u64);
+            let mut read = vec![0; content.len() - 1];
+            file.read_in_slices_at(&mut read, 1).unwrap();
+            assert!(read == content[1..]);
+            assert_eq!(file.read_in_slices_at(&mut read, 2).unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+        }
     }
 }

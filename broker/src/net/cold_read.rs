@@ -103,6 +103,7 @@ impl std::fmt::Debug for Warmth {
 async fn read_elsewhere(file: Arc<DataFile>, position: u64, until: u64) -> io::Result<()> {
     let place = places(&file)?.acquire_owned().await.map_err(io::Error::other)?;
     let read = move || {
+        let _request = file.disk_request();
         let read = warm(&file, position, until);
         drop(place);
         read
@@ -141,6 +142,7 @@ pub(crate) async fn read_slice(slice: FileSlice) -> io::Result<Bytes> {
     let place = places(&slice.file)?.acquire_owned().await.map_err(io::Error::other)?;
     let read = move || {
         let _place = place;
+        let _request = slice.file.disk_request();
         slice.file.read_exact_at(&mut bytes, slice.position).map(|()| bytes.into())
     };
     tokio::task::spawn_blocking(read).await.map_err(io::Error::other)?

@@ -188,7 +188,7 @@ impl<H: Handler> ConnectionTask<H> {
             let receiving = match self.receive(context, now, &mut turn) {
                 Ok(receiving) => receiving,
                 Err(reason) => {
-                    // Answers that are ready are still sent, as far as the socket accepts them.
+                    // Answers that are ready get one more turn to be sent. The rest is dropped.
                     self.poll_answers(context);
                     let _ = self.send(context, now);
                     return Poll::Ready(reason);

@@ -20,6 +20,7 @@ use weir_storage::log::AppendError;
 
 use super::fetcher::Fetcher;
 use super::followed::Followed;
+use super::slices::append_in_slices;
 use super::{Lane, Task};
 use crate::partition::decide::{EpochEnd, FetchedPartition, FollowerStep, Restart};
 use crate::partition::{Fetched, FollowError, FollowerLog, Partition, PartitionKey, ReplicaSide};
@@ -80,7 +81,7 @@ impl Fetcher {
             records_bytes: records.len(),
         };
         let step = followed.state.on_answer(now_ms, &answer, &FollowerLog(&log));
-        let outcome = followed.perform(step, sent.fetch_offset, &records);
+        let outcome = followed.perform(step, self.lane, sent.fetch_offset, &records);
         match outcome {
             Ok(Done::Nothing) => {}
             Ok(Done::Appended { bytes, flush_to }) => {
@@ -225,12 +226,28 @@ impl Followed {
         }
     }
 
-    fn perform(&mut self, step: FollowerStep, fetch_offset: Offset, records: &[u8]) -> Result<Done, FollowError> {
+    fn perform(
+        &mut self,
+        step: FollowerStep,
+        lane: Lane,
+        fetch_offset: Offset,
+        records: &[u8],
+    ) -> Result<Done, FollowError> {
         let fetched = Fetched { leader_epoch: self.state.leader_epoch(), fetch_offset };
         match step {
             FollowerStep::Append { high_watermark, log_start_offset } => {
-                let appended =
-                    self.partition.append_as_follower(fetched, records, high_watermark, log_start_offset, now_ms())?;
+                let append = |fetched, records: &[u8]| {
+                    self.partition.append_as_follower(fetched, records, high_watermark, log_start_offset, now_ms())
+                };
+                let appended = if lane == Lane::CatchingUp {
+                    let appended = append_in_slices(fetched, records, append)?;
+                    if let Some(log) = self.partition.opened_log() {
+                        log.write_back(appended.bytes)?;
+                    }
+                    appended
+                } else {
+                    append(fetched, records)?
+                };
                 Ok(Done::Appended { bytes: appended.bytes, flush_to: appended.flush_to })
             }
             FollowerStep::Truncate(truncation) => {

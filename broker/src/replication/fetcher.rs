@@ -14,6 +14,7 @@ use ahash::AHashMap;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use weir_client::{ClientError, SerialConnection};
+use weir_os::budget::{self, Flow, InFlight, SLICE_BYTES};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, TopicId};
 use weir_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
@@ -50,6 +51,8 @@ pub(super) struct Fetcher {
     pub(super) followed: FollowedPartitions,
     session: Session,
     connection: Option<SerialConnection>,
+    /// Used only in the lane of replicas that catch up.
+    flow: Arc<Flow>,
     /// Whether the last attempt to fetch failed. Only a change is logged.
     is_failing: bool,
 }
@@ -72,6 +75,7 @@ impl Fetcher {
             followed: FollowedPartitions::default(),
             session: Session::new(),
             connection: None,
+            flow: Arc::default(),
             is_failing: false,
         }
     }
@@ -156,6 +160,7 @@ impl Fetcher {
         if let Some(relay) = self.relay() {
             relayed::ask_for_extents(&*relay, &mut request);
         }
+        let _in_flight = (self.lane == Lane::CatchingUp).then(|| self.draw_on_budget(&mut request, &mut connection));
         let within = self.shared.settings.max_wait + self.shared.settings.socket_timeout;
         self.shared.metrics.fetches.fetch_add(1, Ordering::Relaxed);
         let arrived_bytes = connection.arrived_bytes();
@@ -183,6 +188,15 @@ impl Fetcher {
             self.connection = Some(connection);
         }
         Ok(Some(answer))
+    }
+
+    /// Limits the answer to the room for bytes in flight, and has it received in slices. A flow with one request at a time
+    /// always has room.
+    fn draw_on_budget(&self, request: &mut FetchRequest, connection: &mut SerialConnection) -> InFlight {
+        connection.receive_in_slices(SLICE_BYTES, budget::give_way);
+        let bytes = self.flow.room_bytes().min(request.max_bytes.max(0) as u64);
+        request.max_bytes = bytes as i32;
+        self.flow.begin(bytes)
     }
 
     /// Dials the leader at its current address. Returns `None` if the set of partitions changed meanwhile.

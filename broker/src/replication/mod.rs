@@ -54,6 +54,7 @@ mod relayed;
 mod roles;
 mod session;
 mod settings;
+mod slices;
 
 use std::io;
 use std::sync::mpsc;

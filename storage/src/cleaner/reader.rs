@@ -99,9 +99,9 @@ impl Batches<'_, '_> {
         }
         let length = rest.length.min((size - held) as u32);
         attempt.pass.pace.spend(length as usize)?;
-        let piece = FileSlice { length, ..rest.clone() };
         let end = held + length as usize;
-        let read = faults::meet(Operation::Read).and_then(|()| piece.read_exact_into(&mut buffer[held..end]));
+        let read = faults::meet(Operation::Read)
+            .and_then(|()| rest.file.read_in_slices_at(&mut buffer[held..end], rest.position));
         read.map_err(|error| attempt.read_failed(&self.segment, error.into()))?;
         attempt.counters.bytes_read.update(|bytes| bytes + u64::from(length));
         rest.position += u64::from(length);

@@ -120,10 +120,9 @@ fn append(buffer: &mut BytesMut, slice: &FileSlice) -> io::Result<()> {
     const PIECE_BYTES: u32 = SLICE_BYTES as u32;
     buffer.reserve(slice.length as usize);
     for done in (0..slice.length).step_by(SLICE_BYTES) {
-        budget::give_way();
         let at = buffer.len();
         buffer.resize(at + PIECE_BYTES.min(slice.length - done) as usize, 0);
-        slice.file.read_exact_at(&mut buffer[at..], slice.position + u64::from(done))?;
+        slice.file.read_in_slices_at(&mut buffer[at..], slice.position + u64::from(done))?;
     }
     Ok(())
 }

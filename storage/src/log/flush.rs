@@ -583,6 +583,23 @@ mod tests {
     }
 
     #[test]
+    fn a_write_back_makes_nothing_durable_and_its_failure_is_that_of_an_fsync() {
+        let Flushed { log, _root } = Flushed::new();
+        let append = || {
+            let mut builder = BatchBuilder::new(Codec::None);
+            let half = vec![0; weir_os::budget::disk::WRITE_BACK_BYTES as usize / 2];
+            builder.append(0, None, Some(&half), &[]).unwrap();
+            log.append_as_leader(&mut builder.build().unwrap(), LeaderEpoch(0), AppendOrigin::Client, 0).unwrap().bytes
+        };
+        let write_backs = |bytes| count(Operation::Sync, || log.write_back(bytes).unwrap());
+        assert_eq!([(); 3].map(|()| write_backs(append())), [0, 1, 0]);
+        assert_eq!(log.recovery_point(), Offset(0));
+        let bytes = append();
+        during(&[Trouble { operation: Operation::Sync, os_error: 5, after: 0 }], || log.write_back(bytes)).unwrap_err();
+        assert!(log.context().is_offline() && log.flush(Offset(1)).is_err());
+    }
+
+    #[test]
     fn a_failed_fsync_is_final_whatever_it_says() {
         for os_error in [5, 28, 122] {
             let flushed = Flushed::new();

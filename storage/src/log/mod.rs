@@ -19,6 +19,7 @@
 //! look up. `flush` makes data durable. `roll`, `retention`, `truncate` and `replace` change the set of segments.
 //! `cleaned` tells how far compaction came. `load` opens a log. `replay` rebuilds producers and epochs from the batches.
 //! `recall` finds earlier batches of producers that a snapshot does not hold. `invariants` asserts the invariants.
+//! `write_back` writes the appends of background work to the disk in slices.
 //! `export` reads batches for an upload, and `tiered` joins the log to the records that were uploaded.
 //! `encrypt` gives a new segment its key, and rewrites plain segments. `scrub` finds and mends damaged batches.
 //! `order` checks the base offsets around a read. `checkpointed` knows the offsets in the directory's checkpoints.
@@ -55,6 +56,7 @@ mod time;
 mod transactions;
 mod truncate;
 mod validate;
+mod write_back;
 
 use std::io;
 use std::path::PathBuf;

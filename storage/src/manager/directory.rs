@@ -110,6 +110,11 @@ impl Directory {
         weir_os::sync_file_system(&self.handle)
     }
 
+    /// Has background work on this disk give way, until the result is dropped.
+    pub(super) fn disk_request(&self) -> weir_os::budget::disk::Request {
+        weir_os::budget::disk::Request::new(&self.handle)
+    }
+
     /// Whether the disk works, answers and has room.
     pub(super) fn is_serving(&self) -> bool {
         self.context.is_available() && !self.context.is_out_of_room()

@@ -165,6 +165,7 @@ pub(super) fn serve(shared: &Shared, directory: &Directory, round: Round) {
     let mut waiting = round.waiting;
     let mut postponed = Round::default();
     if !waiting.is_empty() {
+        let _request = directory.disk_request();
         shared.metrics.flush_rounds.add(1);
         waiting.sort_by_key(|flush| Arc::as_ptr(&flush.log));
         let logs = waiting.chunk_by(|a, b| Arc::ptr_eq(&a.log, &b.log)).count();

@@ -559,6 +559,18 @@ fn nothing_is_durable_where_the_id_of_the_topic_cannot_be_opened() {
 }
 
 #[test]
+fn background_work_sees_an_acknowledgement_that_waits_for_its_disk() {
+    let mut node = Node::new();
+    let (answer, answers) = std::sync::mpsc::channel();
+    node.append(0);
+    let folder = std::fs::File::open(node.log(0).context().path()).unwrap();
+    let waker = move |_| answer.send(weir_os::budget::disk::is_awaited(&folder)).unwrap();
+    node.manager().commit_flush(&node.log(0), Offset(1), waker);
+    node.manager().flush_waiting();
+    assert_eq!(answers.try_recv(), Ok(true));
+}
+
+#[test]
 fn the_id_of_a_topic_that_could_not_be_made_durable_is_not_taken_for_durable_later() {
     // The kernel drops the pages that it could not write, and a second fsync succeeds without them.
     for os_error in [5, 28] {

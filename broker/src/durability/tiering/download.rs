@@ -9,7 +9,7 @@ use weir_protocol::bucket::Extent;
 
 use super::loader::Asker;
 use super::{Tiering, is_lost, on_disk};
-use crate::partition::{Partition, PartitionError};
+use crate::partition::Partition;
 
 /// The most copies of one replica that are in memory at a time.
 const PARALLEL_COPIES: usize = 2;
@@ -40,8 +40,13 @@ pub(super) async fn download(
             error.to_string()
         })?;
         let partition = partition.clone();
-        let appended = on_disk(move || partition.append_from_backup(pointer.start.offset, &batches)).await;
-        if !appended.unwrap_or(Ok(false)).map_err(|error: PartitionError| error.message.unwrap_or_default())? {
+        let log = log.clone();
+        let append = move || {
+            let appended = partition.append_from_backup(pointer.start.offset, &batches);
+            let goes_on = appended.map_err(|error| error.message.unwrap_or_default())?;
+            log.write_back(batches.len() as u64).map(|()| goes_on).map_err(|error| error.to_string())
+        };
+        if !on_disk(append).await.unwrap_or(Ok(false))? {
             return Ok(());
         }
     }

@@ -108,11 +108,11 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
         if shared.stops() {
             return Ok(true);
         }
-        budget::give_way();
         let bytes_per_second = shared.bytes_per_second.load(Ordering::Relaxed);
         let chunk = u32::try_from(bytes_per_second).unwrap_or(u32::MAX).clamp(1, CHUNK_BYTES);
         match copy_chunk(shared, partition, future, chunk)? {
             Copied::Bytes(bytes) => {
+                future.write_back(bytes)?;
                 unflushed += bytes;
                 let now = Instant::now();
                 if !throttle(
@@ -139,7 +139,8 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
     shared.logs.prepare_move(&name, future)?;
     let replaced = partition.replace_log(REPLACE_PATIENCE, |original| {
         let mut left = 0;
-        while let Copied::Bytes(bytes) = copy_chunk(shared, partition, future, CHUNK_BYTES)? {
+        let copy_next = || copy_chunk(shared, partition, future, CHUNK_BYTES);
+        while let Copied::Bytes(bytes) = budget::without_giving_way(copy_next)? {
             left += bytes;
             if left > LAST_STRETCH_BYTES {
                 // Too many records arrived meanwhile.
@@ -190,7 +191,8 @@ fn copy_chunk(shared: &Shared, partition: &Partition, future: &Arc<Log>, max_byt
     let read = original.read(from, max_bytes, ReadUpperBound::LOG_END, true)?;
     let Some(slice) = read.slice else { return Ok(Copied::All) };
     let mut batches = vec![0; slice.length as usize];
-    slice.file.read_exact_at(&mut batches, slice.position)?;
+    slice.file.read_in_slices_at(&mut batches, slice.position)?;
+    budget::give_way();
     let append = || future.append_as_follower(&batches, LeaderEpoch(i32::MAX), now_ms());
     let info = append().or_else(|refused| {
         // The original starts in the middle of a batch.

@@ -44,6 +44,9 @@ pub struct SerialConnection {
     /// The last answer. Its buffer is used again once no caller holds a part of it.
     last: Bytes,
     small_answers: u32,
+    /// The most bytes of one read.
+    slice_bytes: usize,
+    before_slice: fn(),
     /// Bytes received so far of the answer that is awaited.
     arrived_bytes: Arc<AtomicUsize>,
     /// The time from which the connection must take no new request, if its session is limited.
@@ -84,6 +87,8 @@ impl SerialConnection {
             request: BytesMut::new(),
             last: Bytes::new(),
             small_answers: 0,
+            slice_bytes: usize::MAX,
+            before_slice: || (),
             arrived_bytes: Arc::default(),
             usable_until,
         };
@@ -112,6 +117,12 @@ impl SerialConnection {
     /// waits.
     pub fn arrived_bytes(&self) -> Arc<AtomicUsize> {
         Arc::clone(&self.arrived_bytes)
+    }
+
+    /// Reads at most `slice_bytes` at a time from now on, and calls `before_slice` before each read.
+    pub fn receive_in_slices(&mut self, slice_bytes: usize, before_slice: fn()) {
+        self.slice_bytes = slice_bytes.max(1);
+        self.before_slice = before_slice;
     }
 
     /// The best version of `R` that both sides speak, at most `cap`.
@@ -244,7 +255,8 @@ impl SerialConnection {
                 frame.reserve((whole - frame.len()).min(frame.len()));
             }
             let was_known = frame.len() >= frame::FRAME_LENGTH_BYTES;
-            match self.reader.read_buf(&mut frame).await {
+            (self.before_slice)();
+            match self.reader.read_buf(&mut (&mut frame).limit(self.slice_bytes)).await {
                 Ok(0) if frame.is_empty() => return Err("end of stream".to_owned()),
                 Ok(0) if !was_known => return Err("end of stream within the length of a response".to_owned()),
                 Ok(0) => {

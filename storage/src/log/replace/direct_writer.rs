@@ -80,7 +80,9 @@ impl DirectWriter {
 
     fn write_piece(&mut self, file: &DataFile, piece: &[u8]) -> io::Result<()> {
         let Some(direct) = &self.direct else { return self.write_cached(file, piece) };
-        match faults::meet(Operation::Write).and_then(|()| direct.write_all_at(piece, self.written)) {
+        match faults::meet(Operation::Write)
+            .and_then(|()| direct.disk_slice(|| direct.write_all_at(piece, self.written)))
+        {
             Ok(()) => self.written += piece.len() as u64,
             // EINVAL is no failure of the disk. The file system needs another alignment, or has taken only a part of the
             // piece, and the rest is not aligned.

@@ -80,7 +80,8 @@ impl Window {
         while filled < blocks.len() && position + filled < self.size {
             let file = self.direct.as_ref().unwrap_or(&self.file);
             let read = faults::meet(Operation::Read).and_then(|()| {
-                Ok(file.read_at(&mut [IoSliceMut::new(&mut blocks[filled..])], (position + filled) as u64)?)
+                let buffers = &mut [IoSliceMut::new(&mut blocks[filled..])];
+                Ok(file.disk_slice(|| file.read_at(buffers, (position + filled) as u64))?)
             });
             match read {
                 Ok(0) => break,
