@@ -21,6 +21,7 @@ pub(super) struct Outbox {
 impl Outbox {
     /// Appends a response. Empty chunks are dropped here, so the first chunk always has bytes to send.
     pub(super) fn push(&mut self, response: Response) {
+        self.turn.is_background = response.is_background;
         for chunk in response.first.into_iter().chain(response.rest) {
             if chunk.is_empty() {
                 continue;

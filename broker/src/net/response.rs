@@ -87,6 +87,7 @@ pub struct Response {
     pub(super) first: Option<Chunk>,
     pub(super) rest: Vec<Chunk>,
     pub(super) then_close: bool,
+    pub(super) is_background: bool,
     /// Time for which the connection is muted; zero for most responses.
     pub(super) then_mute: Duration,
 }
@@ -114,6 +115,13 @@ impl Response {
     #[must_use]
     pub fn then_close(mut self) -> Response {
         self.then_close = true;
+        self
+    }
+
+    /// Sends the response in the slices of background work, because no client waits for it.
+    #[must_use]
+    pub fn in_background(mut self) -> Response {
+        self.is_background = true;
         self
     }
 

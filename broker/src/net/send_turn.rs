@@ -1,7 +1,8 @@
 //! The bytes that one connection sends before the others on its thread have their turn.
 //!
 //! Records from the bucket are in memory, and copying one answer to its socket takes as long as many small requests. So a
-//! large answer in memory is sent in the slices of [`weir_os::budget`], and new requests are received between them.
+//! large answer in memory is sent in the slices of [`weir_os::budget`], and new requests are received between them. So is
+//! the answer to a replica that catches up.
 
 use std::pin::pin;
 use std::task::Context;
@@ -15,6 +16,8 @@ const MAX_BYTES: usize = 1024 * 1024;
 /// The turns of one connection.
 #[derive(Debug, Default)]
 pub(super) struct SendTurn {
+    /// Whether the latest response is background work.
+    pub(super) is_background: bool,
     is_slice: bool,
     /// The end of the last turn, if that was a slice.
     left: Option<Instant>,
@@ -24,7 +27,7 @@ impl SendTurn {
     /// Returns the bytes of a turn that begins with `memory_bytes` unsent.
     pub(super) fn begin(&mut self, memory_bytes: usize) -> u64 {
         let absence = self.left.take().map_or(Duration::ZERO, |left| left.elapsed());
-        self.is_slice = memory_bytes > SLICE_BYTES;
+        self.is_slice = self.is_background || memory_bytes > SLICE_BYTES;
         let bytes = if self.is_slice { Kind::Bucket.bytes_after(absence).min(MAX_BYTES) } else { MAX_BYTES };
         bytes as u64
     }
@@ -48,6 +51,11 @@ mod tests {
     use std::task::Poll;
 
     use super::*;
+
+    #[test]
+    fn background_work_is_sent_in_slices_also_from_files() {
+        assert_eq!(SendTurn { is_background: true, ..SendTurn::default() }.begin(0), SLICE_BYTES as u64);
+    }
 
     #[tokio::test]
     async fn a_request_that_arrives_during_a_slice_is_received_before_the_next() {

@@ -114,7 +114,8 @@ impl PlaintextTransport {
                 }
                 Chunk::Records(slice) if slice.length > MAX_COPIED_SLICE_BYTES => {
                     let hot = ready!(self.warmth.poll_hot(context, slice))?;
-                    ready!(self.poll_try(context, |stream| send_file(stream, slice, hot)))?
+                    let most = if outbox.turn.is_background { hot.min(SLICE_BYTES as u32) } else { hot };
+                    ready!(self.poll_try(context, |stream| send_file(stream, slice, most)))?
                 }
                 _ => ready!(self.poll_send_gathered(context, outbox))?,
             };

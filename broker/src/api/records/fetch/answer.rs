@@ -32,15 +32,26 @@ pub(super) fn refuse(call: &Call, code: ErrorCode) -> Response {
 /// Builds the response, as far as a consumer's quotas allow.
 pub(super) fn answer(call: &Call, plan: &FetchPlan, params: &FetchParams, results: FetchResults) -> Response {
     let limited = results.limited;
+    let is_background = params.is_follower() && is_catching_up(plan, &results);
     let with_results = |throttle_time_ms| with_results(call, plan, params, results, throttle_time_ms);
     if params.is_follower() {
         call.connection.state.roll_call.set(call.node.partitions.local().last_roll_call().0);
-        with_results(0)
+        let response = with_results(0);
+        if is_background { response.in_background() } else { response }
     } else {
         call.throttled_fetch(params.accounts.as_deref(), limited, with_results, |throttle_time_ms| {
             empty(call, plan, throttle_time_ms)
         })
     }
+}
+
+/// Whether a follower lacks committed records in each partition of which it gets any. No acknowledgement waits for it then.
+fn is_catching_up(plan: &FetchPlan, results: &FetchResults) -> bool {
+    plan.partitions.iter().zip(&results.partitions).all(|(wanted, result)| match result {
+        PartitionResult::Read(_, read) => read.slice.is_none() || wanted.fetch_offset < read.high_watermark,
+        PartitionResult::Relayed(..) => false,
+        _ => true,
+    })
 }
 
 /// Builds a response without partitions. A session goes on, and notes nothing as sent. None begins with such a response:
