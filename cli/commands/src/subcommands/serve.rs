@@ -235,11 +235,15 @@ pub(crate) fn run(arguments: &Arguments, new_console: NewConsole) -> Result<(), 
     stopped.map(drop)
 }
 
-/// Returns free memory to the kernel now and then. That blocks allocations, so it gets a thousandth of the time at most.
+/// Returns free memory to the kernel now and then. That blocks allocations, so a large heap gets a thousandth of the time.
 async fn release_free_memory() {
+    const MIN_PAUSE: Duration = Duration::from_secs(10);
+    /// For a process that was suspended during the call.
+    const MAX_PAUSE: Duration = Duration::from_secs(600);
+
     let mut took = Duration::ZERO;
     loop {
-        tokio::time::sleep(Duration::from_secs(10).max(took * 1000)).await;
+        tokio::time::sleep((took * 1000).clamp(MIN_PAUSE, MAX_PAUSE)).await;
         let began = Instant::now();
         heap::release_free_memory();
         took = began.elapsed();
