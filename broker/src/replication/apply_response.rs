@@ -88,9 +88,6 @@ impl Fetcher {
                 self.shared.metrics.fetched_bytes.fetch_add(bytes, Ordering::Relaxed);
                 followed.knows_lag = true;
                 followed.has_caught_up = answer.high_watermark <= log_end_of(&followed.partition);
-                if followed.has_caught_up {
-                    followed.partition.on_caught_up(log.log_end_offset());
-                }
                 if bytes > 0 && followed.partition.is_throttled(ReplicaSide::Follower) {
                     self.shared.local.throttles().of(ReplicaSide::Follower).record(now_ms, bytes);
                 }
@@ -236,8 +233,20 @@ impl Followed {
         let fetched = Fetched { leader_epoch: self.state.leader_epoch(), fetch_offset };
         match step {
             FollowerStep::Append { high_watermark, log_start_offset } => {
-                let append = |fetched, records: &[u8]| {
-                    self.partition.append_as_follower(fetched, records, high_watermark, log_start_offset, now_ms())
+                let append = |fetched, records: &[u8]| -> Result<_, FollowError> {
+                    let appended = self.partition.append_as_follower(
+                        fetched,
+                        records,
+                        high_watermark,
+                        log_start_offset,
+                        now_ms(),
+                    )?;
+                    // After each slice: the next fetch confirms it even if a later one fails.
+                    let log_end = log_end_of(&self.partition);
+                    if high_watermark <= log_end {
+                        self.partition.on_caught_up(log_end);
+                    }
+                    Ok(appended)
                 };
                 let appended = if lane == Lane::CatchingUp {
                     let appended = append_in_slices(fetched, records, append)?;
