@@ -10,7 +10,7 @@
 //!   the folder.
 //! - **A start applies an entry only at or below the checkpointed recovery point.** Void entries leave the file before
 //!   recovery points are written, and those are written before a truncated or re-created log takes records. Against
-//!   changes by hand, the topic id and the last batch must match as well.
+//!   changes by hand, the topic id and the last batch must match as well, unless that batch is corrupt.
 //! - **A folder is complete without its entry.** A file is omitted only if the batches hold its content, and if the folder
 //!   shows that it is missing. So a moved folder or a lost checkpoint costs a replay.
 //!

@@ -140,6 +140,11 @@ impl TransactionIndex {
         self.path = path;
     }
 
+    /// The offset of the last marker; -1 if the index is empty or sealed.
+    pub(crate) fn last_offset(&self) -> Offset {
+        self.last_offset
+    }
+
     /// Whether the index has no entries.
     pub fn is_empty(&self) -> bool {
         self.written == 0 && self.unwritten.is_empty()

@@ -147,12 +147,16 @@ impl State {
 
     /// Whether a snapshot is due, and a start that finds only the folder would replay all that it holds. After a clean stop,
     /// a folder with leader epochs and without any snapshot counts as one without producers.
+    ///
+    /// Transactions keep their file, so that their outcome never depends on a replay because a folder was moved by hand.
     fn can_omit_snapshot(&self, omits_epochs: bool) -> bool {
         let producers = &self.producers;
         let base_offset = self.active.base_offset();
         let replayed_from = producers.latest_snapshot_offset().or(omits_epochs.then_some(base_offset));
         producers.is_snapshot_due()
             && producers.producer_count() <= MAX_ENTRY_PRODUCERS
+            && producers.in_transaction().next().is_none()
+            && producers.producers().all(|producer| producer.coordinator_epoch() < 0)
             && replayed_from.is_some_and(|from| from >= self.log_start.max(base_offset))
     }
 }

@@ -407,13 +407,19 @@ impl Loader<'_> {
                 unknown_end
             }
         };
-        state.producers.truncate_and_reload(&dir, state.log_start, snapshots_end)?;
+        let replayable_from = state.replayable_from();
+        state.producers.set_end_offset(replayable_from);
+        state.producers.truncate_and_reload(&dir, replayable_from, snapshots_end)?;
         let mut producers_from = self.producers_from(state);
         if clean && state.producers.needed_no_snapshot() {
             // A clean stop that stores the epochs also stores a snapshot, if there is any producer.
             producers_from = producers_from.max(self.epochs_end.unwrap_or(unknown_end));
         }
         state.producers.set_end_offset(producers_from);
+        if let Some(last) = &last {
+            state.replay_deleted(&last.segment, &how.context, &how.config)?;
+            producers_from = state.producers.end_offset();
+        }
         let epochs_from = self.epochs_end.unwrap_or(if clean { unknown_end } else { self.recovery_point });
         if !clean {
             // The batches hold these epochs as well, and a checkpoint that is older than a truncation has them wrong.
@@ -422,6 +428,7 @@ impl Loader<'_> {
         let visit_from = producers_from.min(epochs_from);
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
         replay.checks_crcs = clean;
+        replay.indexed_to = self.recovery_point;
         if visit_from < active_base {
             replay_sealed(&mut replay, &state.sealed, &dir, &how.context, visit_from, active_base)?;
         } else if self.stop_entry.is_some() {
@@ -480,11 +487,12 @@ impl Loader<'_> {
     /// transactions that they abort.
     fn reload_producers(&self, state: &mut State) -> Result<(Offset, Vec<AbortedTransaction>), LoadError> {
         let dir = Arc::clone(&state.dir);
-        let (log_start, log_end) = (state.log_start, state.log_end);
-        state.producers.truncate_and_reload(&dir, log_start, log_end)?;
-        let from = self.producers_from(state);
-        state.producers.set_end_offset(from);
+        state.producers.truncate_and_reload(&dir, state.replayable_from(), state.log_end)?;
+        state.producers.set_end_offset(self.producers_from(state));
+        state.replay_deleted(&state.active.segment.clone(), &self.how.context, &self.how.config)?;
+        let from = state.producers.end_offset();
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
+        replay.indexed_to = self.recovery_point;
         let active_base = state.active.base_offset();
         replay_sealed(&mut replay, &state.sealed, &dir, &self.how.context, from, active_base)?;
         let file = state.active.segment.data(&dir, &self.how.context, false)?;
@@ -515,6 +523,7 @@ impl Loader<'_> {
             state.log_end = state.log_start;
         }
         let log_end = state.log_end;
+        state.void_stop_entry_from(log_end);
         state.producers.set_end_offset(log_end);
         state.forget_silent_producers(self.how.now_ms, self.how.producer_id_expiration_ms);
         state.epochs.truncate_from_end(log_end);

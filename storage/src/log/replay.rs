@@ -7,22 +7,25 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::records::NO_TIMESTAMP;
 use weir_protocol::records::batch::BatchHeader;
 
-use super::append::{counts_for_producers, end_transaction, producer_batch};
+use super::append::{counts_for_producers, end_transaction, is_copied, producer_batch};
 use super::state::State;
 use super::{Log, SegmentLoadError};
 use crate::config::LogConfig;
 use crate::context::StorageContext;
 use crate::data_file::DataFile;
 use crate::leader_epoch_cache::LeaderEpochCache;
-use crate::producer_state::{PendingProducers, ProducerState, Validation};
+use crate::producer_state::{EndTransaction, PendingProducers, ProducerState, Validation};
 use crate::segment::load::{check_crc, data_size, visit_batches};
 use crate::segment::scan::Scanned;
-use crate::segment::{SealedSegment, SegmentFile};
+use crate::segment::{SealedSegment, Segment, SegmentFile};
 use crate::transaction_index::{AbortedTransaction, TransactionIndex};
+
+/// The size of a batch with a transaction marker.
+const MARKER_BYTES: u32 = 78;
 
 /// Takes in batches in offset order.
 pub(super) struct Replay<'a> {
@@ -33,12 +36,21 @@ pub(super) struct Replay<'a> {
     /// Whether a batch must match its CRC to count for an idempotent producer. A corrupt sequence could make a new batch
     /// pass for a duplicate. A transactional batch counts in any case, because it may begin or end a transaction.
     pub(super) checks_crcs: bool,
+    /// The transaction indexes have every abort below this offset, so the outcome of a corrupt marker there is not needed.
+    pub(super) indexed_to: Offset,
     first_own_epoch: LeaderEpoch,
 }
 
 impl<'a> Replay<'a> {
     pub(super) fn new(producers: &'a mut ProducerState, epochs: &'a mut LeaderEpochCache, config: &LogConfig) -> Self {
-        Self { producers, epochs, aborted: Vec::new(), checks_crcs: false, first_own_epoch: config.first_own_epoch }
+        Self {
+            producers,
+            epochs,
+            aborted: Vec::new(),
+            checks_crcs: false,
+            indexed_to: Offset(0),
+            first_own_epoch: config.first_own_epoch,
+        }
     }
 
     /// Begins the segment at `base_offset`, after all batches before it. Takes a producer snapshot there if none
@@ -76,12 +88,35 @@ impl<'a> Replay<'a> {
             return Ok(());
         }
         let mut marker = Vec::new();
-        if header.is_control() {
-            marker.resize(scanned.size() as usize, 0);
-            file.read_exact_at(&mut marker, u64::from(scanned.position))?;
+        if header.is_control()
+            && check_crc(file, scanned, &mut marker)?.is_some()
+            && scanned.size() == MARKER_BYTES
+            && header.base_offset < self.indexed_to.0
+        {
+            self.end_by_corrupt_marker(header);
+            return Ok(());
         }
         self.aborted.extend(replay_producer(self.producers, header, &marker, self.first_own_epoch));
         Ok(())
+    }
+
+    /// Ends the producer's transaction, which would otherwise take the outcome of its next one. Adds no abort.
+    fn end_by_corrupt_marker(&mut self, header: &BatchHeader) {
+        let Some(producer) = self.producers.entry(ProducerId(header.producer_id)) else { return };
+        let marker = EndTransaction {
+            producer_id: producer.producer_id(),
+            producer_epoch: producer.producer_epoch(),
+            coordinator_epoch: producer.coordinator_epoch().max(0),
+            aborted: false,
+            offset: Offset(header.base_offset),
+            timestamp: producer.last_timestamp(),
+            raises_epoch: false,
+            attempt: None,
+            is_foreign: is_copied(header, self.first_own_epoch),
+        };
+        let mut pending = PendingProducers::default();
+        let _ = pending.end_transaction(self.producers, &marker, Validation::Replication);
+        apply(self.producers, pending);
     }
 }
 
@@ -103,6 +138,11 @@ pub(super) fn replay_producer(
     } else {
         let _ = pending.append(producers, &producer_batch(header, NO_TIMESTAMP), Validation::Replication);
     }
+    apply(producers, pending)
+}
+
+/// Returns the transaction that the batch of `pending` aborts.
+fn apply(producers: &mut ProducerState, pending: PendingProducers) -> Option<AbortedTransaction> {
     let completed = pending.completed().first().copied();
     producers.commit(pending);
     let transaction = completed?;
@@ -134,8 +174,8 @@ pub(super) fn replay_sealed(
     Ok(replay.begin_segment(dir, next_base)?)
 }
 
-/// Rebuilds the transaction indexes after a start. Keeps the files' entries below `from`, and replaces the later ones
-/// with `aborted`, which was replayed from the batches.
+/// Rebuilds the transaction indexes after a start. Keeps the files' entries below `from`, and those that were flushed,
+/// whose batches may be corrupt by now. Replaces the later ones with `aborted`, which was replayed from the batches.
 pub(super) fn rebuild_transaction_indexes(
     state: &mut State,
     from: Offset,
@@ -146,8 +186,10 @@ pub(super) fn rebuild_transaction_indexes(
         let (base_offset, end_offset) = (state.base_offset_at(at), state.end_offset_at(at));
         let path = SegmentFile::TransactionIndex.path(&dir, base_offset);
         let told = aborted.iter().filter(|entry| entry.last_offset >= base_offset && entry.last_offset < end_offset);
-        let mut index = TransactionIndex::open(path, base_offset, end_offset.min(from.max(base_offset)))?;
-        told.copied().try_for_each(|entry| index.push(entry))?;
+        let kept_to = from.max(state.recovery_point).max(base_offset).min(end_offset);
+        let mut index = TransactionIndex::open(path, base_offset, kept_to)?;
+        let last_kept = index.last_offset();
+        told.filter(|entry| entry.last_offset > last_kept).copied().try_for_each(|entry| index.push(entry))?;
         let changed = index.is_dirty();
         index.write_out()?;
         match state.sealed.get_mut(at) {
@@ -172,6 +214,41 @@ pub(super) fn replay_start(producers: &ProducerState, active_base: Offset) -> Of
 }
 
 impl State {
+    /// The lowest offset from which producers are replayed. DeleteRecords leaves the batches before the log start in its segment.
+    pub(super) fn replayable_from(&self) -> Offset {
+        self.base_offset_at(self.segment_index(self.log_start)).min(self.log_start)
+    }
+
+    /// Brings the producers up to the log start, so that the retry of a deleted batch is not appended again. They are forgotten
+    /// if those batches cannot be walked: an operator may have deleted them for that reason.
+    pub(super) fn replay_deleted(
+        &mut self,
+        active: &Segment,
+        context: &StorageContext,
+        config: &LogConfig,
+    ) -> Result<(), SegmentLoadError> {
+        let (from, log_start) = (self.producers.end_offset(), self.log_start);
+        if from >= log_start {
+            return Ok(());
+        }
+        let holder = self.sealed.get(self.segment_index(log_start)).map_or(active, |sealed| &sealed.segment);
+        let file = holder.data(&self.dir, context, false)?;
+        let mut epochs = LeaderEpochCache::default();
+        let mut replay = Replay::new(&mut self.producers, &mut epochs, config);
+        replay.indexed_to = log_start;
+        let mut walked_to = from;
+        visit_batches(&file, data_size(&file, holder.base_offset)?, from, &mut |file, scanned| {
+            walked_to = Offset(scanned.header.next_offset());
+            if walked_to <= log_start { replay.take_in(file, scanned) } else { Ok(()) }
+        })?;
+        if walked_to < log_start {
+            self.producers.truncate_and_reload(&self.dir, log_start, log_start)?;
+        }
+        self.producers.set_end_offset(log_start);
+        self.producers.on_log_start_offset_incremented(log_start);
+        Ok(())
+    }
+
     /// Forgets the producers that have been silent for `expiration_ms`. Runs after a load.
     pub(super) fn forget_silent_producers(&mut self, now_ms: i64, expiration_ms: i64) {
         let Self { producers, sealed, active, dir, .. } = self;
@@ -200,14 +277,16 @@ impl Log {
     pub(super) fn reload_producers(&self, state: &mut State, now_ms: i64) -> Result<(), SegmentLoadError> {
         let dir = Arc::clone(&state.dir);
         let expiration_ms = self.producer_id_expiration_ms.load(Ordering::Relaxed);
-        let State { producers, epochs, active, sealed, log_start, log_end, .. } = state;
-        producers.truncate_and_reload(&dir, *log_start, *log_end)?;
-        if producers.end_offset() == *log_end {
+        state.producers.truncate_and_reload(&dir, state.replayable_from(), state.log_end)?;
+        if state.producers.end_offset() == state.log_end {
             return Ok(());
         }
-        let from = replay_start(producers, active.base_offset());
-        producers.set_end_offset(from);
+        state.producers.set_end_offset(replay_start(&state.producers, state.active.base_offset()));
+        state.replay_deleted(&state.active.segment.clone(), &self.context, &self.config())?;
+        let State { producers, epochs, active, sealed, log_end, .. } = state;
+        let from = producers.end_offset();
         let mut replay = Replay::new(producers, epochs, &self.config());
+        replay.indexed_to = *log_end;
         if from < active.base_offset() {
             replay_sealed(&mut replay, sealed, &dir, &self.context, from, active.base_offset())?;
         }

@@ -12,6 +12,7 @@ mod read;
 mod recall;
 mod recovery;
 mod replace;
+mod replay;
 mod retention;
 mod roll;
 mod scrub;

@@ -1,17 +1,17 @@
 //! Decides whether an entry of the [`crate::stop_checkpoint`] describes the batches that a start has found.
 
-use std::io;
-
 use super::Loader;
+use crate::log::SegmentLoadError;
 use crate::log::state::State;
 use crate::segment::SealedSegment;
 use crate::segment::active::LastBatch;
+use crate::segment::load::{check_crc, visit_batches};
 use crate::segment::locate::Extent;
 use crate::stop_checkpoint::StopEntry;
 
 impl Loader<'_> {
     /// Voids and drops the entry unless it matches `segments`, which include the active one.
-    pub(super) fn check_stop_entry(&mut self, segments: &[SealedSegment]) -> io::Result<()> {
+    pub(super) fn check_stop_entry(&mut self, segments: &[SealedSegment]) -> Result<(), SegmentLoadError> {
         if let Some(entry) = &self.stop_entry
             && !self.matches(entry, segments)?
         {
@@ -31,15 +31,26 @@ impl Loader<'_> {
         }
     }
 
-    fn matches(&self, entry: &StopEntry, segments: &[SealedSegment]) -> io::Result<bool> {
+    /// Only intact batches can contradict an entry. A corrupt one needs it most, because a replay would go wrong.
+    fn matches(&self, entry: &StopEntry, segments: &[SealedSegment]) -> Result<bool, SegmentLoadError> {
         if entry.is_void() || entry.topic_id != self.how.topic_id || entry.end_offset() > self.recovery_point {
             return Ok(false);
         }
-        let LastBatch { position, size, .. } = entry.last_batch;
-        let holder = segments.iter().rfind(|segment| segment.base_offset() == entry.segment);
-        let Some(holder) = holder.filter(|it| it.size >= position.saturating_add(size)) else { return Ok(false) };
+        let last = entry.last_batch;
+        let Some(holder) = segments.iter().rfind(|it| it.base_offset() == entry.segment) else { return Ok(false) };
         let file = holder.segment.data(&self.how.dir, &self.how.context, false)?;
-        let header = Extent { file: &file, base_offset: entry.segment, size: holder.size }.header_at(position)?;
-        Ok(header.is_some_and(|header| LastBatch::of(&header, position) == entry.last_batch))
+        let header = Extent { file: &file, base_offset: entry.segment, size: holder.size }.header_at(last.position)?;
+        let is_long_enough = holder.size >= last.position.saturating_add(last.size);
+        if is_long_enough && header.is_some_and(|header| LastBatch::of(&header, last.position) == last) {
+            return Ok(true);
+        }
+        let mut matches = false;
+        visit_batches(&file, holder.size, entry.segment, &mut |file, scanned| {
+            // The batch has another position once an operator has removed a corrupt range before it.
+            matches |= LastBatch::of(&scanned.header, last.position) == last
+                || (scanned.position == last.position && check_crc(file, scanned, &mut Vec::new())?.is_some());
+            Ok(())
+        })?;
+        Ok(matches)
     }
 }

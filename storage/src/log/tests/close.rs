@@ -91,3 +91,19 @@ fn a_log_with_only_a_new_leader_is_closed_without_opening_a_file() {
     log.assign_epoch_start(LeaderEpoch(4), Offset(2));
     assert_eq!(count(Operation::Open, || assert!(log.close_lean().is_none())), 0);
 }
+
+#[test]
+fn an_entry_outlasts_a_corrupt_last_batch_and_the_removal_of_an_earlier_one() {
+    const MAX_TIMESTAMP_AT: usize = 42;
+    let damages: [fn(&mut Vec<u8>, usize); 2] =
+        [|bytes, last| bytes[last + MAX_TIMESTAMP_AT] ^= 1, |bytes, last| drop(bytes.drain(..last))];
+    for damage in damages {
+        let mut log = new_log(keep_all());
+        log.append(sequenced(1, 0, 0, 1, false));
+        log.append(sequenced(2, 0, 0, 1, false));
+        let entry = log.close_lean().unwrap();
+        log.edit_first_segment(|bytes| damage(bytes, entry.last_batch.position as usize));
+        log.reopen_with(Some(entry), Shutdown::Clean);
+        assert!(log.knows_producer(ProducerId(1)) && log.knows_producer(ProducerId(2)));
+    }
+}

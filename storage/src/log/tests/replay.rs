@@ -1,0 +1,53 @@
+//! Replays of batches that are corrupt or deleted.
+
+use super::*;
+
+impl TestLog {
+    pub(super) fn edit_first_segment(&self, edit: impl FnOnce(&mut Vec<u8>)) {
+        let name = "00000000000000000000.log";
+        let mut bytes = self.file(name);
+        edit(&mut bytes);
+        fs::write(self.dir().join(name), bytes).unwrap();
+    }
+}
+
+#[test]
+fn a_flushed_transaction_keeps_its_outcome_although_its_marker_is_corrupt() {
+    const MARKER_RECORD_BYTES: usize = 17;
+    for commits in [true, false] {
+        for from_end in 0..MARKER_RECORD_BYTES {
+            let mut log = new_log(keep_all());
+            log.append(sequenced(1, 0, 0, 1, true));
+            log.end_transaction(1, commits);
+            log.edit_first_segment(|bytes| *bytes.iter_mut().nth_back(from_end).unwrap() ^= 1);
+            log.append(batch_of(1, 1));
+            log.flush(Offset(3)).unwrap();
+            log.reopen(Shutdown::SameBoot);
+            log.set_high_watermark(Offset(3));
+            let aborted = log.aborted_transactions(Offset(0), Offset(3)).unwrap();
+            assert_eq!((log.last_stable_offset(), aborted.is_empty()), (Offset(3), commits), "{from_end}");
+        }
+    }
+}
+
+#[test]
+fn the_producers_of_deleted_records_outlast_crashes_and_truncations() {
+    let events: [fn(&mut TestLog); 3] = [
+        |log| log.reopen(Shutdown::SameBoot),
+        |log| log.reopen(Shutdown::Unclean),
+        |log| assert!(log.truncate_to(Offset(2), NOW).is_ok()),
+    ];
+    for event in events {
+        let mut log = new_log(keep_all());
+        log.append(sequenced(1, 0, 0, 1, false));
+        log.roll(NOW).unwrap();
+        log.append(sequenced(2, 0, 0, 1, false));
+        log.set_high_watermark(Offset(2));
+        log.advance_log_start_offset(Offset(2)).unwrap();
+        log.append(batch_of(1, 1));
+        for _ in 0..2 {
+            event(&mut log);
+            assert!(log.knows_producer(ProducerId(1)) && log.knows_producer(ProducerId(2)));
+        }
+    }
+}
