@@ -251,7 +251,7 @@ impl Followed {
                 let appended = if lane == Lane::CatchingUp {
                     let appended = append_in_slices(fetched, records, append)?;
                     if let Some(log) = self.partition.opened_log() {
-                        log.write_back(appended.bytes)?;
+                        self.backlog.step(high_watermark - log.log_end_offset(), || log.write_back(appended.bytes))?;
                     }
                     appended
                 } else {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use ahash::AHashMap;
 use tokio::sync::oneshot::{self, error::TryRecvError};
+use weir_os::budget::Backlog;
 use weir_protocol::ids::Offset;
 use weir_storage::log::Log;
 
@@ -37,6 +38,7 @@ pub(super) struct Followed {
     pub(super) sent_position: Option<NextFetch>,
     /// Whether the replica has everything that was committed when the leader last answered.
     pub(super) has_caught_up: bool,
+    pub(super) backlog: Backlog,
     /// Whether the leader has told its high watermark yet.
     pub(super) knows_lag: bool,
     /// Whether the fetcher has already asked to move the partition to another lane.
@@ -199,6 +201,7 @@ impl Followed {
             state,
             sent_position: None,
             has_caught_up,
+            backlog: Backlog::default(),
             knows_lag: false,
             is_leaving: false,
             is_due: false,

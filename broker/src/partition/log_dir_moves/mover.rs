@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use uuid::Uuid;
-use weir_os::budget::{self, Kind, SLICE_BYTES};
+use weir_os::budget::{self, Backlog, Kind, SLICE_BYTES};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
@@ -104,6 +104,7 @@ fn move_replica(shared: &Shared, partition: &Arc<Partition>, to: Uuid) {
 /// ended.
 fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &mut Rate) -> Result<bool, CopyError> {
     let mut unflushed = 0;
+    let mut backlog = Backlog::default();
     loop {
         if shared.stops() {
             return Ok(true);
@@ -112,7 +113,8 @@ fn copy(shared: &Shared, partition: &Arc<Partition>, future: &Arc<Log>, rate: &m
         let chunk = u32::try_from(bytes_per_second).unwrap_or(u32::MAX).clamp(1, CHUNK_BYTES);
         match copy_chunk(shared, partition, future, chunk)? {
             Copied::Bytes(bytes) => {
-                future.write_back(bytes)?;
+                let left = partition.opened_log().map_or(0, |log| log.log_end_offset() - future.log_end_offset());
+                backlog.step(left, || future.write_back(bytes))?;
                 unflushed += bytes;
                 let now = Instant::now();
                 if !throttle(

@@ -106,7 +106,8 @@ pub fn write_back_end(appended: Range<u64>) -> Option<u64> {
 pub fn write_back(file: &File, end: u64) -> io::Result<()> {
     super::give_way();
     // A pause frees the disk only if the queue is empty.
-    let awaited_end = if is_awaited(file) { end } else { end.saturating_sub(MAX_QUEUED_BYTES) };
+    let awaited_end =
+        if super::is_background() && is_awaited(file) { end } else { end.saturating_sub(MAX_QUEUED_BYTES) };
     slice(file, || crate::continue_write_back(file, end, awaited_end))
 }
 

@@ -12,11 +12,12 @@
 //!
 //! 1. A thread calls [`join`] once, with its [`Kind`].
 //! 2. Its loops call [`give_way`], and copy about [`SLICE_BYTES`] at most between two calls.
-//! 3. `shares.rs` decides when that call yields, so that no kind starves.
+//! 3. `shares.rs` decides when that call yields, so that no kind starves. A copy also keeps a [`Backlog`].
 //!
 //! Threads that serve requests never join, and never wait for the budget. On them [`give_way`] does nothing, so code
 //! that both sides run may call it.
 
+mod backlog;
 pub mod disk;
 mod flow;
 mod shares;
@@ -25,6 +26,7 @@ use std::cell::Cell;
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+pub use backlog::Backlog;
 pub use flow::{Flow, InFlight};
 use shares::Losses;
 pub use shares::{Kind, SLICE_BYTES};
