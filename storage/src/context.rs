@@ -25,7 +25,7 @@ use crate::file_cache::FileCache;
 use crate::identity::{BOOT_ID_FILE, forget_boot_id};
 use crate::retention_hold::HoldSource;
 use crate::shortage::Shortage;
-use crate::stall::{Change, ChangesUnderWay, Progress};
+use crate::stall::{Change, ChangesUnderWay, Progress, SyncsUnderWay};
 
 /// Renamed files that wait for their removal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,6 +93,7 @@ pub struct StorageContext {
     /// Offline or stalled.
     unavailable: AtomicBool,
     changes: ChangesUnderWay,
+    pub(crate) syncs: SyncsUnderWay,
     compacted_segment_bytes: AtomicU32,
     /// Bytes that may still be appended before the watcher is called.
     budget: AtomicI64,
@@ -127,6 +128,7 @@ impl StorageContext {
             stalled: AtomicBool::new(false),
             unavailable: AtomicBool::new(false),
             changes: ChangesUnderWay::default(),
+            syncs: SyncsUnderWay::default(),
             compacted_segment_bytes: AtomicU32::new(u32::MAX),
             budget: AtomicI64::new(i64::MAX),
             active: AtomicBool::new(false),

@@ -5,9 +5,13 @@
 //! ([`StallWatch`], pure). A directory is stalled when changes are under way and none has ended for a given time. It
 //! stays stalled until the last of them has ended. A slow disk ends a change now and then, and an idle disk has none
 //! under way, so neither counts as stalled.
+//!
+//! An fsync is no such change, because a sound disk can take a long time for one. A long one is only reported ([`SyncsUnderWay`]).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 /// Numbers of changes of a directory that are under way and that have ended.
 ///
@@ -77,9 +81,40 @@ impl StallWatch {
     }
 }
 
+/// The start times of a directory's fsyncs that have not ended: one for each thread at most.
+#[derive(Debug, Default)]
+pub(crate) struct SyncsUnderWay(Mutex<Vec<Instant>>);
+
+impl SyncsUnderWay {
+    pub(crate) fn run<T>(&self, sync: impl FnOnce() -> T) -> T {
+        let began = Instant::now();
+        self.0.lock().push(began);
+        let outcome = sync();
+        let mut all = self.0.lock();
+        if let Some(own) = all.iter().position(|other| *other == began) {
+            all.swap_remove(own);
+        }
+        outcome
+    }
+
+    pub(crate) fn earliest_start(&self) -> Option<Instant> {
+        self.0.lock().iter().min().copied()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_sync_is_reported_until_it_ends_although_later_ones_end_before_it() {
+        let syncs = SyncsUnderWay::default();
+        syncs.run(|| {
+            let began = syncs.earliest_start().unwrap();
+            assert_eq!([syncs.run(|| syncs.earliest_start()), syncs.earliest_start()], [Some(began); 2]);
+        });
+        assert_eq!(syncs.earliest_start(), None);
+    }
 
     const PATIENCE: Duration = Duration::from_millis(1500);
 

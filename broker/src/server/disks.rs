@@ -1,8 +1,10 @@
 //! Opens and closes a broker's directories: those of its logs, and that of the metadata log.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use tokio::sync::Notify;
+use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::ids::BrokerEpoch;
 use weir_storage::manager::{CleanerConfig, LogManager, LogManagerConfig};
 
@@ -10,6 +12,21 @@ use super::{data_dirs, metadata_dir};
 use crate::config::{BrokerConfig, key};
 use crate::process::StartError;
 use crate::replication::OtherReplicas;
+
+/// The time from which an fsync is reported. It suffices for a segment of 1 GiB at 20 MB/s.
+const SLOW_SYNC: Duration = Duration::from_secs(60);
+
+/// The trouble of the directory whose fsync has waited longest, if that is too long.
+pub(super) fn slow_sync(logs: &LogManager) -> Option<Trouble> {
+    let (dir, waited) = logs.waiting_syncs().max_by_key(|(_, waited)| *waited)?;
+    (waited >= SLOW_SYNC).then(|| Trouble {
+        facts: Facts::default(),
+        severity: Severity::Problem,
+        what: format!("An fsync in {} has been waiting for {} s", dir.display(), waited.as_secs()),
+        effect: "The disk hangs or is overloaded. Flushes, replica moves and a shutdown wait for it.".to_owned(),
+        next: "check the disk with `iostat -x` and `dmesg`; if it hangs, kill the node and replace the disk".to_owned(),
+    })
+}
 
 /// The directories, locked. Their logs are not recovered yet.
 pub(super) struct Disks {

@@ -144,6 +144,8 @@ impl Server {
         at_rest::tend_bucket(config, &troubles, &quorum.controller)?;
         let watched = Arc::downgrade(&quorum.controller);
         troubles.watch(move || controller::failure(&*watched.upgrade()?));
+        let watched = Arc::downgrade(&broker.logs);
+        troubles.watch(move || disks::slow_sync(&*watched.upgrade()?));
         http.has_started(Arc::new(Exposition::new(broker.clone(), network.metrics())));
         if let Some(controllers) = &quorum.network {
             controllers.handler().inner.set_apis(ControllerApis::new(broker.administration.clone()));

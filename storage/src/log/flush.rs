@@ -266,7 +266,9 @@ impl Log {
 
     /// Runs the fsync of an open file. A failure takes the directory offline.
     pub(super) fn fsync(&self, sync: impl FnOnce() -> io::Result<()>) -> Result<(), StorageError> {
-        faults::meet(Operation::Sync).and_then(|()| sync()).map_err(|error| self.fail_fsync(error))
+        faults::meet(Operation::Sync)
+            .and_then(|()| self.context.syncs.run(sync))
+            .map_err(|error| self.fail_fsync(error))
     }
 
     /// Notes what is durable now. Returns `false` if a truncation came in between: then another round is needed.

@@ -31,7 +31,7 @@ impl LastWritten {
         }
         // After an error the file may have the old content or the new one.
         *last = None;
-        checkpoint::write_atomically(&directory.path.join(file), text.as_bytes())?;
+        directory.context.syncs.run(|| checkpoint::write_atomically(&directory.path.join(file), text.as_bytes()))?;
         *last = Some(content);
         Ok(1)
     }
@@ -92,7 +92,7 @@ pub(super) fn write_recovery_points(directory: &Directory, logs: &[Arc<Log>]) ->
     let told = logs.iter().zip(&points).map(|(log, point)| (log.topic_partition().clone(), *point));
     let entries = entries(directory, told, |found| found.recovery_point);
     // After the points were read: a truncation voids its entry before it lowers its recovery point.
-    directory.stop_entries.remove_void(&directory.path)?;
+    directory.context.syncs.run(|| directory.stop_entries.remove_void(&directory.path))?;
     let files = directory.recovery_points.write(directory, RECOVERY_POINT_FILE, &entries)?;
     logs.iter().zip(points).for_each(|(log, point)| log.set_checkpointed_recovery_point(point));
     Ok(files)

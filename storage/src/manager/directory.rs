@@ -107,7 +107,7 @@ impl Directory {
     /// Makes everything on the directory's file system durable.
     pub(super) fn sync_file_system(&self) -> io::Result<()> {
         faults::meet(Operation::Sync)?;
-        weir_os::sync_file_system(&self.handle)
+        self.context.syncs.run(|| weir_os::sync_file_system(&self.handle))
     }
 
     /// Has background work on this disk give way, until the result is dropped.
@@ -159,7 +159,7 @@ impl Directory {
     /// Makes the names of the folders durable. Opens no file, so no shortage can keep it from that.
     pub(super) fn sync(&self) -> io::Result<()> {
         faults::meet(Operation::Sync)?;
-        self.handle.sync_all()
+        self.context.syncs.run(|| self.handle.sync_all())
     }
 
     pub(super) fn set_recovery_points_known(&self, known: bool) {

@@ -47,7 +47,7 @@ mod watcher;
 
 use std::collections::HashMap;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
@@ -554,6 +554,11 @@ impl LogManager {
     /// Whether a directory does not answer at the moment.
     pub fn has_stalled(&self) -> bool {
         self.shared.directories.iter().any(|directory| directory.context.is_stalled())
+    }
+
+    /// The directories that wait for an fsync, each with the longest time for which one has waited.
+    pub fn waiting_syncs(&self) -> impl Iterator<Item = (&Path, Duration)> {
+        self.shared.directories.iter().filter_map(|it| Some((&*it.path, it.context.syncs.earliest_start()?.elapsed())))
     }
 
     /// The id of the directory that contains a log.

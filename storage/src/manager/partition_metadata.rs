@@ -48,7 +48,7 @@ pub(super) fn write(dir: &Path, topic_id: TopicId) -> io::Result<()> {
 /// whatever its error: the kernel may have dropped the file's page, and the next fsync would succeed without it.
 pub(super) fn sync(dir: &Path, context: &StorageContext) -> io::Result<()> {
     let file = File::open(dir.join(PARTITION_METADATA_FILE))?;
-    let synced = faults::meet(Operation::Sync).and_then(|()| file.sync_data());
+    let synced = faults::meet(Operation::Sync).and_then(|()| context.syncs.run(|| file.sync_data()));
     synced.map_err(|error| {
         context.take_offline("fsync of partition.metadata", &error);
         io::Error::other(error)
