@@ -140,9 +140,11 @@ impl TransactionIndex {
         self.path = path;
     }
 
-    /// The offset of the last marker; -1 if the index is empty or sealed.
-    pub(crate) fn last_offset(&self) -> Offset {
-        self.last_offset
+    /// The entries in the file.
+    pub(crate) fn written_entries(&self) -> io::Result<Vec<AbortedTransaction>> {
+        let bytes = self.bytes()?;
+        let entries = bytes.as_chunks().0.iter().take(self.written);
+        Ok(entries.map_while(|entry| AbortedTransaction::decode(entry).ok()).collect())
     }
 
     /// Whether the index has no entries.

@@ -99,6 +99,13 @@ struct Found {
     has_epochs: bool,
 }
 
+impl Found {
+    /// The base offset of the first segment whose transaction index may have been deleted; see [`lost_aborts`].
+    fn first_without_index(&self) -> Option<Offset> {
+        self.segments.iter().find(|(_, kinds)| !kinds.offset_index && !kinds.transaction_index).map(|(base, _)| *base)
+    }
+}
+
 /// The kinds of files that a segment has.
 #[derive(Clone, Copy, Debug, Default)]
 struct Kinds {
@@ -425,10 +432,11 @@ impl Loader<'_> {
             // The batches hold these epochs as well, and a checkpoint that is older than a truncation has them wrong.
             state.epochs.truncate_from_end(self.recovery_point);
         }
+        let indexed_to = self.recovery_point.min(found.first_without_index().unwrap_or(unknown_end));
         let visit_from = producers_from.min(epochs_from);
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
         replay.checks_crcs = clean;
-        replay.indexed_to = self.recovery_point;
+        replay.indexed_to = indexed_to;
         if visit_from < active_base {
             replay_sealed(&mut replay, &state.sealed, &dir, &how.context, visit_from, active_base)?;
         } else if self.stop_entry.is_some() {
@@ -460,7 +468,7 @@ impl Loader<'_> {
         }
         if producers_from != unknown_end && state.producers.end_offset() > state.log_end {
             // The snapshot covers batches that did not survive.
-            aborted = self.reload_producers(state)?;
+            aborted = self.reload_producers(state, indexed_to)?;
         }
         let has_index = last.has_transaction_index || state.sealed.iter().any(|sealed| sealed.has_transaction_index);
         if has_index || !aborted.1.is_empty() {
@@ -485,14 +493,18 @@ impl Loader<'_> {
 
     /// Replays the producers again from an older snapshot. Returns the offset from which batches were replayed, and the
     /// transactions that they abort.
-    fn reload_producers(&self, state: &mut State) -> Result<(Offset, Vec<AbortedTransaction>), LoadError> {
+    fn reload_producers(
+        &self,
+        state: &mut State,
+        indexed_to: Offset,
+    ) -> Result<(Offset, Vec<AbortedTransaction>), LoadError> {
         let dir = Arc::clone(&state.dir);
         state.producers.truncate_and_reload(&dir, state.replayable_from(), state.log_end)?;
         state.producers.set_end_offset(self.producers_from(state));
         state.replay_deleted(&state.active.segment.clone(), &self.how.context, &self.how.config)?;
         let from = state.producers.end_offset();
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
-        replay.indexed_to = self.recovery_point;
+        replay.indexed_to = indexed_to;
         let active_base = state.active.base_offset();
         replay_sealed(&mut replay, &state.sealed, &dir, &self.how.context, from, active_base)?;
         let file = state.active.segment.data(&dir, &self.how.context, false)?;

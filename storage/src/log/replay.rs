@@ -4,6 +4,7 @@
 //! because a segment that begins with known producers has a snapshot at its base. Only headers are read, and the one
 //! record of each transaction marker, unless the caller asks for CRCs.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -174,8 +175,8 @@ pub(super) fn replay_sealed(
     Ok(replay.begin_segment(dir, next_base)?)
 }
 
-/// Rebuilds the transaction indexes after a start. Keeps the files' entries below `from`, and those that were flushed,
-/// whose batches may be corrupt by now. Replaces the later ones with `aborted`, which was replayed from the batches.
+/// Rebuilds the transaction indexes after a start. Keeps the files' entries below `from`, and replaces the later ones
+/// with `aborted`, which was replayed from the batches. A flushed entry that the replay has missed stays: its batches are corrupt.
 pub(super) fn rebuild_transaction_indexes(
     state: &mut State,
     from: Offset,
@@ -186,10 +187,20 @@ pub(super) fn rebuild_transaction_indexes(
         let (base_offset, end_offset) = (state.base_offset_at(at), state.end_offset_at(at));
         let path = SegmentFile::TransactionIndex.path(&dir, base_offset);
         let told = aborted.iter().filter(|entry| entry.last_offset >= base_offset && entry.last_offset < end_offset);
-        let kept_to = from.max(state.recovery_point).max(base_offset).min(end_offset);
+        let mut entries: Vec<_> = told.copied().collect();
+        let kept_to = end_offset.min(from.max(base_offset));
+        let flushed_to = end_offset.min(state.recovery_point);
+        if kept_to < flushed_to {
+            let ends: HashSet<_> = entries.iter().flat_map(|it| [it.first_offset, it.last_offset]).collect();
+            let is_missed = |it: &AbortedTransaction| {
+                it.last_offset >= kept_to && !ends.contains(&it.first_offset) && !ends.contains(&it.last_offset)
+            };
+            let flushed = TransactionIndex::open(path.clone(), base_offset, flushed_to)?.written_entries()?;
+            entries.extend(flushed.into_iter().filter(is_missed));
+            entries.sort_unstable_by_key(|entry| entry.last_offset);
+        }
         let mut index = TransactionIndex::open(path, base_offset, kept_to)?;
-        let last_kept = index.last_offset();
-        told.filter(|entry| entry.last_offset > last_kept).copied().try_for_each(|entry| index.push(entry))?;
+        entries.into_iter().try_for_each(|entry| index.push(entry))?;
         let changed = index.is_dirty();
         index.write_out()?;
         match state.sealed.get_mut(at) {
@@ -220,7 +231,7 @@ impl State {
     }
 
     /// Brings the producers up to the log start, so that the retry of a deleted batch is not appended again. They are forgotten
-    /// if those batches cannot be walked: an operator may have deleted them for that reason.
+    /// if those batches are corrupt or unreadable: an operator may have deleted them for that reason.
     pub(super) fn replay_deleted(
         &mut self,
         active: &Segment,
@@ -235,13 +246,21 @@ impl State {
         let file = holder.data(&self.dir, context, false)?;
         let mut epochs = LeaderEpochCache::default();
         let mut replay = Replay::new(&mut self.producers, &mut epochs, config);
-        replay.indexed_to = log_start;
         let mut walked_to = from;
-        visit_batches(&file, data_size(&file, holder.base_offset)?, from, &mut |file, scanned| {
-            walked_to = Offset(scanned.header.next_offset());
-            if walked_to <= log_start { replay.take_in(file, scanned) } else { Ok(()) }
-        })?;
-        if walked_to < log_start {
+        let mut is_corrupt = false;
+        let mut bytes = Vec::new();
+        let walked = visit_batches(&file, data_size(&file, holder.base_offset)?, from, &mut |file, scanned| {
+            let end_offset = Offset(scanned.header.next_offset());
+            if walked_to < log_start && end_offset <= log_start {
+                is_corrupt |= scanned.header.has_producer_id() && check_crc(file, scanned, &mut bytes)?.is_some();
+                replay.take_in(file, scanned)?;
+            }
+            walked_to = walked_to.max(end_offset);
+            Ok(())
+        });
+        if walked.is_err() || is_corrupt || walked_to < log_start {
+            // A reload does nothing if the producers are at its end already.
+            self.producers.set_end_offset(from);
             self.producers.truncate_and_reload(&self.dir, log_start, log_start)?;
         }
         self.producers.set_end_offset(log_start);

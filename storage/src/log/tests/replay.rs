@@ -20,8 +20,10 @@ fn a_flushed_transaction_keeps_its_outcome_although_its_marker_is_corrupt() {
             log.append(sequenced(1, 0, 0, 1, true));
             log.end_transaction(1, commits);
             log.edit_first_segment(|bytes| *bytes.iter_mut().nth_back(from_end).unwrap() ^= 1);
+            // Enough for an offset index, which shows that no transaction index was deleted.
+            log.append(batch_of(1, 5000));
             log.append(batch_of(1, 1));
-            log.flush(Offset(3)).unwrap();
+            log.flush(Offset(4)).unwrap();
             log.reopen(Shutdown::SameBoot);
             log.set_high_watermark(Offset(3));
             let aborted = log.aborted_transactions(Offset(0), Offset(3)).unwrap();
@@ -50,4 +52,50 @@ fn the_producers_of_deleted_records_outlast_crashes_and_truncations() {
             assert!(log.knows_producer(ProducerId(1)) && log.knows_producer(ProducerId(2)));
         }
     }
+}
+
+#[test]
+fn a_replay_restores_a_transaction_index_that_is_corrupt_or_deleted() {
+    const INDEX: &str = "00000000000000000000.txnindex";
+    let damages: [fn(&TestLog); 2] = [
+        |log| {
+            const PRODUCER_ID_AT: usize = 2;
+            let mut entry = log.file(INDEX);
+            entry[PRODUCER_ID_AT] ^= 1;
+            fs::write(log.dir().join(INDEX), entry).unwrap();
+        },
+        |log| {
+            // The coordinator's epoch.
+            log.edit_first_segment(|bytes| *bytes.iter_mut().nth_back(1).unwrap() ^= 1);
+            for index in log.names().iter().filter(|name| name.ends_with("index")) {
+                fs::remove_file(log.dir().join(index)).unwrap();
+            }
+        },
+    ];
+    for damage in damages {
+        let mut log = new_log(keep_all());
+        log.append(sequenced(1, 0, 0, 1, true));
+        log.end_transaction(1, false);
+        log.flush(Offset(2)).unwrap();
+        let intact = log.file(INDEX);
+        damage(&log);
+        log.append(batch_of(1, 1));
+        log.reopen(Shutdown::SameBoot);
+        assert_eq!(log.file(INDEX), intact);
+    }
+}
+
+#[test]
+fn a_corrupt_batch_that_was_deleted_opens_no_transaction() {
+    const PRODUCER_ID_AT: usize = 43;
+    let mut log = new_log(keep_all());
+    log.append(sequenced(1, 0, 0, 1, true));
+    log.end_transaction(1, true);
+    log.append(batch_of(1, 1));
+    log.edit_first_segment(|bytes| bytes[PRODUCER_ID_AT] ^= 1);
+    log.set_high_watermark(Offset(3));
+    log.advance_log_start_offset(Offset(2)).unwrap();
+    log.reopen(Shutdown::SameBoot);
+    log.set_high_watermark(Offset(3));
+    assert_eq!(log.last_stable_offset(), Offset(3));
 }

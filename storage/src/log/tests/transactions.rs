@@ -247,7 +247,6 @@ fn an_index_that_a_start_has_written_again_is_to_be_flushed_again() {
     log.append(batch_of(1, 10));
     log.flush(Offset(5)).unwrap();
     log.append(batch_of(1, 10));
-    fs::remove_file(log.dir().join("00000000000000000001.txnindex")).unwrap();
     // Without these snapshots, the start replays the transaction.
     for offset in [3, 4] {
         fs::write(log.dir().join(format!("{offset:020}.snapshot")), b"damaged").unwrap();
