@@ -25,9 +25,9 @@ fn a_flushed_transaction_keeps_its_outcome_although_its_marker_is_corrupt() {
             log.append(batch_of(1, 1));
             log.flush(Offset(4)).unwrap();
             log.reopen(Shutdown::SameBoot);
-            log.set_high_watermark(Offset(3));
-            let aborted = log.aborted_transactions(Offset(0), Offset(3)).unwrap();
-            assert_eq!((log.last_stable_offset(), aborted.is_empty()), (Offset(3), commits), "{from_end}");
+            log.set_high_watermark(Offset(4));
+            let aborted = log.aborted_transactions(Offset(0), Offset(4)).unwrap();
+            assert_eq!((log.last_stable_offset(), aborted.is_empty()), (Offset(4), commits), "{from_end}");
         }
     }
 }
