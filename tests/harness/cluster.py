@@ -266,7 +266,8 @@ class Cluster:
             return
         # Nodes apply changes in order, so a harmless last one stands for all.
         key = "producer.id.expiration.ms"
-        mark = str(86_400_000 + next(numbers))
+        usual = max((int(node.settings.get(key, 86_400_000)) for node in running), default=86_400_000)
+        mark = str(usual + next(numbers))
         self.weir("config", "set", "brokers", f"{key}={mark}")
         for node in running:
             eventually(lambda node=node: mark in self.weir("config", "get", "broker", node.id, key, "-o", "json"))
