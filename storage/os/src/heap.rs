@@ -3,8 +3,10 @@
 //! By itself, glibc keeps every free page that lies between blocks in use. After the first large buffer it also keeps up to
 //! 64 MiB at the end of each arena, and it has eight arenas for each processor. As threads come and go, every arena meets
 //! the largest job, so a node under a steady load would grow for hours.
+//!
+//! Fewer arenas would keep less, but network threads then share them with background work. That doubles the p99 beside a table.
 
-/// Limits the arenas, and the free memory at the end of each. Call this before other threads start.
+/// Sets the allocator's thresholds, which it would otherwise raise as it runs. Call this before other threads start.
 pub fn limit_free_memory() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     #[expect(unsafe_code, reason = "no library in the build tunes glibc's allocator")]
@@ -13,15 +15,10 @@ pub fn limit_free_memory() {
         const KEPT_BYTES: i32 = 2 << 20;
         /// The highest value that glibc accepts. A block that is mapped by itself costs page faults at each use.
         const MAPPED_BYTES: i32 = 32 << 20;
-        // Twice as many as threads can run at a time. Threads take small blocks from caches of their own.
-        let arenas = 2 * std::thread::available_parallelism().map_or(2, |count| count.get().max(2));
         // SAFETY: the calls take no pointer, and the allocator works with any value that it accepts.
         unsafe {
             libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT_BYTES);
             libc::mallopt(libc::M_MMAP_THRESHOLD, MAPPED_BYTES);
-            if std::env::var_os("MALLOC_ARENA_MAX").is_none() {
-                libc::mallopt(libc::M_ARENA_MAX, arenas as i32);
-            }
         }
     }
 }
