@@ -11,8 +11,9 @@ pub fn limit_free_memory() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     #[expect(unsafe_code, reason = "no library in the build tunes glibc's allocator")]
     {
-        /// Free bytes that an arena keeps at its end: enough for a request of the usual maximum size, and a copy of it.
-        const KEPT_BYTES: i32 = 2 << 20;
+        /// Free bytes that an arena keeps at its end, where `malloc_trim` does not reach. With less, the buffers of ordinary
+        /// requests cost page faults at each use.
+        const KEPT_BYTES: i32 = 512 << 10;
         /// The highest value that glibc accepts. A block that is mapped by itself costs page faults at each use.
         const MAPPED_BYTES: i32 = 32 << 20;
         // SAFETY: the calls take no pointer, and the allocator works with any value that it accepts.

@@ -21,7 +21,7 @@ const PIECE_BYTES: usize = 1 << 20;
 const ALIGNMENT_BYTES: usize = 4096;
 
 thread_local! {
-    /// Holds the ciphertext of a write. A thread allocates it at its first write to an encrypted file.
+    /// Holds the ciphertext of a write. It grows as needed, because most threads only make small writes.
     static CIPHERTEXT: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -71,8 +71,9 @@ impl FileCipher {
         #[cfg(test)]
         super::ledger::note(&self.material, position, bytes);
         CIPHERTEXT.with_borrow_mut(|buffer| {
-            if buffer.is_empty() {
-                *buffer = vec![0; ALIGNMENT_BYTES + PIECE_BYTES];
+            let needed = ALIGNMENT_BYTES + bytes.len().min(PIECE_BYTES).next_power_of_two();
+            if buffer.len() < needed {
+                *buffer = vec![0; needed];
             }
             let address = buffer.as_ptr().addr();
             let aligned = &mut buffer[address.next_multiple_of(ALIGNMENT_BYTES) - address..];
