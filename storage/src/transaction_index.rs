@@ -231,10 +231,8 @@ impl TransactionIndex {
     pub fn truncate_to(&mut self, offset: Offset) -> io::Result<()> {
         self.unwritten.retain(|entry| entry.last_offset < offset);
         if self.written > 0 {
-            let bytes = self.bytes()?;
-            let offsets = bytes.as_chunks().0.iter().take(self.written).map_while(|entry| {
-                AbortedTransaction::decode(entry).ok().map(|entry| entry.last_offset).filter(|last| *last < offset)
-            });
+            let offsets =
+                self.written_entries()?.into_iter().map(|it| it.last_offset).take_while(|last| *last < offset);
             let (kept, last_offset) = offsets.fold((0, Offset::NONE), |(kept, _), last| (kept + 1, last));
             self.last_offset = last_offset;
             if kept < self.written {

@@ -102,7 +102,7 @@ struct Found {
 impl Found {
     /// The base offset of the first segment whose transaction index may have been deleted; see [`lost_aborts`].
     fn first_without_index(&self) -> Option<Offset> {
-        self.segments.iter().find(|(_, kinds)| !kinds.offset_index && !kinds.transaction_index).map(|(base, _)| *base)
+        self.segments.iter().find(|(_, kinds)| kinds.may_have_lost_aborts()).map(|(base, _)| *base)
     }
 }
 
@@ -115,6 +115,12 @@ struct Kinds {
     offset_index: bool,
     time_index: bool,
     transaction_index: bool,
+}
+
+impl Kinds {
+    fn may_have_lost_aborts(self) -> bool {
+        !self.offset_index && !self.transaction_index
+    }
 }
 
 impl Log {
@@ -433,9 +439,9 @@ impl Loader<'_> {
             state.epochs.truncate_from_end(self.recovery_point);
         }
         let indexed_to = self.recovery_point.min(found.first_without_index().unwrap_or(unknown_end));
-        let visit_from = producers_from.min(epochs_from);
+        // An operator may have deleted the batches before the log start because they are corrupt.
+        let visit_from = producers_from.min(epochs_from.max(self.recovery_point.min(state.log_start)));
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
-        replay.checks_crcs = clean;
         replay.indexed_to = indexed_to;
         if visit_from < active_base {
             replay_sealed(&mut replay, &state.sealed, &dir, &how.context, visit_from, active_base)?;

@@ -1,16 +1,16 @@
 //! Rebuilds producers, transactions and leader epochs from the batches after a restart or a truncation.
 //!
 //! Producers start from their newest snapshot. Without a snapshot they start empty at the active segment's base,
-//! because a segment that begins with known producers has a snapshot at its base. Only headers are read, and the one
-//! record of each transaction marker, unless the caller asks for CRCs.
+//! because a segment that begins with known producers has a snapshot at its base. Mostly headers are read. The CRC is
+//! checked for markers, and for batches that do not continue their producer's sequence.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
-use weir_protocol::records::NO_TIMESTAMP;
 use weir_protocol::records::batch::BatchHeader;
+use weir_protocol::records::{NO_SEQUENCE, NO_TIMESTAMP};
 
 use super::append::{counts_for_producers, end_transaction, is_copied, producer_batch};
 use super::state::State;
@@ -34,9 +34,6 @@ pub(super) struct Replay<'a> {
     pub(super) epochs: &'a mut LeaderEpochCache,
     /// Transactions that the batches abort. The transaction indexes may lack some of them.
     pub(super) aborted: Vec<AbortedTransaction>,
-    /// Whether a batch must match its CRC to count for an idempotent producer. A corrupt sequence could make a new batch
-    /// pass for a duplicate. A transactional batch counts in any case, because it may begin or end a transaction.
-    pub(super) checks_crcs: bool,
     /// The transaction indexes have every abort below this offset, so the outcome of a corrupt marker there is not needed.
     pub(super) indexed_to: Offset,
     first_own_epoch: LeaderEpoch,
@@ -44,14 +41,7 @@ pub(super) struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     pub(super) fn new(producers: &'a mut ProducerState, epochs: &'a mut LeaderEpochCache, config: &LogConfig) -> Self {
-        Self {
-            producers,
-            epochs,
-            aborted: Vec::new(),
-            checks_crcs: false,
-            indexed_to: Offset(0),
-            first_own_epoch: config.first_own_epoch,
-        }
+        Self { producers, epochs, aborted: Vec::new(), indexed_to: Offset(0), first_own_epoch: config.first_own_epoch }
     }
 
     /// Begins the segment at `base_offset`, after all batches before it. Takes a producer snapshot there if none
@@ -85,7 +75,13 @@ impl<'a> Replay<'a> {
 
     fn take_in_producer(&mut self, file: &DataFile, scanned: &Scanned) -> Result<(), SegmentLoadError> {
         let header = &scanned.header;
-        if self.checks_crcs && !header.is_transactional() && check_crc(file, scanned, &mut Vec::new())?.is_some() {
+        if !header.is_control() && !self.is_in_sequence(header) && check_crc(file, scanned, &mut Vec::new())?.is_some()
+        {
+            // A corrupt sequence could make a new batch pass for a duplicate. The batch may still begin a transaction.
+            if header.is_transactional() {
+                let unsequenced = BatchHeader { base_sequence: NO_SEQUENCE, ..*header };
+                replay_producer(self.producers, &unsequenced, &[], self.first_own_epoch);
+            }
             return Ok(());
         }
         let mut marker = Vec::new();
@@ -99,6 +95,14 @@ impl<'a> Replay<'a> {
         }
         self.aborted.extend(replay_producer(self.producers, header, &marker, self.first_own_epoch));
         Ok(())
+    }
+
+    /// Whether the batch follows its producer's last one, which confirms its id, epoch and sequence.
+    fn is_in_sequence(&self, header: &BatchHeader) -> bool {
+        self.producers.entry(ProducerId(header.producer_id)).is_some_and(|producer| {
+            producer.producer_epoch().0 == header.producer_epoch
+                && producer.last_sequence().checked_add(1) == Some(header.base_sequence)
+        })
     }
 
     /// Ends the producer's transaction, which would otherwise take the outcome of its next one. Adds no abort.

@@ -35,7 +35,7 @@ impl Loader<'_> {
         let is_lost = |segment: &SealedSegment| {
             let kinds = found.segments.get(&segment.base_offset()).copied().unwrap_or_default();
             let is_replayed = is_active_replayed && segment.base_offset() == active_base;
-            segment.size > 0 && !kinds.offset_index && !kinds.transaction_index && !is_replayed
+            segment.size > 0 && kinds.may_have_lost_aborts() && !is_replayed
         };
         let (Some(first), Some(last)) = (segments.iter().position(is_lost), segments.iter().rposition(is_lost)) else {
             return Ok(());

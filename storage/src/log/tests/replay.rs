@@ -99,3 +99,45 @@ fn a_corrupt_batch_that_was_deleted_opens_no_transaction() {
     log.set_high_watermark(Offset(3));
     assert_eq!(log.last_stable_offset(), Offset(3));
 }
+
+#[test]
+fn a_corrupt_sequence_makes_no_new_batch_pass_for_a_duplicate() {
+    const LAST_SEQUENCE_BYTE_AT: usize = 56;
+    let events: [fn(&mut TestLog); 3] = [
+        |log| log.reopen(Shutdown::SameBoot),
+        |log| log.reopen(Shutdown::Unclean),
+        |log| assert!(log.truncate_to(Offset(3), NOW).is_ok()),
+    ];
+    for event in events {
+        for transactional in [false, true] {
+            let batch = |sequence| sequenced(1, 0, sequence, 1, transactional);
+            let mut log = new_log(keep_all());
+            for bytes in [batch(0), batch(1), batch_of(1, 1), batch_of(1, 1)] {
+                log.append(bytes);
+            }
+            log.flush(Offset(4)).unwrap();
+            log.edit_first_segment(|bytes| bytes[batch(0).len() + LAST_SEQUENCE_BYTE_AT] = 2);
+            event(&mut log);
+            let end = log.log_end_offset();
+            assert!(log.try_append(batch(2)).is_err(), "the producer begins a new epoch at this error");
+            log.set_high_watermark(end);
+            assert_eq!(log.last_stable_offset(), if transactional { Offset(0) } else { end });
+        }
+    }
+}
+
+#[test]
+fn a_log_without_its_epochs_opens_although_deleted_batches_are_corrupt() {
+    for shutdown in [Shutdown::Clean, Shutdown::SameBoot, Shutdown::Unclean] {
+        let mut log = new_log(keep_all());
+        for _ in 0..6 {
+            log.append(batch_of(1, 5000));
+        }
+        log.flush(Offset(6)).unwrap();
+        log.advance_log_start_offset(Offset(4)).unwrap();
+        log.edit_first_segment(|bytes| bytes[..100].fill(0));
+        fs::remove_file(log.dir().join("leader-epoch-checkpoint")).unwrap();
+        log.reopen(shutdown);
+        assert_eq!((log.log_end_offset(), log.latest_epoch()), (Offset(6), Some(EPOCH)));
+    }
+}
