@@ -134,6 +134,11 @@ impl Session {
         self.user.get().is_some()
     }
 
+    /// Whether the peer is a node or one of its services, and not a user's own client.
+    pub(crate) fn is_internal(&self) -> bool {
+        self.acts_for_user() || self.is_node()
+    }
+
     /// Makes all further requests those of `user`. Has no effect if the connection acts for a user already.
     pub(crate) fn act_for(&self, user: &User) {
         self.user.get_or_init(|| Box::new((Principal::user(&user.name), user.address)));

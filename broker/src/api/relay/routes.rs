@@ -97,7 +97,7 @@ impl Call {
         let state = &self.connection.state;
         let client_id = self.header.client_id.as_deref().unwrap_or_default();
         let is_weir = state.client_software.get().is_some_and(ClientSoftware::is_weir);
-        if is_weir || state.session.is_node() || state.session.acts_for_user() || is_client_id_of_broker(client_id) {
+        if is_weir || state.session.is_internal() || is_client_id_of_broker(client_id) {
             ClientZone::Unnamed
         } else {
             self.client_zone(image)

@@ -16,8 +16,7 @@ use crate::security::{Operation, Resource};
 pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
     let state = &call.connection.state;
     // A connection counts in the limits of one tenant for good.
-    let is_unused =
-        !state.session.acts_for_user() && !state.session.is_node() && state.accounts.tenancy.get().is_none();
+    let is_unused = !state.session.is_internal() && state.accounts.tenancy.get().is_none();
     let Some(request) = call.question::<ActFor>().filter(|_| is_unused) else {
         return refuse_private(&call.connection);
     };

@@ -22,10 +22,9 @@ pub(super) fn redirect(
     params: &FetchParams,
     code: ErrorCode,
 ) -> Option<BrokerId> {
-    let session = &call.connection.state.session;
-    let is_service = session.acts_for_user() || session.is_node();
+    let is_internal = call.connection.state.session.is_internal();
     let has_rack = matches!(&params.requester, Requester::Consumer { rack } if !rack.is_empty());
-    if is_service || !has_rack || !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::OffsetOutOfRange) {
+    if is_internal || !has_rack || !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::OffsetOutOfRange) {
         return None;
     }
     // A consumer with another epoch needs the error, so that it asks for metadata and validates its offset.

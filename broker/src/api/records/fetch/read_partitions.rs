@@ -442,8 +442,7 @@ fn read_log(
 /// Whether a read may send its consumer to a closer replica. An application moves there at once. A node's service keeps
 /// waiting at the leader, and is sent on whenever there are records ([`weir_client::Client::fetch_batches_nearby`]).
 fn may_redirect(call: &Call, log: WholeLog<'_>, wanted: &FetchPartition, params: &FetchParams, is_first: bool) -> bool {
-    let session = &call.connection.state.session;
-    if !session.acts_for_user() && !session.is_node() {
+    if !call.connection.state.session.is_internal() {
         return is_first;
     }
     log.offsets().is_ok_and(|here| {
