@@ -439,8 +439,8 @@ impl Loader<'_> {
             state.epochs.truncate_from_end(self.recovery_point);
         }
         let indexed_to = self.recovery_point.min(found.first_without_index().unwrap_or(unknown_end));
-        // An operator may have deleted the batches before the log start because they are corrupt.
-        let visit_from = producers_from.min(epochs_from.max(self.recovery_point.min(state.log_start)));
+        // An operator may have deleted batches because they are corrupt. Only the last of them can have an epoch that counts.
+        let visit_from = producers_from.min(epochs_from.max(self.recovery_point.min(state.log_start + -1)));
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
         replay.indexed_to = indexed_to;
         if visit_from < active_base {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
+use weir_protocol::records::NO_TIMESTAMP;
 use weir_protocol::records::batch::BatchHeader;
-use weir_protocol::records::{NO_SEQUENCE, NO_TIMESTAMP};
 
 use super::append::{counts_for_producers, end_transaction, is_copied, producer_batch};
 use super::state::State;
@@ -27,6 +27,10 @@ use crate::transaction_index::{AbortedTransaction, TransactionIndex};
 
 /// The size of a batch with a transaction marker.
 const MARKER_BYTES: u32 = 78;
+
+/// Replaces the sequence of a corrupt transactional batch, so that the producer's next batch is refused and it aborts. After -1,
+/// a retry of its first batch would be appended again.
+const UNKNOWN_SEQUENCE: i32 = i32::MAX / 2;
 
 /// Takes in batches in offset order.
 pub(super) struct Replay<'a> {
@@ -66,7 +70,7 @@ impl<'a> Replay<'a> {
         if header.last_offset() < self.producers.end_offset().0 {
             return Ok(());
         }
-        if header.has_producer_id() {
+        if counts_for_producers(header, self.first_own_epoch) {
             self.take_in_producer(file, scanned)?;
         }
         self.producers.set_end_offset(Offset(header.next_offset()));
@@ -79,7 +83,7 @@ impl<'a> Replay<'a> {
         {
             // A corrupt sequence could make a new batch pass for a duplicate. The batch may still begin a transaction.
             if header.is_transactional() {
-                let unsequenced = BatchHeader { base_sequence: NO_SEQUENCE, ..*header };
+                let unsequenced = BatchHeader { base_sequence: UNKNOWN_SEQUENCE, ..*header };
                 replay_producer(self.producers, &unsequenced, &[], self.first_own_epoch);
             }
             return Ok(());
@@ -97,11 +101,12 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// Whether the batch follows its producer's last one, which confirms its id, epoch and sequence.
+    /// Whether the batch follows its producer's last one, which confirms its id, epoch and sequences.
     fn is_in_sequence(&self, header: &BatchHeader) -> bool {
         self.producers.entry(ProducerId(header.producer_id)).is_some_and(|producer| {
             producer.producer_epoch().0 == header.producer_epoch
                 && producer.last_sequence().checked_add(1) == Some(header.base_sequence)
+                && header.last_offset_delta.checked_add(1) == Some(header.records_count)
         })
     }
 

@@ -128,16 +128,28 @@ fn a_corrupt_sequence_makes_no_new_batch_pass_for_a_duplicate() {
 
 #[test]
 fn a_log_without_its_epochs_opens_although_deleted_batches_are_corrupt() {
-    for shutdown in [Shutdown::Clean, Shutdown::SameBoot, Shutdown::Unclean] {
+    let shutdowns = [Shutdown::Clean, Shutdown::SameBoot, Shutdown::Unclean];
+    for (shutdown, log_start) in shutdowns.into_iter().flat_map(|it| [(it, 4), (it, 6)]) {
         let mut log = new_log(keep_all());
         for _ in 0..6 {
             log.append(batch_of(1, 5000));
         }
         log.flush(Offset(6)).unwrap();
-        log.advance_log_start_offset(Offset(4)).unwrap();
+        log.advance_log_start_offset(Offset(log_start)).unwrap();
         log.edit_first_segment(|bytes| bytes[..100].fill(0));
         fs::remove_file(log.dir().join("leader-epoch-checkpoint")).unwrap();
         log.reopen(shutdown);
         assert_eq!((log.log_end_offset(), log.latest_epoch()), (Offset(6), Some(EPOCH)));
     }
+}
+
+#[test]
+fn a_transaction_does_not_get_its_corrupt_first_batch_twice() {
+    let mut log = new_log(keep_all());
+    log.append(sequenced(1, 0, 0, 1, true));
+    log.edit_first_segment(|bytes| *bytes.last_mut().unwrap() ^= 1);
+    log.append(batch_of(1, 1));
+    log.reopen(Shutdown::SameBoot);
+    assert!(log.try_append(sequenced(1, 0, 0, 1, true)).is_err());
+    assert_eq!(log.last_stable_offset(), Offset(0));
 }
