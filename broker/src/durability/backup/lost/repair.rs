@@ -83,9 +83,10 @@ impl Losses {
             self.repair_restored(sources, partition, order).await?
         } else {
             match self.repair_tiered(sources, partition, order).await {
-                // An upload has come between. The sources are in memory by now, so the pause is short.
+                // An upload or another repair has come between. The sources are in memory by now, so the pause is short.
                 Err(RepairError::Rejected(_)) => {
                     let _paused = self.tiering.pause_uploads().await;
+                    self.until_current(partition).await;
                     self.repair_tiered(sources, partition, order).await?
                 }
                 outcome => outcome?,
