@@ -18,6 +18,7 @@ use rdkafka::producer::{BaseRecord, DeliveryResult, ProducerContext, ThreadedPro
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 use rdkafka::types::RDKafkaErrorCode;
 
+use crate::bucket::RECORD_TEXT;
 use crate::gaps::Gaps;
 use crate::ledger::{Ledger, Place};
 
@@ -162,7 +163,7 @@ impl Load {
                     thread::sleep(due.saturating_sub(started.elapsed()));
                 }
                 let partition = i32::try_from(sequence % load.partitions.unsigned_abs() as u64)?;
-                let mut value = vec![b'.'; VALUE_BYTES];
+                let mut value = Vec::from_iter(RECORD_TEXT.bytes().cycle().take(VALUE_BYTES));
                 value[..8].copy_from_slice(&sequence.to_be_bytes());
                 // Every record has its own key, so that compaction removes none.
                 let key = sequence.to_be_bytes();

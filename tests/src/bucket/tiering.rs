@@ -14,8 +14,8 @@ use crate::load::AnyError;
 use crate::verdict::Verdict;
 use crate::wire::Wire;
 
-/// A text that the records of the loads contain.
-pub const RECORD_TEXT: &str = "................................";
+/// A text that the records of the loads contain. A run of one byte would not do: compressed data has those too.
+pub const RECORD_TEXT: &str = "text-of-a-record-in-a-test-suite";
 /// A text of the metadata log and of backups.
 const METADATA_TEXT: &str = "remote.storage.enable";
 /// Whatever takes minutes by default happens every few seconds.

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use bytes::Bytes;
 use kafka_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -18,6 +17,7 @@ use weir_protocol::records::{BatchBuilder, Record};
 
 use super::model::{Fate, Model, Write};
 use super::{held, now_ms};
+use crate::bucket::RECORD_TEXT;
 use crate::cluster::{Cluster, PartitionState, Watch};
 use crate::transactions::history::Partition;
 use crate::transactions::producer::{Producer, Version};
@@ -31,7 +31,7 @@ const BATCHES_MAX: usize = 5;
 const RECORDS_MAX: usize = 4;
 /// Pause before each batch, at most.
 const PAUSE_MAX_MS: u64 = 30;
-const VALUE: &[u8] = &[b'.'; 100];
+const VALUE_BYTES: usize = 100;
 const CODECS: [Codec; 3] = [Codec::None, Codec::Lz4, Codec::Zstd];
 /// How long a request is repeated. The other partitions wait meanwhile.
 const RETRY_PATIENCE: Duration = Duration::from_secs(2);
@@ -214,7 +214,7 @@ impl Writer {
             offset: 0,
             timestamp: timestamp_ms,
             key: Some(write.key.into()),
-            value: (!write.is_tombstone).then_some(Bytes::from_static(VALUE)),
+            value: (!write.is_tombstone).then(|| RECORD_TEXT.bytes().cycle().take(VALUE_BYTES).collect()),
             headers: vec![("number".into(), Some(number.to_string().into()))],
         });
         (numbers, records.collect())

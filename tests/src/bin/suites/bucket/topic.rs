@@ -10,7 +10,7 @@ use kafka_protocol::messages::{OffsetForLeaderEpochRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, Record, batches};
-use weir_tests::bucket::Partition;
+use weir_tests::bucket::{Partition, RECORD_TEXT};
 
 /// Records in the batch of [`Topic::write`].
 pub(super) const RECORDS: i64 = 10;
@@ -46,7 +46,7 @@ impl Topic {
     /// The same, in a batch that was begun.
     pub(super) fn finish(mut batch: BatchBuilder, times: &[i64], value_bytes: usize) -> Bytes {
         for time in times {
-            let mut value = format!("{:x}", rand::random::<u64>()).into_bytes();
+            let mut value = format!("{:x}{RECORD_TEXT}", rand::random::<u64>()).into_bytes();
             value.resize(value_bytes, b'.');
             batch.append(*time, None, Some(&value), &[]).expect("the record fits");
         }

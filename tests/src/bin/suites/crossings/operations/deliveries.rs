@@ -37,12 +37,18 @@ pub(super) fn pause_keyed(stage: &Stage, random: &mut StdRng) -> Outcome {
     effect(is_paused)
 }
 
-/// Sets an option for a while. It does no harm if it stays.
+/// Sets an option for a while.
 pub(super) fn alter(stage: &Stage, random: &mut StdRng) -> Outcome {
     let (target, option, value) = one_of(random, OPTIONS);
     let is_changed = stage.attempt(&format!("delivery alter {} --{option} {value}", target.lasting()))?;
     linger(random, 2_500);
-    stage.attempt(&format!("delivery alter {} --unset {option}", target.lasting()))?;
+    let unset = format!("delivery alter {} --unset {option}", target.lasting());
+    match target {
+        // Another operation may have deleted this delivery, and its option does no harm.
+        Target::Table => stage.attempt(&unset).map(drop)?,
+        // With tiny files or calls, it would not keep up with the load.
+        Target::Files | Target::Http => stage.insist(&unset)?,
+    }
     effect(is_changed)
 }
 
