@@ -32,7 +32,7 @@ pub struct FileCache {
 
 #[derive(Debug, Default)]
 struct Ring {
-    /// Segments with at least one open handle, and dropped ones that the hand has not passed yet.
+    /// Segments with at least one open handle, and dropped ones that are not forgotten yet.
     members: Vec<Weak<HandleSlots>>,
     hand: usize,
 }
@@ -78,6 +78,7 @@ impl FileCache {
         let mut evicted: Vec<Arc<HandleSlots>> = Vec::new();
         {
             let mut ring = self.ring.lock();
+            ring.forget_dropped_if_full();
             while ring.members.len() >= self.max_segments {
                 if let Some(victim) = ring.pass() {
                     evicted.push(victim);
@@ -92,6 +93,14 @@ impl FileCache {
 }
 
 impl Ring {
+    /// Below the cap the hand does not move, so deleted segments would pile up. The new room pays for the next search.
+    fn forget_dropped_if_full(&mut self) {
+        if self.members.len() == self.members.capacity() {
+            self.members.retain(|member| member.strong_count() > 0);
+            self.members.reserve(self.members.len());
+        }
+    }
+
     /// Moves the hand by one member: a dropped segment is forgotten, a used one gets its second chance, any other is
     /// taken out and returned.
     fn pass(&mut self) -> Option<Arc<HandleSlots>> {
@@ -195,6 +204,13 @@ mod tests {
         let new = Arc::new(HandleSlots::default());
         new.put_data(open(), &cache);
         assert!(kept.iter().all(|slot| slot.data().is_some()));
+    }
+
+    #[test]
+    fn deleted_segments_do_not_pile_up_below_the_cap() {
+        let cache = FileCache::new(MAX_KEPT_FILES);
+        (0..1000).for_each(|_| Arc::new(HandleSlots::default()).put_data(open(), &cache));
+        assert!(cache.ring.lock().members.len() < 10);
     }
 
     #[test]
