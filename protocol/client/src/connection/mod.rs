@@ -39,13 +39,13 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::task::JoinHandle;
+use tokio::task::{AbortHandle, JoinHandle};
 use tokio::time::{Instant, timeout};
 
 /// Initial capacity of a response's buffer, which grows as bytes arrive.
 const FIRST_READ_BYTES: usize = 16 * 1024;
 
-/// A connection to a broker. Clones share the socket, which closes when the last one is dropped.
+/// A connection to a broker. Clones share the socket, which closes when the last one is dropped, or the broker closes it.
 #[derive(Clone, Debug)]
 pub struct Connection {
     shared: Arc<Shared>,
@@ -149,6 +149,7 @@ impl Connection {
         };
         let pipeline = Arc::new(Mutex::new(Pipeline::default()));
         let (frames, queue) = mpsc::unbounded_channel();
+        let writer = tokio::spawn(write_frames(writer, pipeline.clone(), queue));
         let shared = Shared {
             client_id: StrBytes::from_string(config.client_id.clone()),
             request_timeout: config.request_timeout,
@@ -156,8 +157,13 @@ impl Connection {
             frames,
             usable_until,
             versions: OnceLock::new(),
-            reader: tokio::spawn(read_answers(reader, pipeline.clone(), config.max_response_bytes)),
-            writer: tokio::spawn(write_frames(writer, pipeline.clone(), queue)),
+            reader: tokio::spawn(read_answers(
+                reader,
+                writer.abort_handle(),
+                pipeline.clone(),
+                config.max_response_bytes,
+            )),
+            writer,
             pipeline,
             address,
         };
@@ -438,7 +444,12 @@ async fn write_frames(
     }
 }
 
-async fn read_answers(mut reader: Reader, pipeline: Arc<Mutex<Pipeline>>, max_response_bytes: usize) {
+async fn read_answers(
+    mut reader: Reader,
+    writer: AbortHandle,
+    pipeline: Arc<Mutex<Pipeline>>,
+    max_response_bytes: usize,
+) {
     loop {
         let delivered = match read_frame(&mut reader, max_response_bytes).await {
             Ok(frame) => deliver(&mut lock(&pipeline), frame),
@@ -446,6 +457,8 @@ async fn read_answers(mut reader: Reader, pipeline: Arc<Mutex<Pipeline>>, max_re
         };
         if let Err(reason) = delivered {
             lock(&pipeline).close(&reason);
+            // The socket would otherwise stay in CLOSE_WAIT until its client needs this broker again.
+            writer.abort();
             return;
         }
     }

@@ -232,3 +232,16 @@ async fn a_response_larger_than_one_read_arrives_whole() {
     let answer = connection.ask(&MetadataRequest::default().with_topics(None)).await.unwrap();
     assert_eq!(answer.topics.len(), 2000);
 }
+
+#[tokio::test]
+async fn the_socket_is_released_when_the_broker_closes_an_idle_connection() {
+    let (sender, released) = tokio::sync::oneshot::channel();
+    let address = peer(|mut socket| async move {
+        socket.shutdown().await.unwrap();
+        sender.send(socket.read(&mut [0]).await.unwrap()).unwrap();
+    })
+    .await;
+    let connection = connect(&address, &config(&address)).await;
+    assert_eq!(tokio::time::timeout(Duration::from_secs(30), released).await.unwrap(), Ok(0));
+    assert!(connection.is_closed());
+}
