@@ -28,8 +28,8 @@ use crate::transaction_index::{AbortedTransaction, TransactionIndex};
 /// The size of a batch with a transaction marker.
 const MARKER_BYTES: u32 = 78;
 
-/// Replaces the sequence of a corrupt transactional batch, so that the producer's next batch is refused and it aborts. After -1,
-/// a retry of its first batch would be appended again.
+/// Replaces the sequence of a corrupt batch, so that the producer's next batch is refused: nothing tells whether it is a retry.
+/// After -1, a retry of its first batch would be appended again.
 const UNKNOWN_SEQUENCE: i32 = i32::MAX / 2;
 
 /// Takes in batches in offset order.
@@ -82,10 +82,8 @@ impl<'a> Replay<'a> {
         if !header.is_control() && !self.is_in_sequence(header) && check_crc(file, scanned, &mut Vec::new())?.is_some()
         {
             // A corrupt sequence could make a new batch pass for a duplicate. The batch may still begin a transaction.
-            if header.is_transactional() {
-                let unsequenced = BatchHeader { base_sequence: UNKNOWN_SEQUENCE, ..*header };
-                replay_producer(self.producers, &unsequenced, &[], self.first_own_epoch);
-            }
+            let unsequenced = BatchHeader { base_sequence: UNKNOWN_SEQUENCE, ..*header };
+            replay_producer(self.producers, &unsequenced, &[], self.first_own_epoch);
             return Ok(());
         }
         let mut marker = Vec::new();

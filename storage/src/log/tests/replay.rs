@@ -119,6 +119,7 @@ fn a_corrupt_sequence_makes_no_new_batch_pass_for_a_duplicate() {
             log.edit_first_segment(|bytes| bytes[batch(0).len() + LAST_SEQUENCE_BYTE_AT] = 2);
             event(&mut log);
             let end = log.log_end_offset();
+            assert!(log.try_append(batch(1)).is_err(), "a retry is not appended again");
             assert!(log.try_append(batch(2)).is_err(), "the producer begins a new epoch at this error");
             log.set_high_watermark(end);
             assert_eq!(log.last_stable_offset(), if transactional { Offset(0) } else { end });
@@ -144,12 +145,15 @@ fn a_log_without_its_epochs_opens_although_deleted_batches_are_corrupt() {
 }
 
 #[test]
-fn a_transaction_does_not_get_its_corrupt_first_batch_twice() {
-    let mut log = new_log(keep_all());
-    log.append(sequenced(1, 0, 0, 1, true));
-    log.edit_first_segment(|bytes| *bytes.last_mut().unwrap() ^= 1);
-    log.append(batch_of(1, 1));
-    log.reopen(Shutdown::SameBoot);
-    assert!(log.try_append(sequenced(1, 0, 0, 1, true)).is_err());
-    assert_eq!(log.last_stable_offset(), Offset(0));
+fn the_retry_of_a_corrupt_first_batch_is_refused() {
+    for transactional in [false, true] {
+        let mut log = new_log(keep_all());
+        log.append(sequenced(1, 0, 0, 1, transactional));
+        log.edit_first_segment(|bytes| *bytes.last_mut().unwrap() ^= 1);
+        log.append(batch_of(1, 1));
+        log.reopen(Shutdown::SameBoot);
+        assert!(log.try_append(sequenced(1, 0, 0, 1, transactional)).is_err());
+        log.set_high_watermark(Offset(2));
+        assert_eq!(log.last_stable_offset(), Offset(if transactional { 0 } else { 2 }));
+    }
 }
