@@ -30,7 +30,7 @@ PAGES = [
 
 
 def activities(scene):
-    kinds = [connections, producers, groups, topics, users, schemas, old_records, pages, searches, queries, moves]
+    kinds = [connections, producers, groups, topics, users, schemas, old_records, rewinds, pages, searches, queries, moves]
     return {kind.__name__: kind(scene) for kind in kinds}
 
 
@@ -131,6 +131,18 @@ def old_records(scene):
         assert numbers == sorted(set(numbers))
         assert time.time() - records[0].timestamp()[1] / 1000 < 2 * RETENTION_S
         yield 10
+
+
+def rewinds(scene):
+    """Reads from a time in a sealed segment. That opens its indexes, which otherwise happens only if a reader is behind at the roll."""
+    with closing(scene.cluster.consumer("rewinds", user=scene.user)) as consumer:
+        for topic in itertools.cycle(["orders", "relayed", "linked"]):
+            since_ms = int(time.time() * 1000) - 2 * SETTINGS["log.roll.ms"]
+            consumer.assign(consumer.offsets_for_times([TopicPartition(topic, index, since_ms) for index in range(3)], PATIENCE_S))
+            records = consumer.consume(50, PATIENCE_S)
+            assert values_of(records) and all(record.timestamp()[1] >= since_ms for record in records)
+            consumer.unassign()
+            yield 5
 
 
 def pages(scene):

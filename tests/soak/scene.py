@@ -119,6 +119,8 @@ class Scene:
         eventually(lambda: cluster.weir("topic", "describe", "linked"))
         for name, options in DELIVERIES.items():
             self.deliver(name, options)
+        # This topic keeps its tombstones for a day, whatever the broker's default is.
+        cluster.weir("config", "set", "topic", "__weir_deliveries", f"delete.retention.ms={EXPIRY['log.cleaner.delete.retention.ms']}")
 
     def create(self, topic, settings):
         self.cluster.weir("topic", "create", topic, "--partitions", 3, *(f"--config={key}={value}" for key, value in settings.items()))
