@@ -4,10 +4,11 @@ import itertools
 import socket
 import time
 from contextlib import closing
+from functools import partial
 from urllib.parse import urlsplit
 
 import pytest
-from confluent_kafka import OFFSET_BEGINNING, TopicPartition
+from confluent_kafka import OFFSET_BEGINNING, KafkaException, TopicPartition
 from harness import PATIENCE_S, User, eventually, metric, register, unique
 from scene import (
     MOVED_PARTITIONS,
@@ -133,12 +134,22 @@ def old_records(scene):
         yield 10
 
 
+def offsets_at(consumer, topic, time_ms):
+    """Fails an assertion while a leader moves."""
+    try:
+        offsets = consumer.offsets_for_times([TopicPartition(topic, index, time_ms) for index in range(3)], PATIENCE_S)
+    except KafkaException as error:
+        raise AssertionError(error) from error
+    assert not any(offset.error for offset in offsets), offsets
+    return offsets
+
+
 def rewinds(scene):
     """Reads from a time in a sealed segment. That opens its indexes, which otherwise happens only if a reader is behind at the roll."""
     with closing(scene.cluster.consumer("rewinds", user=scene.user)) as consumer:
         for topic in itertools.cycle(["orders", "relayed", "linked"]):
             since_ms = int(time.time() * 1000) - 2 * SETTINGS["log.roll.ms"]
-            consumer.assign(consumer.offsets_for_times([TopicPartition(topic, index, since_ms) for index in range(3)], PATIENCE_S))
+            consumer.assign(eventually(partial(offsets_at, consumer, topic, since_ms)))
             records = consumer.consume(50, PATIENCE_S)
             assert values_of(records) and all(record.timestamp()[1] >= since_ms for record in records)
             consumer.unassign()
