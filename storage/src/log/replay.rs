@@ -28,8 +28,8 @@ use crate::transaction_index::{AbortedTransaction, TransactionIndex};
 /// The size of a batch with a transaction marker.
 const MARKER_BYTES: u32 = 78;
 
-/// Replaces the sequence of a corrupt batch, so that the producer's next batch is refused: nothing tells whether it is a retry.
-/// After -1, a retry of its first batch would be appended again.
+/// Replaces the sequence of a corrupt transactional batch, so that the producer's next batch is refused and it aborts. After -1,
+/// a retry of its first batch would be appended again.
 const UNKNOWN_SEQUENCE: i32 = i32::MAX / 2;
 
 /// Takes in batches in offset order.
@@ -82,8 +82,10 @@ impl<'a> Replay<'a> {
         if !header.is_control() && !self.is_in_sequence(header) && check_crc(file, scanned, &mut Vec::new())?.is_some()
         {
             // A corrupt sequence could make a new batch pass for a duplicate. The batch may still begin a transaction.
-            let unsequenced = BatchHeader { base_sequence: UNKNOWN_SEQUENCE, ..*header };
-            replay_producer(self.producers, &unsequenced, &[], self.first_own_epoch);
+            if header.is_transactional() {
+                let unsequenced = BatchHeader { base_sequence: UNKNOWN_SEQUENCE, ..*header };
+                replay_producer(self.producers, &unsequenced, &[], self.first_own_epoch);
+            }
             return Ok(());
         }
         let mut marker = Vec::new();
@@ -99,13 +101,16 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// Whether the batch follows its producer's last one, which confirms its id, epoch and sequences.
+    /// Whether the batch follows its producer's last one, or is the first of a producer or an epoch. Such a header is trusted,
+    /// as in Kafka, so that a retry is recognised even if the records are corrupt.
     fn is_in_sequence(&self, header: &BatchHeader) -> bool {
-        self.producers.entry(ProducerId(header.producer_id)).is_some_and(|producer| {
-            producer.producer_epoch().0 == header.producer_epoch
-                && producer.last_sequence().checked_add(1) == Some(header.base_sequence)
-                && header.last_offset_delta.checked_add(1) == Some(header.records_count)
-        })
+        let producer = self.producers.entry(ProducerId(header.producer_id));
+        let expected = match producer.filter(|it| it.producer_epoch().0 >= header.producer_epoch) {
+            None => Some(0),
+            Some(it) if it.producer_epoch().0 == header.producer_epoch => it.last_sequence().checked_add(1),
+            Some(_) => None,
+        };
+        expected == Some(header.base_sequence) && header.last_offset_delta.checked_add(1) == Some(header.records_count)
     }
 
     /// Ends the producer's transaction, which would otherwise take the outcome of its next one. Adds no abort.

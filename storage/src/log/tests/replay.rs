@@ -119,7 +119,6 @@ fn a_corrupt_sequence_makes_no_new_batch_pass_for_a_duplicate() {
             log.edit_first_segment(|bytes| bytes[batch(0).len() + LAST_SEQUENCE_BYTE_AT] = 2);
             event(&mut log);
             let end = log.log_end_offset();
-            assert!(log.try_append(batch(1)).is_err(), "a retry is not appended again");
             assert!(log.try_append(batch(2)).is_err(), "the producer begins a new epoch at this error");
             log.set_high_watermark(end);
             assert_eq!(log.last_stable_offset(), if transactional { Offset(0) } else { end });
@@ -145,15 +144,35 @@ fn a_log_without_its_epochs_opens_although_deleted_batches_are_corrupt() {
 }
 
 #[test]
-fn the_retry_of_a_corrupt_first_batch_is_refused() {
-    for transactional in [false, true] {
+fn the_retry_of_a_corrupt_first_batch_is_a_duplicate() {
+    for (epoch, transactional) in [(0, false), (1, false), (0, true)] {
+        let batch = |sequence| sequenced(1, epoch, sequence, 1, transactional);
         let mut log = new_log(keep_all());
-        log.append(sequenced(1, 0, 0, 1, transactional));
+        log.append(if epoch == 0 { batch_of(1, 1) } else { sequenced(1, 0, 0, 1, false) });
+        log.append(batch(0));
         log.edit_first_segment(|bytes| *bytes.last_mut().unwrap() ^= 1);
         log.append(batch_of(1, 1));
         log.reopen(Shutdown::SameBoot);
-        assert!(log.try_append(sequenced(1, 0, 0, 1, transactional)).is_err());
-        log.set_high_watermark(Offset(2));
-        assert_eq!(log.last_stable_offset(), Offset(if transactional { 0 } else { 2 }));
+        assert!(log.try_append(batch(0)).is_ok());
+        assert_eq!(log.log_end_offset(), Offset(3));
+        log.append(batch(1));
+        log.set_high_watermark(Offset(4));
+        assert_eq!(log.last_stable_offset(), Offset(if transactional { 1 } else { 4 }));
+    }
+}
+
+#[test]
+fn a_corrupt_epoch_neither_fences_a_producer_nor_doubles_its_intact_batch() {
+    const EPOCH_AT: usize = 51;
+    for bit in [0x40, 0x80] {
+        let batch = |sequence| sequenced(1, 0, sequence, 1, false);
+        let mut log = new_log(keep_all());
+        for bytes in [batch(0), batch(1), batch_of(1, 1)] {
+            log.append(bytes);
+        }
+        log.edit_first_segment(|bytes| bytes[batch(0).len() + EPOCH_AT] ^= bit);
+        log.reopen(Shutdown::SameBoot);
+        assert!(log.try_append(batch(0)).is_ok());
+        assert_eq!(log.log_end_offset(), Offset(3));
     }
 }
