@@ -334,6 +334,17 @@ mod tests {
     }
 
     #[test]
+    fn idle_accounts_are_forgotten_although_other_quotas_keep_changing() {
+        let mut node = Node::default();
+        node.set(&[(CLIENT_ID, None)], PRODUCE, Some(1000.0));
+        for client in 1..=2_000 {
+            node.account("alice", &client.to_string(), client * SECOND_NS);
+            node.set(&[(USER, Some("bob"))], PRODUCE, Some(client as f64));
+        }
+        assert!(node.accounts.throttle_times().len() < 1_000);
+    }
+
+    #[test]
     fn long_names_stay_apart_in_little_memory() {
         let [one, other] = ["a", "b"].map(|end| bounded(&format!("x{}{end}", "é".repeat(16_000))));
         assert!(one != other && one.len() < 2 * MAX_NAME_BYTES);

@@ -18,7 +18,7 @@ const SWEEP_INTERVAL_NS: u64 = 1_000_000_000;
 #[derive(Debug)]
 pub struct Ledger<K, E> {
     entries: HashMap<K, Arc<E>>,
-    /// Number of entries after the last sweep.
+    /// The fewest entries since the last sweep.
     swept_len: usize,
     next_sweep_ns: u64,
 }
@@ -38,6 +38,7 @@ impl<K: Eq + Hash, E: AsRef<Meter> + Default> Ledger<K, E> {
         let is_due = self.entries.len() >= (2 * self.swept_len).max(MIN_SWEPT).min(max_entries);
         if is_due && now_ns >= self.next_sweep_ns {
             self.retain(|_, entry| Arc::strong_count(entry) > 1 || !(**entry).as_ref().is_idle(now_ns));
+            self.swept_len = self.entries.len();
             self.next_sweep_ns = now_ns + SWEEP_INTERVAL_NS;
         }
         (self.entries.len() < max_entries).then(|| self.entries.entry(key).or_default().clone())
@@ -46,8 +47,9 @@ impl<K: Eq + Hash, E: AsRef<Meter> + Default> Ledger<K, E> {
     /// Forgets the entries for which `keep` returns false.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &Arc<E>) -> bool) {
         self.entries.retain(|key, entry| keep(key, entry));
-        self.swept_len = self.entries.len();
-        self.entries.shrink_to(2 * self.swept_len);
+        // This may keep idle meters, so it must not postpone the next sweep.
+        self.swept_len = self.swept_len.min(self.entries.len());
+        self.entries.shrink_to(2 * self.entries.len());
     }
 
     /// Every entry, in no order.
