@@ -67,25 +67,10 @@ fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
     if !is_release()? {
         sheet.note("Without --release, Weir's own code in clients and loops is slower than users get it.".to_owned());
     }
-    let ran = scenario::run_all(&Bench { options, work_dir: work_dir.path() }, &mut sheet);
+    let ran = scenario::run_all(&Bench { options, work_dir: work_dir.path() }, &mut sheet)?;
 
-    let (table, summary) = (report::table(&sheet), report::summary::table(&sheet));
-    println!("\n{table}\n\n{}", summary.as_deref().unwrap_or_default());
-    fs::create_dir_all(&options.output)?;
-    let files = [
-        ("bench.txt", Some(table)),
-        ("bench.json", Some(serde_json::to_string_pretty(&report::json(&sheet))?)),
-        ("bench.svg", Some(report::svg(&sheet))),
-        ("summary.md", summary),
-        ("summary.svg", report::summary::svg(&sheet)),
-        ("growth.svg", report::curves::svg(&sheet)),
-    ];
-    for (name, text) in files {
-        let Some(text) = text else { continue };
-        let path = options.output.join(name);
-        fs::write(&path, text)?;
-        println!("written: {}", path.display());
-    }
+    println!("\n{}\n\n{}", report::table(&sheet), report::summary::table(&sheet).unwrap_or_default());
+    println!("The results are in {}.", options.output.display());
     println!("bench: {ran} passed, {} failed", sheet.failures().len());
     Ok(if sheet.failures().is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -263,6 +263,13 @@ pub(crate) enum Scenario {
     Shapes,
 }
 
+impl Scenario {
+    /// The name on the command line.
+    pub(crate) fn name(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+}
+
 impl Options {
     /// Whether a scenario is to be run.
     pub(crate) fn asks_for(&self, scenario: Scenario) -> bool {

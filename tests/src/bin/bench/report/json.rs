@@ -26,5 +26,6 @@ pub(crate) fn json(sheet: &Sheet) -> Value {
         "curves": curves.collect::<Vec<_>>(),
         "failures": sheet.failures(),
         "notes": sheet.notes(),
+        "unfinished": sheet.unfinished(),
     })
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod curves;
 mod figures;
+mod files;
 mod json;
 mod plot;
 mod sheet;
@@ -9,7 +10,6 @@ pub(crate) mod summary;
 mod table;
 
 pub(crate) use figures::{Better, FIGURES, Figure};
-pub(crate) use json::json;
-pub(crate) use plot::svg;
+pub(crate) use files::write;
 pub(crate) use sheet::{Measured, Sheet};
 pub(crate) use table::table;

@@ -35,6 +35,7 @@ pub(crate) struct Sheet {
     points: BTreeMap<&'static str, Vec<(u32, f64)>>,
     failures: Vec<String>,
     notes: Vec<String>,
+    unfinished: Vec<String>,
 }
 
 impl Sheet {
@@ -74,6 +75,21 @@ impl Sheet {
     /// Adds a note for readers of the figures.
     pub(crate) fn note(&mut self, note: String) {
         self.notes.push(note);
+    }
+
+    /// Notes the scenarios that are to run.
+    pub(crate) fn plan(&mut self, scenarios: impl IntoIterator<Item = String>) {
+        self.unfinished.extend(scenarios);
+    }
+
+    /// Notes that a planned scenario has ended.
+    pub(crate) fn finish(&mut self, scenario: &str) {
+        self.unfinished.retain(|name| name != scenario);
+    }
+
+    /// The planned scenarios that have not ended.
+    pub(crate) fn unfinished(&self) -> &[String] {
+        &self.unfinished
     }
 
     pub(crate) fn failures(&self) -> &[String] {

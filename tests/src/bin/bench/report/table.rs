@@ -5,7 +5,7 @@ use comfy_table::{CellAlignment, Table, presets};
 use super::sheet::number;
 use super::{FIGURES, Figure, Measured, Sheet};
 
-/// The table, followed by the curves, the figures that could not be measured and the notes.
+/// The table, followed by the curves, the figures that could not be measured, the notes and the unfinished scenarios.
 pub(crate) fn table(sheet: &Sheet) -> String {
     let mut table = Table::new();
     table.load_style(presets::ASCII_MARKDOWN);
@@ -31,6 +31,9 @@ pub(crate) fn table(sheet: &Sheet) -> String {
     text.push_str(&super::curves::lines(sheet));
     for line in sheet.failures().iter().chain(sheet.notes()) {
         text.push_str(&format!("\n{line}"));
+    }
+    if !sheet.unfinished().is_empty() {
+        text.push_str(&format!("\nNot run yet: {}", sheet.unfinished().join(" ")));
     }
     text
 }

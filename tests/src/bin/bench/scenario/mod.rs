@@ -37,11 +37,12 @@ mod web;
 
 use std::io;
 use std::path::Path;
+use std::time::Instant;
 
 pub(crate) use controller::{ROLE as CONTROLLER, work as run_controller};
 
 use crate::options::{Options, Scenario};
-use crate::report::{Measured, Sheet};
+use crate::report::{self, Measured, Sheet};
 
 /// A scenario measures one kind of broker.
 type Measure = fn(&Bench<'_>, Measured, &mut Sheet) -> io::Result<()>;
@@ -150,13 +151,15 @@ const SCENARIOS: &[(Scenario, &str, Measure, bool)] = &[
 
 /// Runs the chosen scenarios. One that cannot run is noted on the sheet, and the others go on. Returns how many ran,
 /// counted for each broker.
-pub(crate) fn run_all(bench: &Bench<'_>, sheet: &mut Sheet) -> usize {
+///
+/// The results are written after each scenario, so that an interrupted run keeps them.
+pub(crate) fn run_all(bench: &Bench<'_>, sheet: &mut Sheet) -> io::Result<usize> {
+    let chosen: Vec<_> = SCENARIOS.iter().filter(|(scenario, ..)| bench.options.asks_for(*scenario)).collect();
+    sheet.plan(chosen.iter().map(|(scenario, ..)| scenario.name()));
     let mut ran = 0;
-    for &(scenario, title, measure, kafka_too) in SCENARIOS {
-        if !bench.options.asks_for(scenario) {
-            continue;
-        }
+    for &(scenario, title, measure, kafka_too) in chosen {
         println!("{title}");
+        let began = Instant::now();
         let kafka = (kafka_too && bench.options.with_kafka()).then_some(Measured::ApacheKafka);
         for measured in [Some(Measured::Weir), kafka].into_iter().flatten() {
             match measure(bench, measured, sheet) {
@@ -164,6 +167,9 @@ pub(crate) fn run_all(bench: &Bench<'_>, sheet: &mut Sheet) -> usize {
                 Err(why) => sheet.fail(title, measured, &why),
             }
         }
+        println!("  {} took {} s", scenario.name(), began.elapsed().as_secs());
+        sheet.finish(&scenario.name());
+        report::write(sheet, &bench.options.output)?;
     }
-    ran
+    Ok(ran)
 }
