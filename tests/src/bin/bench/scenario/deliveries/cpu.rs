@@ -2,10 +2,9 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::{fs, io};
+use std::{env, fs, io};
 
 use weir_schema::Format;
-use weir_tests::paths;
 use weir_tests::process::output_of;
 
 use super::backlog::Backlog;
@@ -56,7 +55,7 @@ fn by_node(subject: &mut Subject, backlog: &Backlog) -> io::Result<Conversion> {
 }
 
 fn by_loop(work_dir: &Path, format: &str, backlog: &Backlog) -> io::Result<Conversion> {
-    let program = paths::weir_binary().with_file_name("examples/bare_parquet");
+    let program = env::current_exe()?.with_file_name("examples/bare_parquet");
     if !program.exists() {
         return Err(io::Error::other(format!("{} is missing: tests/bench/run builds it", program.display())));
     }
