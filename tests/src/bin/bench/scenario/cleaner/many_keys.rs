@@ -23,11 +23,13 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
     let subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN])?;
     let shape = Shape { codec: Codec::None, value_bytes: VALUE_BYTES, keys: bench.options.keys() };
     let log = DirtyLog::write(&subject, "many-keys", shape)?;
+    // Read before the restart, because a starting broker answers before it has opened its logs.
+    let log_bytes = subject.metric(LOG_BYTES)?;
     // A stop flushes the log, and may take only seconds.
     rustix::fs::sync();
     // Started again, the broker holds no memory of the writes, and its peak is that of the cleaner.
     let mut subject = subject.stop()?.1.start()?;
-    let (resident_bytes, log_bytes) = (subject.resident_bytes()?, subject.metric(LOG_BYTES)?);
+    let resident_bytes = subject.resident_bytes()?;
     let started = Instant::now();
     log.release(&subject)?;
     log.wait_until_clean(&subject)?;
