@@ -23,6 +23,9 @@ pub(crate) struct Options {
     /// Leave Apache Kafka out.
     #[arg(long)]
     pub(crate) skip_kafka: bool,
+    /// Measure Apache Kafka only in these scenarios.
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "SCENARIO", conflicts_with_all = ["skip_kafka", "quick"])]
+    pub(crate) kafka_in: Vec<Scenario>,
     /// How often each figure is measured; the table shows the best sample, the JSON has all.
     #[arg(long)]
     pub(crate) repeat: Option<usize>,
@@ -268,20 +271,25 @@ impl Scenario {
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
     }
+
+    /// Whether the list names it, its family or all scenarios.
+    fn is_among(self, named: &[Scenario]) -> bool {
+        use Scenario as S;
+        let family = match self {
+            S::TableDelay | S::TableCpu | S::TableDay | S::Mirror | S::Sql | S::BesideTable | S::Calls => S::Deliveries,
+            S::GrowthPartitions | S::GrowthReplicas | S::GrowthConnections | S::GrowthReaders => S::Growth,
+            S::ZonesSteady | S::ZonesBeside | S::ZonesMany | S::ZonesOutage | S::ZonesThroughput => S::Zones,
+            _ => self,
+        };
+        named.iter().any(|it| [self, family, S::All].contains(it))
+    }
 }
 
 impl Options {
     /// Whether a scenario is to be run.
     pub(crate) fn asks_for(&self, scenario: Scenario) -> bool {
-        use Scenario as S;
-        let family = match scenario {
-            S::TableDelay | S::TableCpu | S::TableDay | S::Mirror | S::Sql | S::BesideTable | S::Calls => S::Deliveries,
-            S::GrowthPartitions | S::GrowthReplicas | S::GrowthConnections | S::GrowthReaders => S::Growth,
-            S::ZonesSteady | S::ZonesBeside | S::ZonesMany | S::ZonesOutage | S::ZonesThroughput => S::Zones,
-            _ => scenario,
-        };
-        let is_named = self.scenarios.iter().any(|it| [scenario, family, S::All].contains(it));
-        is_named || self.is_short() && matches!(scenario, S::Idle | S::Loads | S::LoadsReplicated)
+        scenario.is_among(&self.scenarios)
+            || self.is_short() && matches!(scenario, Scenario::Idle | Scenario::Loads | Scenario::LoadsReplicated)
     }
 
     /// Whether no scenario is named, so that only those of the README run.
@@ -294,9 +302,9 @@ impl Options {
         self.only.is_empty() || self.only.contains(&name)
     }
 
-    /// Whether Apache Kafka takes part.
-    pub(crate) fn with_kafka(&self) -> bool {
-        !self.skip_kafka && !self.quick
+    /// Whether Apache Kafka takes part in a scenario that can measure it.
+    pub(crate) fn with_kafka(&self, scenario: Scenario) -> bool {
+        !self.skip_kafka && !self.quick && (self.kafka_in.is_empty() || scenario.is_among(&self.kafka_in))
     }
 
     /// How often each figure is measured.
@@ -397,5 +405,20 @@ impl Options {
     /// Partitions in the controller scenario.
     pub(crate) fn controller_partitions(&self) -> u32 {
         self.controller_partitions.unwrap_or(if self.quick { 20_000 } else { 1_000_000 })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kafka_runs_everywhere_unless_scenarios_are_named_for_it() {
+        let options = |line: &str| Options::try_parse_from(line.split(' '));
+        assert!(options("bench all").unwrap().with_kafka(Scenario::Cluster));
+        let some = options("bench --kafka-in loads,failover all").unwrap();
+        assert!(some.with_kafka(Scenario::Loads) && some.with_kafka(Scenario::Failover));
+        assert!(some.asks_for(Scenario::Cluster) && !some.with_kafka(Scenario::Cluster));
+        assert!(options("bench --kafka-in loads --skip-kafka").is_err());
     }
 }

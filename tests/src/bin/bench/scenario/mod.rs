@@ -160,7 +160,7 @@ pub(crate) fn run_all(bench: &Bench<'_>, sheet: &mut Sheet) -> io::Result<usize>
     for &(scenario, title, measure, kafka_too) in chosen {
         println!("{title}");
         let began = Instant::now();
-        let kafka = (kafka_too && bench.options.with_kafka()).then_some(Measured::ApacheKafka);
+        let kafka = (kafka_too && bench.options.with_kafka(scenario)).then_some(Measured::ApacheKafka);
         for measured in [Some(Measured::Weir), kafka].into_iter().flatten() {
             match measure(bench, measured, sheet) {
                 Ok(()) => ran += 1,

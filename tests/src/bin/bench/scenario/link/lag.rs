@@ -5,13 +5,14 @@ use std::io;
 use super::copier::Copier;
 use crate::load::{self, LoadRun, PARTITIONS, VALUE_BYTES, Work};
 use crate::memory;
+use crate::options::Scenario;
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
 use crate::subject::Subject;
 
 const RECORDS_PER_SECOND: u64 = 1000;
-/// The warm-up of the JVMs is so many times as long as a measurement: 45 s by default, as in `paced`.
-const WARM_UP_TIMES: u64 = 3;
+/// The warm-up of the JVMs, as in `paced`.
+const WARM_UP_SECONDS: u64 = 45;
 
 pub(super) fn measure(
     bench: &Bench<'_>,
@@ -26,8 +27,8 @@ pub(super) fn measure(
     topics.iter().try_for_each(|topic| source.create_topic(topic, PARTITIONS, &[]))?;
     let copier = Copier::start(measured, bench.work_dir, source, &prefix)?;
     copier.target().wire()?.wait_for_leaders(&prefix, PARTITIONS * topics.len() as u32)?;
-    if bench.options.with_kafka() {
-        run(source, &copier, &topics[rounds], seconds * WARM_UP_TIMES)?;
+    if bench.options.with_kafka(Scenario::Link) {
+        run(source, &copier, &topics[rounds], WARM_UP_SECONDS)?;
     }
     for topic in &topics[..rounds] {
         let run = run(source, &copier, topic, seconds)?;

@@ -12,6 +12,7 @@ use std::io;
 use std::time::Duration;
 
 use super::Bench;
+use crate::options::Scenario;
 use crate::report::{Measured, Sheet};
 use crate::subject::Subject;
 
@@ -19,7 +20,7 @@ use crate::subject::Subject;
 const PATIENCE: Duration = Duration::from_secs(180);
 
 pub(super) fn measure(bench: &Bench<'_>, _: Measured, sheet: &mut Sheet) -> io::Result<()> {
-    let (source, copiers, note): (_, &[Measured], _) = if bench.options.with_kafka() {
+    let (source, copiers, note): (_, &[Measured], _) = if bench.options.with_kafka(Scenario::Link) {
         (Measured::ApacheKafka, &[Measured::Weir, Measured::ApacheKafka], "Apache Kafka's column is MirrorMaker 2")
     } else {
         (Measured::Weir, &[Measured::Weir], "the source is Weir")

@@ -10,6 +10,7 @@ use super::Bench;
 use crate::load::shapes::{Name, SHAPES, Setup, Shape, Traffic};
 use crate::load::{LoadRun, QUEUE_BACKOFF, Work};
 use crate::memory;
+use crate::options::Scenario;
 use crate::report::{Measured, Sheet};
 use site::Site;
 
@@ -19,18 +20,21 @@ const ROUNDS: usize = 2;
 const QUICK_DIVISOR: u32 = 10;
 
 pub(super) fn plain(bench: &Bench<'_>, _: Measured, sheet: &mut Sheet) -> io::Result<()> {
-    measure(bench, Setup::Plain, |name| bench.options.asks_for_load(name), bench.options.with_kafka(), sheet)
+    let with_kafka = bench.options.with_kafka(Scenario::Loads);
+    measure(bench, Setup::Plain, |name| bench.options.asks_for_load(name), with_kafka, sheet)
 }
 
 pub(super) fn secured(bench: &Bench<'_>, _: Measured, sheet: &mut Sheet) -> io::Result<()> {
-    measure(bench, Setup::Secured, |name| bench.options.asks_for_load(name), bench.options.with_kafka(), sheet)
+    let with_kafka = bench.options.with_kafka(Scenario::LoadsSecured);
+    measure(bench, Setup::Secured, |name| bench.options.asks_for_load(name), with_kafka, sheet)
 }
 
 pub(super) fn replicated(bench: &Bench<'_>, _: Measured, sheet: &mut Sheet) -> io::Result<()> {
     if bench.options.is_short() {
         return measure(bench, Setup::Replicated, |name| name == Name::Large, false, sheet);
     }
-    measure(bench, Setup::Replicated, |name| bench.options.asks_for_load(name), bench.options.with_kafka(), sheet)
+    let with_kafka = bench.options.with_kafka(Scenario::LoadsReplicated);
+    measure(bench, Setup::Replicated, |name| bench.options.asks_for_load(name), with_kafka, sheet)
 }
 
 fn measure(
