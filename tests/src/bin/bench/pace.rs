@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 /// Seconds at the beginning of a paced run that are not counted: connections open, pages are touched for the first time.
 pub(crate) const WARM_UP_SECONDS: u64 = 1;
+/// Seconds of a paced load before Apache Kafka or MirrorMaker is measured under it, so that the JVM has compiled it.
+pub(crate) const KAFKA_WARM_UP_SECONDS: u64 = 45;
 
 /// Waits for each record's turn.
 #[derive(Debug)]

@@ -7,12 +7,11 @@ use crate::latencies::Percentiles;
 use crate::load::{self, PARTITIONS, VALUE_BYTES, Work};
 use crate::loops::{self, Loop};
 use crate::memory;
+use crate::pace::KAFKA_WARM_UP_SECONDS;
 use crate::report::{Measured, Sheet};
 use crate::subject::Subject;
 
 const RECORDS_PER_SECOND: u64 = 1000;
-/// Seconds of this same load before Apache Kafka is measured, so that its JVM has compiled it.
-const KAFKA_WARM_UP_SECONDS: u64 = 45;
 
 pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let mut subject = Subject::start(measured, bench.work_dir, &[])?;

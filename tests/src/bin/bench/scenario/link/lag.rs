@@ -6,13 +6,12 @@ use super::copier::Copier;
 use crate::load::{self, LoadRun, PARTITIONS, VALUE_BYTES, Work};
 use crate::memory;
 use crate::options::Scenario;
+use crate::pace::KAFKA_WARM_UP_SECONDS;
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
 use crate::subject::Subject;
 
 const RECORDS_PER_SECOND: u64 = 1000;
-/// The warm-up of the JVMs, as in `paced`.
-const WARM_UP_SECONDS: u64 = 45;
 
 pub(super) fn measure(
     bench: &Bench<'_>,
@@ -28,7 +27,7 @@ pub(super) fn measure(
     let copier = Copier::start(measured, bench.work_dir, source, &prefix)?;
     copier.target().wire()?.wait_for_leaders(&prefix, PARTITIONS * topics.len() as u32)?;
     if bench.options.with_kafka(Scenario::Link) {
-        run(source, &copier, &topics[rounds], WARM_UP_SECONDS)?;
+        run(source, &copier, &topics[rounds], KAFKA_WARM_UP_SECONDS)?;
     }
     for topic in &topics[..rounds] {
         let run = run(source, &copier, topic, seconds)?;

@@ -9,6 +9,7 @@ use weir_tests::transactional::{Protocol, Transactional};
 
 use crate::latencies::Latencies;
 use crate::loops::{self, Loop};
+use crate::pace::KAFKA_WARM_UP_SECONDS;
 use crate::pace::Pace;
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
@@ -20,8 +21,6 @@ const PARTITIONS: [i32; 4] = [0, 1, 2, 3];
 const PRODUCERS: u64 = 20;
 const PER_SECOND: u64 = 1000;
 const VALUE: [u8; 100] = [7; 100];
-/// Seconds of this same load before Apache Kafka is measured, so that its JVM has compiled it.
-const KAFKA_WARM_UP_SECONDS: u64 = 45;
 
 /// The duration of a whole transaction, and of its commit.
 type Sample = (Duration, Duration);
