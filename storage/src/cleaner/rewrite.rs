@@ -83,7 +83,7 @@ impl<'a> Rewriter<'a> {
         prepared: PreparedBatches<'a>,
         horizons: DeleteHorizons<'a>,
     ) -> Result<Self, Stop> {
-        let producers = attempt.pass.log.producer_traces().map_err(CleanError::Read)?;
+        let producers = attempt.pass.log.producer_traces(attempt.to).map_err(CleanError::Read)?;
         let log_end = attempt.pass.log.replaceable_end().map_err(CleanError::Read)?;
         let epochs = EpochStarts::new(attempt.pass.pace);
         let (buffer, retained) = (RecordBuffer::default(), RetainedRecords::default());

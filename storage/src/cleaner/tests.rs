@@ -7,6 +7,7 @@ mod records;
 mod retention;
 mod transactions;
 mod trouble;
+mod uncommitted;
 
 use std::cell::Cell;
 use std::sync::Arc;

@@ -1,12 +1,10 @@
 //! Looks up aborted transactions and known producers.
 
-use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
 use parking_lot::MutexGuard;
 use weir_protocol::ids::{Offset, ProducerEpoch, ProducerId};
-use weir_protocol::records::batch::BatchHeader;
 
 use super::read::Wanted;
 use super::state::State;
@@ -58,28 +56,6 @@ impl ProducerSnapshotView {
     }
 }
 
-/// Traces of the known producers in the log. Compaction keeps them, so that a replay of the log finds each producer as it
-/// is known now.
-#[derive(Debug, Default)]
-pub(crate) struct ProducerTraces {
-    /// The last offset of each producer, ascending.
-    batches: Vec<Offset>,
-    /// The producers whose last entry is a marker, with its epoch. It fences earlier incarnations.
-    markers: HashMap<ProducerId, ProducerEpoch>,
-}
-
-impl ProducerTraces {
-    /// Whether this data batch is the last of its producer.
-    pub(crate) fn has_batch(&self, header: &BatchHeader) -> bool {
-        self.batches.binary_search(&Offset(header.last_offset())).is_ok()
-    }
-
-    /// Whether its producer is known by this marker alone.
-    pub(crate) fn has_marker(&self, header: &BatchHeader) -> bool {
-        self.markers.get(&ProducerId(header.producer_id)) == Some(&ProducerEpoch(header.producer_epoch))
-    }
-}
-
 pub(super) fn io_error(error: TransactionIndexError) -> io::Error {
     match error {
         TransactionIndexError::Io(error) => error,
@@ -108,23 +84,6 @@ impl Log {
         let state = self.lock_to_read()?;
         let open = state.producers.entry(producer).filter(|entry| entry.current_transaction_first_offset().is_some());
         Ok(open.map(ProducerSnapshotView::of))
-    }
-
-    /// The traces that the known producers have left in the log. Fails while the disk does not answer.
-    pub(crate) fn producer_traces(&self) -> Result<ProducerTraces, ReadError> {
-        let mut state = self.lock_to_read()?;
-        // After a restart only the last batch of each producer is known. The others are searched for while they are still
-        // there, so that a repeat of them is recognised.
-        self.recall_batches(&mut state);
-        let mut traces = ProducerTraces::default();
-        for producer in state.producers.producers() {
-            traces.batches.extend(producer.last_batch().map(|batch| batch.last_offset));
-            if producer.batches().is_empty() {
-                traces.markers.insert(producer.producer_id(), producer.producer_epoch());
-            }
-        }
-        traces.batches.sort_unstable();
-        Ok(traces)
     }
 
     /// Whether this producer is known. True while the disk does not answer, because it may be.

@@ -29,6 +29,7 @@ pub use append::{
 };
 pub use entry::{BATCHES_TO_RETAIN, BatchMetadata, ProducerStateEntry, decrement_sequence, increment_sequence};
 pub(crate) use recall::Recall;
+pub(crate) use snapshot::read as read_snapshot;
 pub use snapshot::{SnapshotError, decode_snapshot, encode_snapshot, snapshot_file_name, snapshot_offset};
 
 /// Time in milliseconds for which a producer id is remembered after its last write: the default of Kafka's

@@ -143,7 +143,7 @@ fn path(dir: &Path, offset: Offset) -> PathBuf {
     dir.join(snapshot_file_name(offset))
 }
 
-pub(super) fn read(dir: &Path, offset: Offset) -> Result<Vec<ProducerStateEntry>, SnapshotError> {
+pub(crate) fn read(dir: &Path, offset: Offset) -> Result<Vec<ProducerStateEntry>, SnapshotError> {
     decode_snapshot(&fs::read(path(dir, offset))?)
 }
 
