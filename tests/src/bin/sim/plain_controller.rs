@@ -196,7 +196,8 @@ impl Metadata {
         });
     }
 
-    /// Takes a replica away. Nothing happens if no other active one is in sync.
+    /// Takes a replica away. As in the real controller, that ends the leader epoch. Nothing happens if no other active replica
+    /// is in sync.
     pub(crate) fn remove_replica(&mut self, topic: TopicId, broker: BrokerId, random: &mut SmallRng) {
         let has_other = |member: &BrokerId| *member != broker && self.image.is_active(*member);
         if !self.registration(topic).isr.iter().any(has_other) {
@@ -207,9 +208,10 @@ impl Metadata {
         let left = before.replicas.iter().copied().zip(before.directories.iter().copied());
         let (replicas, directories): (Vec<_>, Vec<_>) = left.filter(|(replica, _)| *replica != broker).unzip();
         let adding = before.adding_replicas().iter().copied().filter(|replica| *replica != broker).collect();
+        let leader = before.leader;
         self.change(topic, |change| {
             (change.replicas, change.directories) = (Some(replicas), Some(directories));
-            change.adding_replicas = Some(adding);
+            (change.adding_replicas, change.leader) = (Some(adding), Some(leader));
         });
     }
 

@@ -113,7 +113,9 @@ pub(super) fn may_refuse_repeat(log: &Log, history: &History, batch: &Batch) -> 
     let Some(first) = history.find(batch) else { return false };
     let producer_of = |batch: &Batch| batch.last_sequence().map(|(producer, _)| producer);
     let since = history.from(first.base_offset).iter().filter(|it| producer_of(&it.batch) == producer_of(batch));
-    since.rev().skip(1).any(|written| stored(log, written.base_offset..written.next_offset()).is_empty())
+    // A removed batch that began a leader epoch leaves a header without its producer.
+    let is_gone = |offsets| !stored(log, offsets).iter().any(|(header, _)| header.has_producer_id());
+    since.rev().skip(1).any(|written| is_gone(written.base_offset..written.next_offset()))
 }
 
 /// Checks that the last batch has records, and that no tombstone and no marker is left before it.
