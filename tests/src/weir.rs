@@ -1,12 +1,12 @@
 //! The `weir` binary, started as its users start it, on free ports and a directory of its own.
 
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use weir_wait::PATIENCE;
+use weir_wait::{PATIENCE, matching, try_until};
 
 use crate::certificates::Certificates;
 use crate::paths;
@@ -149,7 +149,15 @@ pub struct Weir {
 impl Weir {
     /// Starts it and waits for its first answer.
     pub fn start(options: WeirOptions) -> io::Result<Weir> {
-        Weir::spawn(options)?.until_ready()
+        Weir::spawn(options)?.until_answers()
+    }
+
+    /// Starts it and waits for `/health/ready`, for a client that does not retry. Until the logs are loaded, even a new
+    /// partition can answer NOT_LEADER_OR_FOLLOWER.
+    pub fn start_ready(options: WeirOptions) -> io::Result<Weir> {
+        let weir = Weir::start(options)?;
+        try_until(PATIENCE, || matching(weir.http("/health/ready")?, |answer| answer.starts_with("HTTP/1.1 200")))?;
+        Ok(weir)
     }
 
     /// Starts it under a tool that runs the rest of its command line, such as valgrind, and waits for its first answer.
@@ -162,7 +170,7 @@ impl Weir {
                 None => tool.env_remove(name),
             };
         }
-        Weir::spawn_command(tool, options)?.until_ready()
+        Weir::spawn_command(tool, options)?.until_answers()
     }
 
     /// Starts it without waiting for an answer.
@@ -176,7 +184,7 @@ impl Weir {
         Ok(Weir { options, process, ready_after: Duration::ZERO })
     }
 
-    fn until_ready(mut self) -> io::Result<Weir> {
+    fn until_answers(mut self) -> io::Result<Weir> {
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, self.options.port));
         self.ready_after = readiness::wait_until_answers(address, &mut self.process, PATIENCE)?;
         Ok(self)
@@ -199,13 +207,17 @@ impl Weir {
 
     /// The sum of a metric over its labels, as `/metrics` has it.
     pub fn metric(&self, name: &str) -> io::Result<f64> {
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.options.http_port))?;
-        stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")?;
-        let mut text = String::new();
-        stream.read_to_string(&mut text)?;
+        let text = self.http("/metrics")?;
         let of_name = |line: &&str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with([' ', '{']));
         let values = text.lines().filter(of_name).filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
         values.reduce(|sum, value| sum + value).ok_or_else(|| io::Error::other(format!("no metric is called {name}")))
+    }
+
+    /// The response to a GET on `http.listener`, with its header.
+    fn http(&self, path: &str) -> io::Result<String> {
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.options.http_port))?;
+        stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").as_bytes())?;
+        io::read_to_string(stream)
     }
 
     /// Options that the broker was started with; starting again with them opens the same data on the same ports.

@@ -39,7 +39,7 @@ fn describe_at(wire: &mut Wire, version: i16) -> DescribeQuorumResponse {
 #[test]
 fn the_quorum_is_described_at_every_version_and_a_lone_broker_is_not_forgotten_while_it_runs() {
     let dir = TempDir::new().unwrap();
-    let weir = Weir::start(WeirOptions::new(dir.path()).unwrap()).unwrap();
+    let weir = Weir::start_ready(WeirOptions::new(dir.path()).unwrap()).unwrap();
     let mut wire = Wire::connect(&weir.bootstrap()).unwrap();
     for version in 0..=2 {
         let quorum = describe_at(&mut wire, version);
@@ -93,7 +93,7 @@ fn is_whole(quorum: &DescribeQuorumResponse) -> Result<(), &'static str> {
 #[test]
 fn a_node_that_is_alone_is_its_own_quorum_and_cannot_leave_it() {
     let dir = TempDir::new().expect("a directory");
-    let weir = Weir::start(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
+    let weir = Weir::start_ready(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
     let mut wire = Wire::connect(&weir.bootstrap()).expect("connected");
     let quorum = describe(&mut wire);
     let partition = &quorum.topics[0].partitions[0];

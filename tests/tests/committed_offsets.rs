@@ -32,7 +32,7 @@ fn offsets_are_found_again_whatever_number_of_partitions_is_configured_since() {
     let dir = TempDir::new().expect("a directory");
     let options = WeirOptions::new(dir.path()).expect("free ports");
     let configured = |partitions| options.clone().with_setting(&format!("offsets.topic.num.partitions={partitions}"));
-    let weir = Weir::start(configured(3)).expect("the broker starts");
+    let weir = Weir::start_ready(configured(3)).expect("the broker starts");
     assert_found_after_restart(weir, configured(7));
 }
 
@@ -40,7 +40,7 @@ fn offsets_are_found_again_whatever_number_of_partitions_is_configured_since() {
 fn groups_have_their_place_in_an_offsets_topic_that_was_made_by_hand() {
     let dir = TempDir::new().expect("a directory");
     let options = WeirOptions::new(dir.path()).expect("free ports");
-    let weir = Weir::start(options.clone()).expect("the broker starts");
+    let weir = Weir::start_ready(options.clone()).expect("the broker starts");
     let mut wire = Wire::connect(&weir.bootstrap()).expect("connected");
     let by_hand = NewTopic { name: "__consumer_offsets".to_owned(), partitions: 3, configs: &[] };
     wire.create_topics(&[by_hand]).expect("created");
@@ -54,7 +54,7 @@ fn assert_found_after_restart(weir: Weir, options: WeirOptions) {
         assert_eq!(commit(&mut wire, group, &[(topic_id, 0)]), [(topic_id, vec![(0, ErrorCode::None)])]);
     }
     weir.stop().expect("it stops");
-    let weir = Weir::start(options).expect("the broker starts again");
+    let weir = Weir::start_ready(options).expect("the broker starts again");
     let mut wire = Wire::connect(&weir.bootstrap()).expect("connected");
     for group in 0..GROUPS {
         await_coordinator(&mut wire, group);
@@ -65,7 +65,7 @@ fn assert_found_after_restart(weir: Weir, options: WeirOptions) {
 #[test]
 fn an_unknown_topic_id_is_refused_alone() {
     let dir = TempDir::new().expect("a directory");
-    let weir = Weir::start(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
+    let weir = Weir::start_ready(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
     let (mut wire, topic_id) = connect_with_topic(&weir);
     let unknown = Uuid::from_u128(7);
     let partitions = vec![(9, ErrorCode::UnknownTopicOrPartition), (0, ErrorCode::None)];

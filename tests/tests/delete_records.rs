@@ -22,7 +22,7 @@ fn batch() -> Bytes {
 #[test]
 fn a_partition_without_followers_is_answered_whatever_the_timeout() {
     let dir = TempDir::new().expect("a directory");
-    let weir = Weir::start(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
+    let weir = Weir::start_ready(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
     let mut wire = Wire::connect(&weir.bootstrap()).expect("connected");
     wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
     for before in 1..=20 {

@@ -24,7 +24,7 @@ fn batch() -> Bytes {
 #[test]
 fn a_backlog_is_answered_at_once_however_much_the_consumer_asks_for() {
     let dir = TempDir::new().expect("a directory");
-    let weir = Weir::start(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
+    let weir = Weir::start_ready(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
     let mut wire = Wire::connect(&weir.bootstrap()).expect("connected");
     let configs = [("segment.bytes", SEGMENT_BYTES)];
     wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &configs }]).expect("created");

@@ -28,7 +28,7 @@ struct Ground {
 impl Ground {
     fn new() -> Ground {
         let dir = TempDir::new().unwrap();
-        let weir = Weir::start(WeirOptions::new(dir.path()).unwrap()).unwrap();
+        let weir = Weir::start_ready(WeirOptions::new(dir.path()).unwrap()).unwrap();
         let mut wire = Wire::connect(&weir.bootstrap()).unwrap();
         wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: PARTITIONS as u32, configs: &[] }])
             .unwrap();

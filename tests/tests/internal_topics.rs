@@ -54,7 +54,7 @@ fn commit(wire: &mut Wire, group: &str) {
 
 fn start(dir: &TempDir) -> (Weir, Wire) {
     let options = WeirOptions::new(dir.path()).expect("free ports").with_setting("offsets.topic.num.partitions=1");
-    let weir = Weir::start(options).expect("the broker starts");
+    let weir = Weir::start_ready(options).expect("the broker starts");
     let wire = Wire::connect(&weir.bootstrap()).expect("connected");
     (weir, wire)
 }

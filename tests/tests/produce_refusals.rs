@@ -16,7 +16,7 @@ const MAX_GROWTH_BYTES: f64 = 96.0 * 1024.0 * 1024.0;
 #[test]
 fn each_bad_batch_is_refused_with_its_code_and_leaves_no_trace() {
     let dir = TempDir::new().expect("a directory");
-    let mut weir = Weir::start(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
+    let mut weir = Weir::start_ready(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
     let mut wire = Wire::connect(&weir.bootstrap()).expect("connected");
     let topic = |name: &str, configs| NewTopic { name: name.to_owned(), partitions: 1, configs };
     let topics = [topic(PLAIN, &[]), topic(COMPACTED, &[("cleanup.policy", "compact")])];

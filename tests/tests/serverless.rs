@@ -25,7 +25,7 @@ fn start(dir: &TempDir, settings: &[String]) -> (Weir, Scaling) {
     // The node takes the next port for its controller.
     options.port = ports::free_run(2).unwrap();
     options.settings = [&Scaling::settings(dir.path()), settings].concat();
-    let node = Weir::start(options).unwrap();
+    let node = Weir::start_ready(options).unwrap();
     let scaling = Scaling::new(&node.bootstrap(), dir.path());
     (node, scaling)
 }
@@ -73,7 +73,7 @@ fn with_a_bucket_every_topic_that_can_be_tiered_is_unless_it_says_otherwise() {
     assert!(!is_tiered(&node, "earlier"));
     let mut options = node.stop().unwrap();
     options.settings.extend(bucket(&dir));
-    let node = Weir::start(options).unwrap();
+    let node = Weir::start_ready(options).unwrap();
     let run = |arguments| weir(&node.bootstrap(), arguments);
     until("the earlier topic is tiered", || is_tiered(&node, "earlier"));
 

@@ -29,7 +29,7 @@ const SAID: [&[u8]; 3] = [&[], &[0, 0], &[1, 0, 0, 0, 0, 3, 0]];
 fn start(dir: &TempDir, settings: &[&str]) -> Weir {
     let options = WeirOptions::new(dir.path()).expect("free ports");
     let options = settings.iter().fold(options, |options, setting| options.with_setting(setting));
-    Weir::start(options).expect("the broker starts")
+    Weir::start_ready(options).expect("the broker starts")
 }
 
 fn open(weir: &Weir, said: &[u8]) -> TcpStream {

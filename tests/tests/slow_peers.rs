@@ -36,7 +36,7 @@ struct Ground {
 impl Ground {
     fn prepare() -> Ground {
         let dir = TempDir::new().expect("a directory");
-        let weir = Weir::start(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
+        let weir = Weir::start_ready(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");
         Ground { weir, _dir: dir }
     }
 

@@ -48,7 +48,7 @@ impl Broker {
         }
         options.settings.push(format!("listeners=PLAINTEXT://127.0.0.1:{},SSL://127.0.0.1:{port}", options.port));
         options.settings.extend(["ssl.client.auth=required"].iter().chain(settings).map(|it| (*it).to_owned()));
-        Self { weir: Weir::start(options).unwrap(), port, authority, dir }
+        Self { weir: Weir::start_ready(options).unwrap(), port, authority, dir }
     }
 
     fn client(&self, own: &Issued) -> TlsClient {
@@ -357,6 +357,6 @@ fn a_node_that_is_only_a_controller_reloads_its_certificate_and_one_without_tls_
         let mut threads = fs::read_dir(format!("/proc/{pid}/task")).unwrap().flatten();
         threads.any(|thread| fs::read_to_string(thread.path().join("comm")).is_ok_and(|name| name == "weir-tls\n"))
     };
-    let mut plain = Weir::start(WeirOptions::new(&dir.path().join("plain")).unwrap()).unwrap();
+    let mut plain = Weir::start_ready(WeirOptions::new(&dir.path().join("plain")).unwrap()).unwrap();
     assert!(watches(node.pid().unwrap()) && !watches(plain.process().pid()));
 }

@@ -58,7 +58,7 @@ impl World {
     }
 
     fn with(options: WeirOptions, dir: TempDir) -> World {
-        let weir = Weir::start(options).expect("the broker starts");
+        let weir = Weir::start_ready(options).expect("the broker starts");
         World { wire: Wire::connect(&weir.bootstrap()).expect("connected"), weir, dir }
     }
 

@@ -9,7 +9,8 @@ use weir_tests::weir::{Weir, WeirOptions};
 #[test]
 fn the_services_have_no_thread_before_the_first_request_and_answer_only_to_the_nodes_names() {
     let dir = TempDir::new().unwrap();
-    let mut weir = Weir::start(WeirOptions::new(dir.path()).unwrap().with_setting("web.host.names=registry")).unwrap();
+    let mut weir =
+        Weir::start_ready(WeirOptions::new(dir.path()).unwrap().with_setting("web.host.names=registry")).unwrap();
     let tasks = format!("/proc/{}/task", weir.process().pid());
     let has_thread = || {
         let mut names =
@@ -27,6 +28,6 @@ fn a_taken_port_is_only_a_warning() {
     let dir = TempDir::new().unwrap();
     let options = WeirOptions::new(dir.path()).unwrap();
     let _holder = TcpListener::bind(("127.0.0.1", options.web_port)).unwrap();
-    let log = Weir::start(options).unwrap().process().log_tail(100);
+    let log = Weir::start_ready(options).unwrap().process().log_tail(100);
     assert!(log.lines().any(|line| line.contains("WARN") && line.contains("web.listener")), "{log}");
 }

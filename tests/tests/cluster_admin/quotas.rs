@@ -43,7 +43,7 @@ fn batch(bytes: usize) -> Bytes {
 
 fn broker() -> (Weir, Wire, TempDir) {
     let dir = TempDir::new().unwrap();
-    let weir = Weir::start(WeirOptions::new(dir.path()).unwrap().with_setting(SHORT_WINDOW)).unwrap();
+    let weir = Weir::start_ready(WeirOptions::new(dir.path()).unwrap().with_setting(SHORT_WINDOW)).unwrap();
     let mut wire = Wire::connect(&weir.bootstrap()).unwrap();
     wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).unwrap();
     (weir, wire, dir)

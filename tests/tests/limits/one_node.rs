@@ -55,7 +55,7 @@ impl Node {
             "serverless.brokers.max=1",
         ];
         options.settings = common.iter().chain(settings).map(|setting| (*setting).to_owned()).collect();
-        let node = Self { weir: Weir::start(options).unwrap(), logins: format!("127.0.0.1:{port}"), _dir: dir };
+        let node = Self { weir: Weir::start_ready(options).unwrap(), logins: format!("127.0.0.1:{port}"), _dir: dir };
         node.connect().create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 2, configs: &[] }]).unwrap();
         node
     }
@@ -326,7 +326,7 @@ fn a_stop_keeps_the_last_usage_and_no_client_can_add_to_it() {
         assert_eq!(node.weir.metric("weir_usage_stored_bytes").unwrap(), 5_000.0);
         node
     };
-    let node = Node { weir: Weir::start(first.stop().unwrap()).unwrap(), logins, _dir };
+    let node = Node { weir: Weir::start_ready(first.stop().unwrap()).unwrap(), logins, _dir };
     until("the usage is there", || node.run("cluster usage --from 1h").contains(TOPIC));
     let csv = node.run("cluster usage --from 1h --by principal --csv");
     let lines = [r#""User:alice",,5000,0,0.000000000,0.000000"#, r#""User:bob",,0,3000,0.000000000,0.000000"#];
@@ -355,12 +355,12 @@ fn a_kill_loses_the_open_interval_of_the_bill_and_nothing_else() {
     until("the first interval is written", || billed(&first) == Some(1_000));
     let often = first.kill().unwrap();
 
-    let second = Weir::start(often.clone().with_setting("serverless.usage.interval.ms=3600000")).unwrap();
+    let second = Weir::start_ready(often.clone().with_setting("serverless.usage.interval.ms=3600000")).unwrap();
     until("it serves", || billed(&second) == Some(1_000));
     write(&second, 2_000);
     second.kill().unwrap();
 
-    let node = Node { weir: Weir::start(often).unwrap(), logins, _dir };
+    let node = Node { weir: Weir::start_ready(often).unwrap(), logins, _dir };
     until("it serves", || billed(&node.weir).is_some());
     write(&node.weir, 4_000);
     until("the last interval is written", || billed(&node.weir) > Some(1_000));

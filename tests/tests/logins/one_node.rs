@@ -36,7 +36,7 @@ impl Node {
             "listener.name.sasl_plaintext.plain.sasl.jaas.config=M required user_alice=alice-secret user_bob=bob-secret;".to_owned(),
         ];
         options.settings.extend(settings.iter().map(|setting| (*setting).to_owned()));
-        Self { weir: Weir::start(options).unwrap(), address: format!("127.0.0.1:{port}"), _dir: dir }
+        Self { weir: Weir::start_ready(options).unwrap(), address: format!("127.0.0.1:{port}"), _dir: dir }
     }
 
     pub(crate) fn connect(&self) -> Wire {

@@ -57,7 +57,7 @@ fn the_only_voter_starts_without_a_super_user_where_everyone_is_allowed() {
         ];
         // The ACL closes all topics to the node's own principal.
         for command in ["topic create orders", "acl allow alice --producer --topic *", "acl list"] {
-            let node = Weir::start(options).unwrap();
+            let node = Weir::start_ready(options).unwrap();
             weir(dir.path(), &format!("{command} --bootstrap {}", node.bootstrap())).unwrap();
             options = node.stop().unwrap();
         }

@@ -32,7 +32,7 @@ fn stopped_cluster(dir: &Path) -> WeirOptions {
     let mut options = WeirOptions::new(dir).unwrap().with_setting("serverless.enable=true");
     // The node takes the next port for its controller.
     options.port = ports::free_run(2).unwrap();
-    let node = Weir::start(options).unwrap();
+    let node = Weir::start_ready(options).unwrap();
     let scaling = Scaling::new(&node.bootstrap(), dir);
     scaling.set("serverless.brokers.min", 2).unwrap();
     scaling.wait_for(PATIENCE, |status| status.brokers.iter().filter(|it| it.in_service).count() == 2).unwrap();
@@ -64,7 +64,7 @@ fn a_broker_whose_folder_was_left_behind_waits_for_it() {
     let dir = temporary.path().canonicalize().unwrap();
     let options = stopped_cluster(&dir);
     fs::rename(dir.join("data"), dir.join("new")).unwrap();
-    let mut node = Weir::start(options.with_setting(&format!("log.dirs={}", dir.join("new").display()))).unwrap();
+    let mut node = Weir::start_ready(options.with_setting(&format!("log.dirs={}", dir.join("new").display()))).unwrap();
     let (old, new) = (dir.join("data-brokers"), dir.join("new-brokers"));
     let names = [old.to_str().unwrap(), new.to_str().unwrap()];
     check_health(&node, names[1]);
@@ -80,9 +80,9 @@ fn a_broker_whose_folder_was_left_behind_waits_for_it() {
 fn a_start_without_the_mode_is_named_as_the_cause() {
     let dir = TempDir::new().unwrap();
     let options = stopped_cluster(dir.path());
-    let node = Weir::start(options.with_setting("serverless.enable=false")).unwrap();
+    let node = Weir::start_ready(options.with_setting("serverless.enable=false")).unwrap();
     check_health(&node, "this node runs without --mode serverless");
-    let node = Weir::start(node.stop().unwrap().with_setting("serverless.enable=true")).unwrap();
+    let node = Weir::start_ready(node.stop().unwrap().with_setting("serverless.enable=true")).unwrap();
     check_records(&node);
     node.stop().unwrap();
 }

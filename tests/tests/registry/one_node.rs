@@ -18,7 +18,7 @@ use crate::logins::one_node::Node;
 #[test]
 fn the_first_write_makes_a_topic_whose_schemas_and_highest_id_outlive_compaction_and_a_kill() {
     let dir = TempDir::new().unwrap();
-    let weir = Weir::start(WeirOptions::new(dir.path()).unwrap()).unwrap();
+    let weir = Weir::start_ready(WeirOptions::new(dir.path()).unwrap()).unwrap();
     let web = weir.web();
     assert_eq!(get(&web, "/subjects"), json!([]));
     assert_eq!(Wire::connect(&weir.bootstrap()).unwrap().metadata().unwrap().topics, []);
@@ -31,7 +31,7 @@ fn the_first_write_makes_a_topic_whose_schemas_and_highest_id_outlive_compaction
     send(&web, "DELETE", "/subjects/b?permanent=true", "");
     run(&weir.bootstrap(), "topic clean _schemas --wait");
 
-    let weir = Weir::start(weir.kill().unwrap()).unwrap();
+    let weir = Weir::start_ready(weir.kill().unwrap()).unwrap();
     assert!(get(&web, "/schemas/ids/1/schema") == large);
     assert_eq!(register(&web, "b", 2)["id"], 3);
 
@@ -44,7 +44,7 @@ fn the_first_write_makes_a_topic_whose_schemas_and_highest_id_outlive_compaction
 fn the_topic_of_another_registry_is_served_and_written_to_only_once_it_is_adopted() {
     let dir = TempDir::new().unwrap();
     let options = WeirOptions::new(dir.path()).unwrap().with_setting("transaction.state.log.num.partitions=1");
-    let weir = Weir::start(options).unwrap();
+    let weir = Weir::start_ready(options).unwrap();
     let (web, mut wire) = (weir.web(), Wire::connect(&weir.bootstrap()).unwrap());
     wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).unwrap();
     wire.wait_for_leaders(TOPIC, 1).unwrap();

@@ -56,7 +56,7 @@ impl World {
     fn start() -> Self {
         let dir = TempDir::new().unwrap();
         let options = WeirOptions::new(dir.path()).unwrap().with_setting("transaction.state.log.num.partitions=1");
-        let weir = Weir::start(options).unwrap();
+        let weir = Weir::start_ready(options).unwrap();
         Self { wire: Wire::connect(&weir.bootstrap()).unwrap(), weir, _dir: dir }
     }
 

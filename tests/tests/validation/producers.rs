@@ -68,7 +68,7 @@ fn a_batch_that_is_in_the_log_is_not_refused_when_it_is_repeated_and_a_refused_o
         assert_eq!(world.produce("t", &sequenced(sequence, b"tea")).base_offset, i64::from(sequence));
     }
     world.wire.set_topic_config("t", VALUE, "id").unwrap();
-    world.weir = Weir::start(world.weir.stop().unwrap()).unwrap();
+    world.weir = Weir::start_ready(world.weir.stop().unwrap()).unwrap();
     world.wire = Wire::connect(&world.weir.bootstrap()).unwrap();
     for sequence in [0, 1] {
         assert_eq!(world.produce("t", &sequenced(sequence, b"tea")).base_offset, i64::from(sequence));

@@ -49,7 +49,7 @@ pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
     let dir = TempDir::new()?;
     let certificates = Certificates::make(&dir.path().join("certificates"))?;
     let options = WeirOptions::new(dir.path())?.with_ssl(certificates)?;
-    let mut weir = Weir::start(options.with_setting("offsets.topic.num.partitions=4"))?;
+    let mut weir = Weir::start_ready(options.with_setting("offsets.topic.num.partitions=4"))?;
     let bootstrap = weir.bootstrap();
 
     let mut idle = Wire::connect(&bootstrap)?;
@@ -74,7 +74,7 @@ pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
     let stopped = Instant::now();
     let options = weir.stop()?;
     println!("hostile: the stop took {:?}", stopped.elapsed());
-    let mut weir = Weir::start(options)?;
+    let mut weir = Weir::start_ready(options)?;
     let kept = testimony.verify(&weir.bootstrap());
     verdict.holds("a restart finds what was there", kept.is_ok(), || {
         format!("{kept:?}; the broker said last:\n{}", weir.process().log_tail(30))
