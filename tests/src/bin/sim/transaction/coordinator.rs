@@ -117,7 +117,7 @@ impl Coordinator {
     pub(super) fn on_answer(&mut self, call: Call, answer: Answer) {
         if Decision::is_marked(answer.err().unwrap_or(ErrorCode::None)) || self.bug == Some(Bug::LoseMarker) {
             let finisher = self.finishers.iter_mut().find(|finisher| finisher.number == call.number);
-            finisher.into_iter().for_each(|finisher| finisher.on_marked(call.partition()));
+            finisher.into_iter().for_each(|finisher| finisher.on_marked(call.request));
         }
     }
 

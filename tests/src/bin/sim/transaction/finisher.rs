@@ -30,6 +30,8 @@ pub(super) struct Finisher {
     pub(super) is_confirmed: bool,
     /// The partitions that lack their marker.
     left: Vec<usize>,
+    /// The number of the last try. The earlier ones are given up, as in the broker, and their answers do not count.
+    attempt: AttemptNumber,
     /// The call of the coordinator that is under way.
     step: Option<Pending<Result<(), ErrorCode>>>,
     /// Time of the next try; `None` if nothing has failed since the last success.
@@ -40,11 +42,16 @@ impl Finisher {
     pub(super) fn new(number: u64, decision: Decision, record: u64, marker: Marker) -> Self {
         let is_named = |it: &usize| decision.partitions.contains(PARTITIONS[*it].topic.name, PARTITIONS[*it].index);
         let left = (0..PARTITIONS.len()).filter(is_named).collect();
-        Self { number, decision, record, marker, is_confirmed: false, left, step: None, retry_ms: None }
+        let attempt = AttemptNumber::NONE;
+        Self { number, decision, record, marker, is_confirmed: false, left, attempt, step: None, retry_ms: None }
     }
 
-    /// Notes that a partition has the marker.
-    pub(super) fn on_marked(&mut self, partition: usize) {
+    /// Notes that a partition has the marker of this request.
+    pub(super) fn on_marked(&mut self, request: Request) {
+        let Request::Marker { partition, marker, .. } = request else { return };
+        if marker.attempt.is_some_and(|attempt| attempt.number != self.attempt) {
+            return;
+        }
         self.left.retain(|left| *left != partition);
         if self.left.is_empty() {
             self.retry_ms = None;
@@ -94,6 +101,6 @@ impl Finisher {
             let marker = Marker { attempt: attempt.filter(|_| !self.marker.raises_epoch), ..self.marker };
             at.send(self.number, id, Request::Marker { partition, marker, decision: self.record });
         }
-        self.retry_ms = Some(at.now_ms + RETRY_MS);
+        (self.attempt, self.retry_ms) = (number, Some(at.now_ms + RETRY_MS));
     }
 }
