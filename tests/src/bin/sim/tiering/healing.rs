@@ -55,10 +55,7 @@ impl World {
             self.apply_all();
             self.start_from_bucket(at);
             for topic in self.metadata.topics() {
-                let leader = self.nodes[at].replicas.get(&topic).filter(|it| it.leads_in().is_some());
-                if let Some(marker) = leader.and_then(|it| next_marker(&it.log, &mut self.random, self.now_ms)) {
-                    self.append(at, topic, marker);
-                }
+                self.end_a_transaction(at, topic);
                 self.fetch(at, topic)?;
             }
             self.note_committed();
@@ -68,6 +65,17 @@ impl World {
         }
         self.apply_all();
         Ok(())
+    }
+
+    /// Has a leader append a marker, as a coordinator does. A leader that started at the log start does not know a transaction
+    /// whose batches have expired, while a follower may.
+    fn end_a_transaction(&mut self, at: usize, topic: TopicId) {
+        let Some(leader) = self.nodes[at].replicas.get(&topic).filter(|it| it.leads_in().is_some()) else { return };
+        let replicas = self.nodes.iter().filter_map(|node| node.replicas.get(&topic));
+        let mut caught_up = replicas.filter(|it| it.log.log_end_offset() == leader.log.log_end_offset());
+        if let Some(marker) = caught_up.find_map(|it| next_marker(&it.log, &mut self.random, self.now_ms)) {
+            self.append(at, topic, marker);
+        }
     }
 
     fn apply_all(&mut self) {

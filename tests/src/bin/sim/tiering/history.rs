@@ -3,7 +3,7 @@
 //! A committed batch is owed until it may expire, or an operator deletes it. An unclean election ends that for the batches
 //! that were not uploaded, and the end of tiering for those that were.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
@@ -24,6 +24,8 @@ struct Batch {
 pub(super) struct History {
     /// By the offset after each.
     owed: BTreeMap<Offset, Batch>,
+    /// Batches that may have been deleted. They are not owed again, even if an unclean leader still has them.
+    released: BTreeSet<Bytes>,
     /// The end of the committed batches.
     end: Offset,
     /// The start that an answer to DeleteRecords has promised.
@@ -62,7 +64,7 @@ impl History {
 
     /// The batches below `start` are no longer owed.
     pub(super) fn release_before(&mut self, start: Offset) {
-        self.owed.retain(|end, _| *end > start);
+        self.released.extend(self.owed.extract_if(..=start, |_, _| true).map(|(_, batch)| batch.bytes));
     }
 
     pub(super) fn promise_start(&mut self, start: Offset) {
@@ -81,7 +83,9 @@ impl History {
         }
         for (header, bytes) in stored(&replica.log, self.end.max(local_start)..replica.log.high_watermark()) {
             self.end = Offset(header.next_offset());
-            self.owed.insert(self.end, Batch { header, bytes });
+            if !self.released.contains(&bytes) {
+                self.owed.insert(self.end, Batch { header, bytes });
+            }
         }
     }
 
