@@ -195,7 +195,7 @@ impl Partition {
         self.as_follower(fetched, |held, _| {
             let log = held.log();
             let high_watermark = log.high_watermark();
-            if to < high_watermark {
+            if to.max(log.log_start_offset()) < high_watermark {
                 // Happens only after an unclean election, or a power cut that took unflushed records.
                 tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are truncated here too");
             }

@@ -10,7 +10,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use super::follow::epoch_end;
 use super::{Partition, PartitionError, ReadFailure};
 use crate::partition::decide::tier::LastEpoch;
-use crate::partition::decide::{Candidate, EpochEnd, FetchRefusal, FollowerFetch, Pulse, Role};
+use crate::partition::decide::{Candidate, EpochEnd, FetchRefusal, FollowerFetch, Pulse, Role, skips_records};
 use crate::partition::purgatory::Wake;
 
 impl Partition {
@@ -45,6 +45,8 @@ impl Partition {
             LastEpoch::AfterBucket(end) => Some(end),
             LastEpoch::InBucket => return Err(refused(ErrorCode::OffsetMovedToTieredStorage.into())),
         };
+        let has_epoch = |offset| !matches!(log.epoch_for_offset(offset), Ok(None));
+        let skips_records = skips_records(fetch, log.log_start_offset(), self.pointer().as_ref(), has_epoch);
         let (outcome, high_watermark, is_awaited) = {
             let mut state = state.lock();
             let follower = state.followers().iter().find(|follower| follower.broker() == fetch.broker);
@@ -56,7 +58,7 @@ impl Partition {
             // The follower can fetch records before the appending thread has reported them to the state, and no one
             // reports the flush with which a start ends.
             self.report_log_end(&mut state, log, log.recovery_point(), now_ms);
-            let outcome = state.on_fetch(now_ms, fetch, log.log_start_offset(), common, candidate);
+            let outcome = state.on_fetch(now_ms, fetch, log.log_start_offset(), common, skips_records, candidate);
             if outcome.as_ref().is_ok_and(|effects| effects.diverging.is_none()) {
                 state.on_session(fetch.broker, pulse);
             }

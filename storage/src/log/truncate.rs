@@ -83,7 +83,7 @@ impl Log {
     /// ones is a warning.
     fn tell_of_truncation(&self, log_end: Offset, offset: Offset) {
         let (partition, high_watermark) = (&self.topic_partition, self.high_watermark());
-        if offset < high_watermark {
+        if offset.max(self.log_start_offset()) < high_watermark {
             tracing::warn!(%partition, %log_end, %offset, %high_watermark, "truncating log below what was committed");
         } else {
             tracing::debug!(%partition, %log_end, %offset, "truncating log: none of these records was committed");

@@ -43,9 +43,8 @@ pub enum ProposalOutcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InSyncReplicas {
     committed: Vec<BrokerId>,
-    /// Whether the controller keeps eligible leader replicas: replicas outside the ISR that have everything committed
-    /// (KIP-966).
-    has_eligible: bool,
+    /// The eligible leader replicas: replicas outside the ISR that have everything committed (KIP-966).
+    eligible: Box<[BrokerId]>,
     partition_epoch: PartitionEpoch,
     pending: Option<Vec<IsrMember>>,
 }
@@ -54,7 +53,7 @@ impl InSyncReplicas {
     pub(super) fn new(registration: &PartitionRegistration) -> Self {
         Self {
             committed: registration.isr.to_vec(),
-            has_eligible: !registration.eligible_leader_replicas().is_empty(),
+            eligible: registration.eligible_leader_replicas().into(),
             partition_epoch: registration.partition_epoch,
             pending: None,
         }
@@ -84,7 +83,12 @@ impl InSyncReplicas {
     /// Whether there are eligible leader replicas outside the ISR. Nothing more is committed until there are none,
     /// because they must not lack committed records.
     pub fn has_eligible(&self) -> bool {
-        self.has_eligible
+        !self.eligible.is_empty()
+    }
+
+    /// Whether a clean election may choose `broker`, now or after the pending proposal.
+    pub(super) fn may_be_elected(&self, broker: BrokerId) -> bool {
+        self.is_in_maximal(broker) || self.eligible.contains(&broker)
     }
 
     /// Number of replicas that are in sync whatever the controller answers. It is compared with `min.insync.replicas`.
@@ -125,7 +129,7 @@ impl InSyncReplicas {
             Ok(altered) => {
                 self.pending = None;
                 self.committed.clone_from(&altered.isr);
-                self.has_eligible = !altered.eligible_leader_replicas.is_empty();
+                self.eligible = altered.eligible_leader_replicas.as_slice().into();
                 self.partition_epoch = altered.partition_epoch;
                 ProposalOutcome::Committed
             }
@@ -187,7 +191,7 @@ mod tests {
     }
 
     fn in_sync(committed: &[i32]) -> InSyncReplicas {
-        InSyncReplicas { committed: ids(committed), has_eligible: false, partition_epoch: ASKED, pending: None }
+        InSyncReplicas { committed: ids(committed), eligible: Box::default(), partition_epoch: ASKED, pending: None }
     }
 
     /// Brokers 1 and 2 are in sync, and a proposal adds broker 3.

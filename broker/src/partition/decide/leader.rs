@@ -284,7 +284,7 @@ impl LeaderState {
 
     /// Handles a follower's fetch from a log that starts at `log_start`. `common` is the largest epoch in that log that
     /// is not above the follower's last epoch, with its end. `candidate` is the follower's registration; `None` if its
-    /// broker is not registered.
+    /// broker is not registered. For `skips_records`, see [`super::skips_records`].
     ///
     /// Only a fetch that continues the leader's log counts as progress. Otherwise the answer names the point where both
     /// logs diverge.
@@ -294,6 +294,7 @@ impl LeaderState {
         fetch: &FollowerFetch,
         log_start: Offset,
         common: Option<EpochEnd>,
+        skips_records: bool,
         candidate: Option<Candidate>,
     ) -> Result<FetchEffects, FetchRefusal> {
         if fetch.current_leader_epoch != self.leader_epoch {
@@ -304,6 +305,11 @@ impl LeaderState {
         let replica = self.followers.iter_mut().find(|follower| follower.broker() == fetch.broker);
         let follower = replica.ok_or(FetchRefusal::NotAReplica(fetch.broker))?;
         if let Some(diverging) = divergence(fetch.last_fetched_epoch, fetch.fetch_offset, common)? {
+            return Ok(FetchEffects { diverging: Some(diverging), ..FetchEffects::default() });
+        }
+        // It begins again as a new replica does. One that may be elected has had the records, and its log must not go back.
+        if skips_records && !self.isr.may_be_elected(fetch.broker) {
+            let diverging = EpochEnd { epoch: self.leader_epoch, end_offset: Offset(0) };
             return Ok(FetchEffects { diverging: Some(diverging), ..FetchEffects::default() });
         }
         if fetch.fetch_offset < log_start || fetch.fetch_offset > log_end {

@@ -10,7 +10,7 @@ use weir_controller::record::{
 use weir_protocol::ids::PartitionIndex;
 
 use super::*;
-use crate::partition::decide::FollowerState;
+use crate::partition::decide::{FollowerState, skips_records};
 
 const MAX_LAG_MS: i64 = 3_000;
 const TOPIC: Uuid = Uuid::from_u128(7_000);
@@ -51,7 +51,7 @@ fn fetch_as(
     offset: i64,
     candidate: Option<Candidate>,
 ) -> Result<FetchEffects, FetchRefusal> {
-    leader.on_fetch(now_ms, &fetch_of(broker, offset), Offset(0), some_epoch(4, 1_000), candidate)
+    leader.on_fetch(now_ms, &fetch_of(broker, offset), Offset(0), some_epoch(4, 1_000), false, candidate)
 }
 
 /// A fetch in this leader's epoch, from a log whose last record is of the previous epoch.
@@ -184,7 +184,7 @@ fn records_are_deleted_for_good_once_every_follower_that_lives_has_deleted_them(
     assert_eq!(leader.low_watermark(Offset(40), |_| true), Offset::NONE, "broker 3 has not said");
     assert_eq!(leader.low_watermark(Offset(40), |broker| broker == BrokerId(2)), Offset(0));
     let moved = FollowerFetch { log_start_offset: Offset(40), ..fetch_of(2, 100) };
-    leader.on_fetch(2, &moved, Offset(40), some_epoch(4, 1_000), None).unwrap();
+    leader.on_fetch(2, &moved, Offset(40), some_epoch(4, 1_000), false, None).unwrap();
     assert_eq!(leader.low_watermark(Offset(40), |broker| broker == BrokerId(2)), Offset(40));
 }
 
@@ -234,7 +234,9 @@ fn a_follower_that_fetches_but_falls_behind_is_proposed_out() {
 fn fetch_without_room(leader: &mut LeaderState, now_ms: i64, broker: i32, offset: i64) -> FetchEffects {
     let candidate = Candidate { is_active: true, broker_epoch: BrokerEpoch(10 + i64::from(broker)) };
     let fetch = FollowerFetch { takes_records: false, ..fetch_of(broker, offset) };
-    leader.on_fetch(now_ms, &fetch, Offset(0), some_epoch(4, 1_000), Some(candidate)).expect("a fetch of this life")
+    leader
+        .on_fetch(now_ms, &fetch, Offset(0), some_epoch(4, 1_000), false, Some(candidate))
+        .expect("a fetch of this life")
 }
 
 #[test]
@@ -311,7 +313,7 @@ fn a_fetch_of_an_earlier_life_is_refused() {
     let mut leader = leader(&[1, 2, 3]);
     fetch(&mut leader, 1, 2, 100);
     let late = FollowerFetch { broker_epoch: BrokerEpoch(4), ..fetch_of(2, 100) };
-    let refused = leader.on_fetch(2, &late, Offset(0), some_epoch(4, 1_000), None);
+    let refused = leader.on_fetch(2, &late, Offset(0), some_epoch(4, 1_000), false, None);
     let stale = StaleFetch { broker: BrokerId(2), fetched: BrokerEpoch(4), known: BrokerEpoch(12) };
     assert_eq!(refused, Err(FetchRefusal::Stale(stale)));
 }
@@ -322,7 +324,7 @@ fn a_fetch_of_another_leader_epoch_promises_nothing() {
     let before = leader.clone();
     for (epoch, refusal) in [(4, FetchRefusal::FencedLeaderEpoch), (6, FetchRefusal::UnknownLeaderEpoch)] {
         let fetch = FollowerFetch { current_leader_epoch: LeaderEpoch(epoch), ..fetch_of(2, 100) };
-        assert_eq!(leader.on_fetch(1, &fetch, Offset(0), some_epoch(4, 100), None), Err(refusal));
+        assert_eq!(leader.on_fetch(1, &fetch, Offset(0), some_epoch(4, 100), false, None), Err(refusal));
     }
     assert_eq!(leader, before);
 }
@@ -331,15 +333,37 @@ fn a_fetch_of_another_leader_epoch_promises_nothing() {
 fn a_fetch_of_a_log_that_parts_from_this_one_promises_nothing() {
     let mut leader = leader(&[1, 2, 3]);
     let before = leader.clone();
-    let told = leader.on_fetch(1, &fetch_of(2, 100), Offset(0), some_epoch(3, 80), None).unwrap();
+    let told = leader.on_fetch(1, &fetch_of(2, 100), Offset(0), some_epoch(3, 80), false, None).unwrap();
     assert_eq!(told, FetchEffects { diverging: some_epoch(3, 80), ..FetchEffects::default() });
     assert_eq!(leader, before);
 }
 
 #[test]
+fn an_empty_follower_that_skips_records_begins_again_unless_it_may_be_elected() {
+    let empty = FollowerFetch { last_fetched_epoch: LeaderEpoch::NONE, ..fetch_of(3, 100) };
+    let skips = |fetch, local_start, has_epoch| skips_records(fetch, Offset(local_start), None, |_| has_epoch);
+    assert!(skips(&empty, 99, true));
+    assert!(!skips(&empty, 100, true), "the leader has no earlier record");
+    assert!(!skips(&empty, 0, false), "the copied records have no epoch");
+    let with_epoch = fetch_of(3, 100);
+    assert!(!skips(&with_epoch, 0, true));
+
+    let candidate = Some(Candidate { is_active: true, broker_epoch: empty.broker_epoch });
+    let told = |mut leader: LeaderState| leader.on_fetch(1, &empty, Offset(0), None, true, candidate).unwrap();
+    assert_eq!(told(leader(&[1, 2])), FetchEffects { diverging: some_epoch(5, 0), ..FetchEffects::default() });
+    assert_eq!(told(leader(&[1, 2, 3])).diverging, None);
+
+    let mut alone = leader(&[1, 3]);
+    let proposal = alone.on_lag_check(MAX_LAG_MS * 2).expect("a proposal without the one that lags");
+    let shrunk = AlteredPartition { eligible_leader_replicas: vec![BrokerId(3)], ..altered(&[1], 21) };
+    alone.on_answer(proposal.partition_epoch, Ok(&shrunk), MAX_LAG_MS * 2);
+    assert_eq!(told(alone).diverging, None);
+}
+
+#[test]
 fn a_fetch_outside_of_the_log_is_refused() {
     let mut leader = leader(&[1, 2, 3]);
-    let mut fetch = |offset| leader.on_fetch(1, &fetch_of(2, offset), Offset(10), some_epoch(4, 1_000), None);
+    let mut fetch = |offset| leader.on_fetch(1, &fetch_of(2, offset), Offset(10), some_epoch(4, 1_000), false, None);
     for offset in [9, 101] {
         assert_eq!(fetch(offset), Err(FetchRefusal::OffsetOutOfRange(Offset(offset))));
     }
@@ -486,7 +510,7 @@ fn a_follower_fetches_at_once_where_there_is_a_leader_and_never_where_there_is_n
 
 fn answer_roll_call(leader: &mut LeaderState, now_ms: i64, broker: i32, call: u64) {
     let fetch = FollowerFetch { sent_after: RollCall(call), ..fetch_of(broker, 100) };
-    leader.on_fetch(now_ms, &fetch, Offset(0), some_epoch(4, 1_000), None).expect("a fetch of this life");
+    leader.on_fetch(now_ms, &fetch, Offset(0), some_epoch(4, 1_000), false, None).expect("a fetch of this life");
 }
 
 #[test]

@@ -29,4 +29,4 @@ pub use pulse::Pulse;
 pub use role::{Role, RoleChange, RoleHolder, TakenRole};
 pub use stale::has_gap;
 pub use throttle::Throttle;
-pub use truncation::{EpochEnd, NoCommonEpoch, Truncation, divergence, truncation};
+pub use truncation::{EpochEnd, NoCommonEpoch, Truncation, divergence, skips_records, truncation};

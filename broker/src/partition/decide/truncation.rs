@@ -6,7 +6,10 @@
 //! epoch in the shorter of both logs, or, if it does not have that epoch, to the end of the last one before it. Then it
 //! fetches again, until both logs agree.
 
+use weir_controller::record::BucketPointer;
 use weir_protocol::ids::{LeaderEpoch, Offset};
+
+use super::FollowerFetch;
 
 /// An epoch and its end in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +48,23 @@ pub fn divergence(
     let local = local.ok_or(NoCommonEpoch(last_fetched_epoch))?;
     let parts = local.epoch < last_fetched_epoch || local.end_offset < fetch_offset;
     Ok(parts.then_some(local))
+}
+
+/// Whether a follower with an empty log fetches beyond records that the leader has only on its disk, which starts at
+/// `local_start`. No epoch shows that the follower ever had them. After an unclean election they may be new ones, which it
+/// would lose as the next leader. Kafka accepts such a fetch.
+///
+/// `has_epoch` tells whether the leader's record at an offset has an epoch. One that a link has copied may have none, and
+/// then a follower without an epoch need not be empty.
+pub fn skips_records(
+    fetch: &FollowerFetch,
+    local_start: Offset,
+    pointer: Option<&BucketPointer>,
+    has_epoch: impl FnOnce(Offset) -> bool,
+) -> bool {
+    fetch.last_fetched_epoch == LeaderEpoch::NONE
+        && fetch.fetch_offset > pointer.map_or(local_start, |pointer| pointer.end.offset.max(local_start))
+        && has_epoch(fetch.fetch_offset + -1)
 }
 
 /// The follower's truncation for the leader's answer `diverging`, if its log ends at `log_end`. `local` is the largest

@@ -144,6 +144,21 @@ fn a_follower_with_more_than_an_uncleanly_elected_leader_is_cut_to_it() {
 }
 
 #[test]
+fn an_empty_follower_that_starts_above_an_uncleanly_elected_leader_copies_all_its_records() {
+    // Its start lies within the new leader's log, at its end, and beyond.
+    for start in [2, 3, 9] {
+        let mut world = World::new();
+        world.partition(2).start_over(fetched_at(0), Offset(start)).unwrap();
+        world.elect(3, &[3]);
+        (0..3).for_each(|_| drop(world.append(3, batch(1, None), false).unwrap()));
+        world.fetch(2);
+        world.broker(2).logs.flush_waiting();
+        catch_up(&world, 2);
+        assert_eq!(world.partition(2).log().unwrap().log_start_offset(), Offset(0), "from {start}");
+    }
+}
+
+#[test]
 fn nothing_is_taken_in_for_an_epoch_that_is_over() {
     let mut world = World::new();
     let follower = world.partition(2);

@@ -473,7 +473,7 @@ impl Broker {
         let (mut entries, mut moved, mut proposal) = (Vec::new(), None, None);
         if let Role::Leader { state, .. } = &mut replica.role {
             let common = replica.log.epoch_end(fetch.last_fetched_epoch);
-            match state.on_fetch(now_ms, fetch, Offset(0), common, candidate) {
+            match state.on_fetch(now_ms, fetch, Offset(0), common, false, candidate) {
                 Err(refusal) => answer.error = refusal.error_code(),
                 Ok(effects) => {
                     answer.error = ErrorCode::None;

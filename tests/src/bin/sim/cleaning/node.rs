@@ -279,7 +279,7 @@ impl Node {
         };
         let common = FollowerLog(log).epoch_end(fetch.last_fetched_epoch);
         let candidate = Candidate::of(&self.image, &taken.registration, fetch.broker);
-        let effects = match state.on_fetch(now_ms, fetch, log.log_start_offset(), common, candidate) {
+        let effects = match state.on_fetch(now_ms, fetch, log.log_start_offset(), common, false, candidate) {
             Ok(effects) => effects,
             Err(refusal) => {
                 answer.fetched.error = refusal.error_code();

@@ -169,7 +169,7 @@ impl Partition {
             takes_records: true,
             sent_after: RollCall::NONE,
         };
-        self.state.on_fetch(around.now_ms, &fetch, Offset(0), None, None).map_err(|_| "a fetch is rejected")?;
+        self.state.on_fetch(around.now_ms, &fetch, Offset(0), None, false, None).map_err(|_| "a fetch is rejected")?;
         if self.is_relayed && !around.has(Bug::JudgeAsDirect) {
             self.state.on_relayed_fetch(fetch.broker);
         }

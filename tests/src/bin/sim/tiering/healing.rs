@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use weir_bucket::layout::Folder;
 use weir_protocol::ids::TopicId;
+use weir_storage::log::Log;
 
 use super::producers::next_marker;
 use super::settings::MINUTE_MS;
@@ -89,9 +90,10 @@ impl World {
         let end = leader.log.log_end_offset();
         let is_uploaded = leader.log_start() == end || leader.pointer.is_some_and(|it| it.end.offset == end);
         let mut replicas = self.nodes.iter().filter_map(|node| node.replicas.get(&topic));
+        let is_decided = |log: &Log| log.open_transactions().expect("the disk answers").is_empty();
         self.nodes.iter().all(|node| node.is_current(&self.metadata))
             && registration.isr.len() == registration.replicas.len()
-            && replicas.all(|replica| replica.log.last_stable_offset() == end)
+            && replicas.all(|replica| replica.log.last_stable_offset() == end && is_decided(&replica.log))
             && (is_uploaded || !leader.is_tiered())
     }
 

@@ -56,6 +56,7 @@ impl History {
     /// Tiering is switched off, which deletes what was uploaded.
     pub(super) fn on_untiered(&mut self) {
         self.release_before(self.covered.end());
+        self.released.extend(self.covered.batches.values().map(|uploaded| uploaded.bytes.clone()));
         (self.covered, self.promised_start) = (Covered::default(), Offset(0));
         if self.awaits_leader {
             self.end = Offset(0);

@@ -8,7 +8,7 @@ use weir_broker::partition::FollowerLog;
 use weir_broker::partition::decide::tier::{self, LastEpoch};
 use weir_broker::partition::decide::{
     Candidate, FetchRefusal, FetchedPartition, FollowerFetch, FollowerState, FollowerStep, LeaderSettings, LeaderState,
-    LocalLog, LogAtElection, Restart, RoleChange, RoleHolder, RollCall, TakenRole,
+    LocalLog, LogAtElection, Restart, RoleChange, RoleHolder, RollCall, TakenRole, skips_records,
 };
 use weir_controller::decide::IsrMember;
 use weir_controller::image::MetadataImage;
@@ -222,12 +222,16 @@ impl Replica {
             Some(LastEpoch::InBucket) => Err(ErrorCode::OffsetMovedToTieredStorage),
         };
         let candidate = Candidate::of(image, &self.taken.as_ref()?.registration, fetch.broker);
+        let has_epoch = |offset| self.log.epoch_for_offset(offset).expect(DISK).is_some();
+        let skips_records = skips_records(fetch, local_start, self.pointer.as_ref(), has_epoch);
         let outcome = self.with_leader(|state| {
-            state.on_fetch(now_ms, fetch, local_start, common?, candidate).map_err(|refusal| match refusal {
-                FetchRefusal::OffsetOutOfRange(offset) if (log_start..local_start).contains(&offset) => {
-                    ErrorCode::OffsetMovedToTieredStorage
+            state.on_fetch(now_ms, fetch, local_start, common?, skips_records, candidate).map_err(|refusal| {
+                match refusal {
+                    FetchRefusal::OffsetOutOfRange(offset) if (log_start..local_start).contains(&offset) => {
+                        ErrorCode::OffsetMovedToTieredStorage
+                    }
+                    _ => refusal.error_code(),
                 }
-                _ => refusal.error_code(),
             })
         })?;
         let mut records = Bytes::new();
