@@ -150,7 +150,9 @@ fn an_empty_follower_that_starts_above_an_uncleanly_elected_leader_copies_all_it
         let mut world = World::new();
         world.partition(2).start_over(fetched_at(0), Offset(start)).unwrap();
         world.elect(3, &[3]);
-        (0..3).for_each(|_| drop(world.append(3, batch(1, None), false).unwrap()));
+        for _ in 0..3 {
+            world.append(3, batch(1, None), false).unwrap();
+        }
         world.fetch(2);
         world.broker(2).logs.flush_waiting();
         catch_up(&world, 2);
