@@ -1,7 +1,7 @@
 //! The `weir` binary, started as its users start it, on free ports and a directory of its own.
 
-use std::io::{self, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
@@ -156,7 +156,7 @@ impl Weir {
     /// partition can answer NOT_LEADER_OR_FOLLOWER.
     pub fn start_ready(options: WeirOptions) -> io::Result<Weir> {
         let weir = Weir::start(options)?;
-        try_until(PATIENCE, || matching(weir.http("/health/ready")?, |answer| answer.starts_with("HTTP/1.1 200")))?;
+        try_until(PATIENCE, || matching(weir.http().get("/health/ready")?, |answer| answer.status == 200))?;
         Ok(weir)
     }
 
@@ -207,17 +207,15 @@ impl Weir {
 
     /// The sum of a metric over its labels, as `/metrics` has it.
     pub fn metric(&self, name: &str) -> io::Result<f64> {
-        let text = self.http("/metrics")?;
+        let text = self.http().get("/metrics")?.text;
         let of_name = |line: &&str| line.strip_prefix(name).is_some_and(|rest| rest.starts_with([' ', '{']));
         let values = text.lines().filter(of_name).filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
         values.reduce(|sum, value| sum + value).ok_or_else(|| io::Error::other(format!("no metric is called {name}")))
     }
 
-    /// The response to a GET on `http.listener`, with its header.
-    fn http(&self, path: &str) -> io::Result<String> {
-        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.options.http_port))?;
-        stream.write_all(format!("GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").as_bytes())?;
-        io::read_to_string(stream)
+    /// A client of `http.listener`.
+    fn http(&self) -> Web {
+        Web::at((Ipv4Addr::LOCALHOST, self.options.http_port))
     }
 
     /// Options that the broker was started with; starting again with them opens the same data on the same ports.
