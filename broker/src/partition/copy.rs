@@ -9,14 +9,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use weir_controller::record::Drill;
 use weir_coordinator::{Marker, Producer};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_storage::log::{AppendOrigin, Log, StorageError};
+use weir_storage::log::{AppendOrigin, Log, ReadError, StorageError};
 use weir_storage::producer_state::LAST_COORDINATOR_EPOCH;
 use weir_storage::retention_hold::RetentionHold;
 
-use super::decide::divergence;
+use super::decide::{EpochEnd, FollowerFetch, divergence};
 use super::follow::epoch_end;
 use super::replica::Held;
 use super::tenure::Tenure;
@@ -161,6 +162,30 @@ impl Partition {
         let tail = config.dropped.iter().find(|tail| tail.epochs.contains(&asked));
         let tail = tail.filter(|tail| epoch != LeaderEpoch::NONE && epoch < tail.epochs.start);
         tail.map_or(found, |tail| (asked, end.min(tail.start_of(self.index()))))
+    }
+
+    /// The start of a rewound drill whose records a follower still has, if the leader's `log` has records without epochs in
+    /// their place. Nothing else shows that they differ.
+    pub(super) fn start_of_dropped(&self, log: &Log, fetch: &FollowerFetch) -> Result<Option<EpochEnd>, ReadError> {
+        let (config, epoch) = (self.topic.config.load(), fetch.last_fetched_epoch);
+        let Some(tail) = config.dropped.iter().find(|tail| tail.epochs.contains(&epoch)) else { return Ok(None) };
+        let end = fetch.fetch_offset.min(log.log_end_offset());
+        let is_replaced = end > log.log_start_offset() && log.epoch_for_offset(end + -1)?.is_none();
+        // With the epoch before the drill's, a follower that was elected uncleanly goes back to where it began to lead.
+        let epoch = LeaderEpoch(tail.epochs.start.get() - 1);
+        Ok(is_replaced.then(|| EpochEnd { epoch, end_offset: tail.start_of(self.index()) }))
+    }
+
+    /// The end of the uploaded records, if a rewind has moved it below the start of a follower's `log`. The link copies the
+    /// records between them again, and until their upload they are only on disks.
+    pub(super) fn rewound_bucket_end(&self, log: &Log) -> Option<Offset> {
+        let gap = self.gap()?;
+        let config = self.topic.config.load();
+        let has_dropped = |epoch| config.dropped.iter().any(|tail| tail.epochs.contains(&epoch));
+        let is_from_before =
+            |drill: &Drill| gap.start <= drill.end_of(self.index()) && gap.end <= drill.named_end_of(self.index());
+        let drill = config.link.as_ref().and_then(|link| link.drill.as_ref());
+        (log.latest_epoch().is_some_and(has_dropped) || drill.is_some_and(is_from_before)).then_some(gap.start)
     }
 
     /// The offset at which a drill began, if its rewind has moved the pointer back and has not truncated the disk yet.

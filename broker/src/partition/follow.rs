@@ -134,8 +134,8 @@ impl Partition {
                 following.may_be_stale = false;
                 return Ok(appended);
             }
-            if (Offset(0)..log.log_start_offset()).contains(&log_start_offset) && self.lacks_start_of_copy(log) {
-                self.local.logs.start_over(log, log_start_offset)?;
+            if let Some(start) = self.earlier_start_of_copy(log, log_start_offset) {
+                self.local.logs.start_over(log, start)?;
                 return Ok(appended);
             }
             if !records.is_empty() {
@@ -159,11 +159,17 @@ impl Partition {
         })
     }
 
-    /// Whether a follower whose leader starts earlier must start there too: a link has fetched the records of an empty copy
-    /// again, as after a restore.
-    fn lacks_start_of_copy(&self, log: &Log) -> bool {
-        let is_empty = log.log_start_offset() == log.log_end_offset();
-        is_empty && !self.is_tiered() && self.is_copy()
+    /// The offset at which a follower must begin again, because a link fetches records below its start once more: after a
+    /// rewind that has shortened the bucket, or for an empty copy, as after a restore.
+    fn earlier_start_of_copy(&self, log: &Log, leader_start: Offset) -> Option<Offset> {
+        let start = log.log_start_offset();
+        if !(Offset(0)..start).contains(&leader_start) {
+            None
+        } else if self.is_tiered() {
+            self.rewound_bucket_end(log)
+        } else {
+            (start == log.log_end_offset() && self.is_copy()).then_some(leader_start)
+        }
     }
 
     /// Appends fetched records. If the leader has deleted records up to the middle of a batch, an empty log that starts
@@ -199,7 +205,9 @@ impl Partition {
                 // Happens only after an unclean election, or a power cut that took unflushed records.
                 tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are truncated here too");
             }
-            if self.is_copy() && to < log.compacted_to() {
+            if let Some(end) = self.rewound_bucket_end(log) {
+                self.local.logs.start_over(log, to.min(end))?;
+            } else if self.is_copy() && to < log.compacted_to() {
                 // The dropped records may have replaced earlier ones, which the leader has, or copies again.
                 self.local.logs.start_over(log, to.min(log.log_start_offset()))?;
             } else {

@@ -6,8 +6,10 @@ use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
+use weir_storage::log::{Log, ReadError};
 
 use super::follow::epoch_end;
+use super::read::header_at;
 use super::{Partition, PartitionError, ReadFailure};
 use crate::partition::decide::tier::LastEpoch;
 use crate::partition::decide::{Candidate, EpochEnd, FetchRefusal, FollowerFetch, Pulse, Role, skips_records};
@@ -28,6 +30,7 @@ impl Partition {
         let log = held.log();
         // Read first: it fails where the disk does not answer, and the state of a new leadership would wait for the disk.
         let common = epoch_end(log, fetch.last_fetched_epoch).map_err(PartitionError::from)?;
+        let common = self.start_of_dropped(log, fetch).map_err(PartitionError::from)?.or(common);
         // The leader of a linked partition notes no epoch of its own, so its log has none while it is empty.
         let common = common.or_else(|| {
             let is_linked = log.config().first_own_epoch != LeaderEpoch::NONE;
@@ -45,8 +48,9 @@ impl Partition {
             LastEpoch::AfterBucket(end) => Some(end),
             LastEpoch::InBucket => return Err(refused(ErrorCode::OffsetMovedToTieredStorage.into())),
         };
-        let has_epoch = |offset| !matches!(log.epoch_for_offset(offset), Ok(None));
-        let skips_records = skips_records(fetch, log.log_start_offset(), self.pointer().as_ref(), has_epoch);
+        let skips_records =
+            skips_records(fetch, log.log_start_offset(), self.pointer().as_ref(), |offset| has_epoch(log, offset))
+                .map_err(PartitionError::from)?;
         let (outcome, high_watermark, is_awaited) = {
             let mut state = state.lock();
             let follower = state.followers().iter().find(|follower| follower.broker() == fetch.broker);
@@ -58,7 +62,8 @@ impl Partition {
             // The follower can fetch records before the appending thread has reported them to the state, and no one
             // reports the flush with which a start ends.
             self.report_log_end(&mut state, log, log.recovery_point(), now_ms);
-            let outcome = state.on_fetch(now_ms, fetch, log.log_start_offset(), common, skips_records, candidate);
+            let must_begin_again = skips_records && (self.is_copy() || !state.vouches_for(fetch));
+            let outcome = state.on_fetch(now_ms, fetch, log.log_start_offset(), common, must_begin_again, candidate);
             if outcome.as_ref().is_ok_and(|effects| effects.diverging.is_none()) {
                 state.on_session(fetch.broker, pulse);
             }
@@ -131,4 +136,11 @@ impl Partition {
         let on_disks = held.leader_state().map_or(start, |state| state.lock().low_watermark(start, is_alive));
         Ok(on_disks.min(self.log_start(held.log().log_start_offset())))
     }
+}
+
+/// Whether the record at `offset` has a leader epoch. In a copy that an earlier release has written, the list of epochs may
+/// name one that the batch lacks.
+fn has_epoch(log: &Log, offset: Offset) -> Result<bool, ReadError> {
+    Ok(log.epoch_for_offset(offset)?.is_some()
+        && header_at(log, offset).is_none_or(|header| header.partition_leader_epoch != LeaderEpoch::NONE.get()))
 }

@@ -248,10 +248,15 @@ impl Log {
             reserved.map_err(|error| self.fail("preallocation", error))?;
         }
         self.write(state, records)?;
+        let log_end_before = state.log_end;
         for found in batches(records) {
             let (header, _) = found?;
             state.active.take_in(&header, config.index_interval_bytes);
-            state.epochs.assign(LeaderEpoch(header.partition_leader_epoch), Offset(header.base_offset));
+            match LeaderEpoch(header.partition_leader_epoch) {
+                // A link has copied it. It is no record of an epoch in which this replica has led and written nothing.
+                LeaderEpoch::NONE => state.epochs.truncate_from_end(log_end_before),
+                epoch => drop(state.epochs.assign(epoch, Offset(header.base_offset))),
+            }
         }
         state.log_end = extent.last_offset + 1;
         state.unflushed_bytes += records.len() as u64;

@@ -284,7 +284,7 @@ impl LeaderState {
 
     /// Handles a follower's fetch from a log that starts at `log_start`. `common` is the largest epoch in that log that
     /// is not above the follower's last epoch, with its end. `candidate` is the follower's registration; `None` if its
-    /// broker is not registered. For `skips_records`, see [`super::skips_records`].
+    /// broker is not registered. A follower that `must_begin_again` is told to drop its log: see [`super::skips_records`].
     ///
     /// Only a fetch that continues the leader's log counts as progress. Otherwise the answer names the point where both
     /// logs diverge.
@@ -294,7 +294,7 @@ impl LeaderState {
         fetch: &FollowerFetch,
         log_start: Offset,
         common: Option<EpochEnd>,
-        skips_records: bool,
+        must_begin_again: bool,
         candidate: Option<Candidate>,
     ) -> Result<FetchEffects, FetchRefusal> {
         if fetch.current_leader_epoch != self.leader_epoch {
@@ -307,8 +307,7 @@ impl LeaderState {
         if let Some(diverging) = divergence(fetch.last_fetched_epoch, fetch.fetch_offset, common)? {
             return Ok(FetchEffects { diverging: Some(diverging), ..FetchEffects::default() });
         }
-        // It begins again as a new replica does. One that may be elected has had the records, and its log must not go back.
-        if skips_records && !self.isr.may_be_elected(fetch.broker) {
+        if must_begin_again {
             let diverging = EpochEnd { epoch: self.leader_epoch, end_offset: Offset(0) };
             return Ok(FetchEffects { diverging: Some(diverging), ..FetchEffects::default() });
         }
@@ -324,6 +323,15 @@ impl LeaderState {
             self.on_lag_check(now_ms)
         };
         Ok(FetchEffects { diverging: None, high_watermark, proposal })
+    }
+
+    /// Whether an empty follower has had the records below its offset, and has deleted them. Its log must then not go back,
+    /// because it may be elected. A follower deletes only committed records, and those of earlier leaders lie below
+    /// this epoch.
+    ///
+    /// That does not hold for a link's copy, which is truncated while its ISR stays.
+    pub fn vouches_for(&self, fetch: &FollowerFetch) -> bool {
+        self.isr.may_be_elected(fetch.broker) && fetch.fetch_offset <= self.high_watermark.max(self.epoch_start)
     }
 
     /// Follows an [`Self::on_fetch`] that counted as progress. If the follower has the whole log, each beat of `pulse` counts as

@@ -339,25 +339,34 @@ fn a_fetch_of_a_log_that_parts_from_this_one_promises_nothing() {
 }
 
 #[test]
-fn an_empty_follower_that_skips_records_begins_again_unless_it_may_be_elected() {
-    let empty = FollowerFetch { last_fetched_epoch: LeaderEpoch::NONE, ..fetch_of(3, 100) };
-    let skips = |fetch, local_start, has_epoch| skips_records(fetch, Offset(local_start), None, |_| has_epoch);
-    assert!(skips(&empty, 99, true));
-    assert!(!skips(&empty, 100, true), "the leader has no earlier record");
-    assert!(!skips(&empty, 0, false), "the copied records have no epoch");
-    let with_epoch = fetch_of(3, 100);
-    assert!(!skips(&with_epoch, 0, true));
+fn an_empty_follower_skips_records_if_it_starts_above_the_leaders_disk() {
+    let skips = |fetch: &FollowerFetch, local_start, has_epoch| {
+        skips_records(fetch, Offset(local_start), None, |_| Ok::<_, ()>(has_epoch)).unwrap()
+    };
+    let without_epoch = FollowerFetch { last_fetched_epoch: LeaderEpoch::NONE, ..fetch_of(3, 100) };
+    assert!(skips(&without_epoch, 99, true));
+    assert!(!skips(&without_epoch, 100, true), "the leader has no earlier record");
+    assert!(!skips(&without_epoch, 0, false), "the copied records have no epoch");
+    assert!(skips(&FollowerFetch { log_start_offset: Offset(100), ..without_epoch }, 0, false));
+    assert!(!skips(&fetch_of(3, 100), 0, true));
+}
 
-    let candidate = Some(Candidate { is_active: true, broker_epoch: empty.broker_epoch });
-    let told = |mut leader: LeaderState| leader.on_fetch(1, &empty, Offset(0), None, true, candidate).unwrap();
-    assert_eq!(told(leader(&[1, 2])), FetchEffects { diverging: some_epoch(5, 0), ..FetchEffects::default() });
-    assert_eq!(told(leader(&[1, 2, 3])).diverging, None);
+#[test]
+fn a_leader_vouches_for_a_follower_that_may_be_elected_up_to_what_it_can_have_deleted() {
+    let mut in_sync = leader(&[1, 2, 3]);
+    in_sync.on_append(Offset(120), 0);
+    assert_eq!([100, 101].map(|offset| in_sync.vouches_for(&fetch_of(3, offset))), [true, false]);
+    for follower in [2, 3] {
+        fetch(&mut in_sync, 1, follower, 110);
+    }
+    assert_eq!([110, 111].map(|offset| in_sync.vouches_for(&fetch_of(3, offset))), [true, false]);
+    assert!(!leader(&[1, 2]).vouches_for(&fetch_of(3, 100)));
 
     let mut alone = leader(&[1, 3]);
     let proposal = alone.on_lag_check(MAX_LAG_MS * 2).expect("a proposal without the one that lags");
     let shrunk = AlteredPartition { eligible_leader_replicas: vec![BrokerId(3)], ..altered(&[1], 21) };
     alone.on_answer(proposal.partition_epoch, Ok(&shrunk), MAX_LAG_MS * 2);
-    assert_eq!(told(alone).diverging, None);
+    assert!(alone.vouches_for(&fetch_of(3, 100)));
 }
 
 #[test]

@@ -52,19 +52,20 @@ pub fn divergence(
 
 /// Whether a follower with an empty log fetches beyond records that the leader has only on its disk, which starts at
 /// `local_start`. No epoch shows that the follower ever had them. After an unclean election they may be new ones, which it
-/// would lose as the next leader. Kafka accepts such a fetch.
+/// would lose as the next leader. So it begins again as a new replica, unless the leader
+/// [vouches for it](super::LeaderState::vouches_for). Kafka accepts such a fetch.
 ///
 /// `has_epoch` tells whether the leader's record at an offset has an epoch. One that a link has copied may have none, and
-/// then a follower without an epoch need not be empty.
-pub fn skips_records(
+/// then only its log start shows that a follower is empty.
+pub fn skips_records<E>(
     fetch: &FollowerFetch,
     local_start: Offset,
     pointer: Option<&BucketPointer>,
-    has_epoch: impl FnOnce(Offset) -> bool,
-) -> bool {
-    fetch.last_fetched_epoch == LeaderEpoch::NONE
+    has_epoch: impl FnOnce(Offset) -> Result<bool, E>,
+) -> Result<bool, E> {
+    Ok(fetch.last_fetched_epoch == LeaderEpoch::NONE
         && fetch.fetch_offset > pointer.map_or(local_start, |pointer| pointer.end.offset.max(local_start))
-        && has_epoch(fetch.fetch_offset + -1)
+        && (fetch.log_start_offset == fetch.fetch_offset || has_epoch(fetch.fetch_offset + -1)?))
 }
 
 /// The follower's truncation for the leader's answer `diverging`, if its log ends at `log_end`. `local` is the largest

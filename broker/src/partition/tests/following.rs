@@ -8,7 +8,7 @@ use crate::partition::decide::FollowerStep;
 use crate::partition::{FollowError, Start};
 
 /// Fetches until the follower's log equals the leader's, within ten fetches.
-fn catch_up(world: &World, follower: i32) {
+pub(super) fn catch_up(world: &World, follower: i32) {
     let leader = world.partition(follower).registration().leader.get();
     for _ in 0..10 {
         world.fetch(follower);

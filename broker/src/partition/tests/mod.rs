@@ -5,6 +5,7 @@ mod failover;
 mod following;
 mod leading;
 mod moving;
+mod rewinding;
 mod roles;
 mod traffic;
 pub(crate) mod world;

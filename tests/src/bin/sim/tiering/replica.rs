@@ -222,10 +222,11 @@ impl Replica {
             Some(LastEpoch::InBucket) => Err(ErrorCode::OffsetMovedToTieredStorage),
         };
         let candidate = Candidate::of(image, &self.taken.as_ref()?.registration, fetch.broker);
-        let has_epoch = |offset| self.log.epoch_for_offset(offset).expect(DISK).is_some();
-        let skips_records = skips_records(fetch, local_start, self.pointer.as_ref(), has_epoch);
+        let has_epoch = |offset| self.log.epoch_for_offset(offset).map(|epoch| epoch.is_some());
+        let skips_records = skips_records(fetch, local_start, self.pointer.as_ref(), has_epoch).expect(DISK);
         let outcome = self.with_leader(|state| {
-            state.on_fetch(now_ms, fetch, local_start, common?, skips_records, candidate).map_err(|refusal| {
+            let must_begin_again = skips_records && !state.vouches_for(fetch);
+            state.on_fetch(now_ms, fetch, local_start, common?, must_begin_again, candidate).map_err(|refusal| {
                 match refusal {
                     FetchRefusal::OffsetOutOfRange(offset) if (log_start..local_start).contains(&offset) => {
                         ErrorCode::OffsetMovedToTieredStorage
