@@ -7,6 +7,7 @@
 //! memory; any other failure takes the directory offline.
 
 use std::io;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
@@ -252,6 +253,9 @@ impl Log {
         for found in batches(records) {
             let (header, _) = found?;
             state.active.take_in(&header, config.index_interval_bytes);
+            if header.records_count == 0 {
+                self.emptied_to.fetch_max(header.next_offset(), Ordering::AcqRel);
+            }
             match LeaderEpoch(header.partition_leader_epoch) {
                 // A link has copied it. It is no record of an epoch in which this replica has led and written nothing.
                 LeaderEpoch::NONE => state.epochs.truncate_from_end(log_end_before),

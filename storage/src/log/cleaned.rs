@@ -111,6 +111,7 @@ impl Log {
     /// Notes that records are about to be removed because of later ones below `end`.
     pub(crate) fn note_comparison(&self, end: Offset) {
         self.compared_to.fetch_max(end.0, Ordering::AcqRel);
+        self.emptied_to.fetch_max(end.0, Ordering::AcqRel);
     }
 
     /// Offset below which any record may be the reason why others were removed. If one of them is cut off, the log has no

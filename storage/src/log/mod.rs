@@ -126,6 +126,8 @@ pub struct Log {
     cleaned: Mutex<CleanedMark>,
     /// Offset below which compaction has looked for later records. Any record below it may have replaced another.
     compared_to: AtomicI64,
+    /// Offset below which batches may be without records, also if the log is no longer compacted.
+    emptied_to: AtomicI64,
     /// See [`Log::cleaning_settings_age`].
     cleaning_settings_since: Mutex<Instant>,
     /// Bytes of the batches that were in the bucket too at the last check of a tiered log's retention.
@@ -165,6 +167,7 @@ impl Log {
             config: RwLock::new(config),
             replacement: Mutex::default(),
             segments: Mutex::default(),
+            emptied_to: AtomicI64::new(state.log_end.0),
             state: Mutex::new(state),
             offsets: PublishedOffsets::default(),
             replacements: AtomicU32::new(0),

@@ -107,7 +107,7 @@ impl Log {
     /// nothing else is there below `upper`. librdkafka takes an answer without records for one that was cut off. It asks
     /// for more each time, and after some such answers it gives up.
     ///
-    /// In a compacted log, the slice also ends before two such batches in a row, at which kafka-go panics.
+    /// The slice also ends before two such batches in a row, at which kafka-go panics.
     pub fn read_records(
         &self,
         from: Offset,
@@ -209,7 +209,8 @@ impl Log {
             return Ok(read);
         }
         let mut length = self.length(&view, &start, limit, max_bytes)?;
-        if wanted == Wanted::Records && length > start.first_batch_bytes && self.config.read().cleanup.compact {
+        let may_have_empty = || from.0 < self.emptied_to.load(Ordering::Acquire) || self.config.read().cleanup.compact;
+        if wanted == Wanted::Records && length > start.first_batch_bytes && may_have_empty() {
             let later = start.position + start.first_batch_bytes..start.position + length;
             length = self.first_empty_row(&view, &later)?.map_or(length, |row| row - start.position);
         }

@@ -210,7 +210,8 @@ fn with_later_parts(loader: &Arc<Loader>, walk: &mut Walk, wanted: Wanted, mut a
             let aborted: Vec<_> = more.aborted.into_iter().filter(is_new).collect();
             all.aborted.extend(aborted);
             (*walk, room, all.count, all.end) = (further, room - part.bytes, all.count + more.count, more.end);
-            pieces.push(more.batches);
+            // A batch without records could follow another.
+            pieces.extend((more.count > 0).then_some(more.batches));
         } else if pieces.len() == 1 {
             return all;
         } else {
@@ -237,22 +238,24 @@ fn read_part(
     let (chunk, at) =
         index.extents(part).find(|(chunk, _)| chunk.end > wanted.from).expect("the index covers its part");
     let bytes = loader.bytes(Folder::Data, at, asker)?.slice(..chunk.length as usize);
-    let (mut range, mut count, mut end) = (0..0, 0, wanted.from);
+    let (mut range, mut count, mut end, mut ends_empty) = (0..0, 0, wanted.from, false);
     for batch in batches(&bytes) {
         let Ok((header, batch)) = batch else {
             return Err(loader.reject(Folder::Data, at, LayoutError::Contradictory("a chunk ends within a batch")));
         };
         // Some clients give up on answers whose batches compaction has emptied, so those are passed over where possible.
-        let is_hollow = range.is_empty() && header.records_count == 0 && range.end + batch.len() < bytes.len();
+        let is_empty = header.records_count == 0;
+        let is_hollow = range.is_empty() && is_empty && range.end + batch.len() < bytes.len();
         if header.next_offset() <= wanted.from.get() || is_hollow {
             range = range.end + batch.len()..range.end + batch.len();
             continue;
         }
         let fits = range.len() + batch.len() <= wanted.max_bytes as usize || (range.is_empty() && wanted.min_one);
-        if !fits || header.next_offset() > wanted.upper.get() {
+        // kafka-go panics at two of them in a row.
+        if !fits || header.next_offset() > wanted.upper.get() || (ends_empty && is_empty) {
             break;
         }
-        range.end += batch.len();
+        (range.end, ends_empty) = (range.end + batch.len(), is_empty);
         (count, end) = (count + header.records_count.max(0) as u64, Offset(header.next_offset()));
     }
     if range.end == bytes.len() {
@@ -328,6 +331,7 @@ mod tests {
     use weir_bucket::layout::Manifest;
     use weir_protocol::bucket::ObjectId;
     use weir_protocol::ids::{PartitionIndex, ProducerId, TopicId};
+    use weir_protocol::records::{BatchHeader, emptied};
 
     use super::*;
     use crate::durability::tiering::test_log::{KEY, TestLog, batch};
@@ -400,6 +404,21 @@ mod tests {
         assert_eq!(fetch(&log, ALL).await.unwrap().count, 12);
         assert_eq!(offsets(&log, Wanted { max_bytes: 5 * size, ..ALL }).await, [0, 2, 4, 6]);
         assert_eq!(offsets(&log, Wanted { upper: Offset(6), ..ALL }).await, [0, 2, 4]);
+    }
+
+    #[tokio::test]
+    async fn no_answer_has_two_batches_without_records_in_a_row() {
+        let batch_at = |offset: i64| match batch(offset, &[5]) {
+            whole if [0, 4, 8].contains(&offset) => whole.to_vec(),
+            other => emptied(&BatchHeader::parse(&other).unwrap()).to_vec(),
+        };
+        let parts = [0..6, 6..8, 8..9].map(|part| (part.start, part.flat_map(batch_at).collect()));
+        let log = TestLog::of_parts(parts, &[]).await;
+        for from in [8, 6] {
+            fetch(&log, Wanted { from: Offset(from), ..ALL }).await.unwrap();
+        }
+        assert_eq!(offsets(&log, ALL).await, [0, 1]);
+        assert_eq!(offsets(&log, Wanted { from: Offset(2), ..ALL }).await, [4, 5, 8]);
     }
 
     #[tokio::test]

@@ -30,12 +30,19 @@ impl TestLog {
     /// A log with a record for each of these times. A batch has two records, and a part two batches and an object of its
     /// own. Every part names all of `aborted`.
     pub(super) async fn new(times: &[i64], aborted: &[Aborted]) -> Self {
+        let parts = times.chunks(4).zip((0..).step_by(4)).map(|(times, start)| {
+            (start, times.chunks(2).zip([start, start + 2]).flat_map(|(of, at)| batch(at, of)).collect())
+        });
+        Self::of_parts(parts, aborted).await
+    }
+
+    /// A log of these parts, each with its first offset and its batches.
+    pub(super) async fn of_parts(parts: impl IntoIterator<Item = (i64, Vec<u8>)>, aborted: &[Aborted]) -> Self {
         let dir = TempDir::new().unwrap();
         let bucket = Bucket::open(&BucketConfig::directory(dir.path().to_owned()), None).unwrap();
         let store = Store::new(bucket, "cluster".into(), Troubles::default(), Arc::default(), "bucket reads");
         let mut manifest = Manifest::new(KEY.0, KEY.1);
-        for (times, start) in times.chunks(4).zip((0..).step_by(4)) {
-            let batches: Vec<u8> = times.chunks(2).zip([start, start + 2]).flat_map(|(of, at)| batch(at, of)).collect();
+        for (start, batches) in parts {
             let mut object = DataObject::new(Self::object_at(start));
             object.append(&mut manifest, Part::new(Offset(start), batches.into(), aborted.to_vec(), 0).unwrap());
             store.put(&store.name(Folder::Data, object.id()), object.finish()).await.unwrap();
