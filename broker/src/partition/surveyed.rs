@@ -47,7 +47,7 @@ impl Partition {
         let mut next = offset.max(start);
         for _ in 0..MAX_MARKERS {
             let Some(header) = header_at(&log, next) else { break };
-            // Compaction keeps a producer's last batch even without records.
+            // Compaction keeps a producer's last batches even without records.
             let is_empty = header.is_control() || header.records_count == 0;
             let is_skipped = is_empty || (isolation == Isolation::ReadCommitted && is_aborted(&log, &header));
             if !is_skipped && let Some(record) = record_in(&log, &header, next) {

@@ -51,8 +51,8 @@ pub(super) fn compression_level(config: &LogConfig, codec: Codec) -> Option<i32>
     config.compression_level.filter(|_| is_topics)
 }
 
-/// The header that is left of a batch without records; `None` if nothing is left. As in Kafka, only a producer's last batch
-/// leaves one for as long as the producer is known: some clients cannot read several in a row.
+/// The header that is left of a batch without records; `None` if nothing is left. Only a producer's last batches
+/// leave one, for as long as the producer is known.
 ///
 /// `is_landmark` tells that the batch's offsets are needed all the same, as the end of the log or as the beginning of a
 /// leader epoch.

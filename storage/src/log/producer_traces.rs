@@ -1,7 +1,10 @@
 //! The batches and markers that compaction keeps, so that a replay of the log finds each known producer.
 //!
-//! A truncation may remove everything from the high watermark on. So a producer's last *committed* batch stays, although
-//! a later one follows. Without it, a replica that copies the log would append a retry of that batch again.
+//! A client may retry any of its last five batches, so their headers stay. Otherwise a retry after a restart is refused as
+//! out of order, and the Java producer writes its records again. Kafka keeps only the last header.
+//!
+//! A truncation may remove everything from the high watermark on. So a producer's last *committed* batch stays too,
+//! however many follow it.
 
 use std::collections::HashSet;
 
@@ -23,7 +26,7 @@ pub(crate) struct ProducerTraces {
 }
 
 impl ProducerTraces {
-    /// Whether this data batch may be the last of its producer.
+    /// Whether this data batch may be one of the last of its producer.
     pub(crate) fn has_batch(&self, header: &BatchHeader) -> bool {
         self.batches.binary_search(&Offset(header.last_offset())).is_ok()
             || self.uncertain.contains(&ProducerId(header.producer_id))
@@ -35,10 +38,10 @@ impl ProducerTraces {
         self.markers.contains(&(id, ProducerEpoch(header.producer_epoch))) || self.uncertain.contains(&id)
     }
 
-    fn add_last_entry(&mut self, producer: &ProducerStateEntry) {
-        match producer.last_batch() {
-            Some(batch) => self.batches.push(batch.last_offset),
-            None => drop(self.markers.insert((producer.producer_id(), producer.producer_epoch()))),
+    fn add(&mut self, producer: &ProducerStateEntry) {
+        self.batches.extend(producer.batches().iter().map(|batch| batch.last_offset));
+        if producer.last_batch().is_none() {
+            self.markers.insert((producer.producer_id(), producer.producer_epoch()));
         }
     }
 }
@@ -53,10 +56,10 @@ impl Log {
         self.recall_batches(&mut state);
         let (mut traces, committed) = (ProducerTraces::default(), state.high_watermark);
         for producer in state.producers.producers() {
-            match producer.batches().iter().rfind(|batch| batch.last_offset < committed) {
-                Some(batch) => traces.batches.push(batch.last_offset),
-                None if committed < state.log_end => drop(traces.uncertain.insert(producer.producer_id())),
-                None => traces.add_last_entry(producer),
+            if committed >= state.log_end || producer.batches().first().is_some_and(|it| it.last_offset < committed) {
+                traces.add(producer);
+            } else {
+                traces.uncertain.insert(producer.producer_id());
             }
         }
         // A producer's state holds only five batches of one epoch. A snapshot knows what came before them.
@@ -66,7 +69,7 @@ impl Log {
         if let Some(earlier) = snapshot.and_then(|(dir, offset)| read_snapshot(&dir, offset).ok()) {
             let uncertain = std::mem::take(&mut traces.uncertain);
             for producer in earlier.iter().filter(|producer| uncertain.contains(&producer.producer_id())) {
-                traces.add_last_entry(producer);
+                traces.add(producer);
             }
         }
         traces.batches.sort_unstable();

@@ -1,11 +1,10 @@
 //! The rules for the batches of a compacted log that went idle and was cleaned. Pure.
 //!
 //! Clients rely on two habits of Kafka's cleaner. It never touches the last batch, which lies in the active segment.
-//! And it keeps a batch without records only if that is the last of its producer.
-
-use std::collections::HashMap;
+//! And it keeps a batch without records only for the sake of its producer.
 
 use weir_protocol::records::BatchHeader;
+use weir_storage::producer_state::BATCHES_TO_RETAIN;
 
 use super::Reading;
 
@@ -19,16 +18,15 @@ pub fn lost_end(reading: &Reading) -> Option<String> {
     (!is_kept).then(|| format!("the log ends at {}, and its last record is {last_record:?}", reading.end))
 }
 
-/// The batches without records that Kafka would have removed.
+/// The batches without records that neither a retry nor a new replica needs.
 ///
-/// Weir may keep one kind more: a batch without a producer that begins a leader epoch, by which a new replica learns of
-/// that epoch.
+/// A producer may retry its last five batches. A batch without a producer may begin a leader epoch, by which a new replica
+/// learns of that epoch.
 pub fn needless_batches(reading: &Reading) -> Vec<String> {
-    let data = reading.batches.iter().filter(|batch| batch.has_producer_id() && !batch.is_control());
-    let last_of_producer: HashMap<i64, i64> = data.map(|batch| (batch.producer_id, batch.base_offset)).collect();
     let is_needed = |index: usize, batch: &BatchHeader| {
         if batch.has_producer_id() {
-            return last_of_producer.get(&batch.producer_id).is_none_or(|last| *last == batch.base_offset);
+            let is_same = |later: &&BatchHeader| later.producer_id == batch.producer_id && !later.is_control();
+            return reading.batches[index + 1..].iter().filter(is_same).count() < BATCHES_TO_RETAIN;
         }
         reading.batches[..index]
             .last()

@@ -228,7 +228,7 @@ fn the_first_batch_of_each_leader_epoch_tells_a_follower_of_it() {
 }
 
 #[test]
-fn only_a_producers_last_batch_leaves_a_header_and_repeats_are_recognised() {
+fn only_a_producers_last_five_batches_leave_headers_and_repeats_are_recognised() {
     for restarts_before in [false, true] {
         let mut log = Compacted::new();
         let numbered = |sequence| batch(&["a=1", "a=2"]).producer(7, 0, sequence);
@@ -241,7 +241,9 @@ fn only_a_producers_last_batch_leaves_a_header_and_repeats_are_recognised() {
             log.log.reopen(Shutdown::SameBoot);
         }
         log.pass();
-        assert_eq!(log.content(), ["18..=19 empty 7", "20 a=3"], "after a restart: {restarts_before}");
+        let kept =
+            ["6..=7 empty 7", "9..=10 empty 7", "12..=13 empty 7", "15..=16 empty 7", "18..=19 empty 7", "20 a=3"];
+        assert_eq!(log.content(), kept, "after a restart: {restarts_before}");
         let assert_repeat = |log: &Log, n: i32| {
             let mut repeated = numbered(2 * n).build().unwrap();
             let origin = crate::log::AppendOrigin::Client;
@@ -251,14 +253,15 @@ fn only_a_producers_last_batch_leaves_a_header_and_repeats_are_recognised() {
         for n in [2, 6, 3] {
             assert_repeat(&log.log, n);
         }
-        // After a restart, and on a replica that copies the log, the last one is known, as in Kafka.
-        log.log.reopen(Shutdown::Unclean);
-        assert_repeat(&log.log, 6);
         let follower = new_log(compacted());
         for (_, batch) in log.batches() {
             follower.append_as_follower(&batch, LeaderEpoch(0), NOW).unwrap();
         }
-        assert_repeat(&follower, 6);
+        (2..7).for_each(|n| assert_repeat(&follower, n));
+        for shutdown in [Shutdown::SameBoot, Shutdown::Unclean] {
+            log.log.reopen(shutdown);
+            (2..7).for_each(|n| assert_repeat(&log.log, n));
+        }
         // A producer that was forgotten leaves no trace.
         log.log.set_producer_id_expiration_ms(0);
         assert_eq!(log.log.remove_expired_producers(i64::MAX), 1);
@@ -342,12 +345,17 @@ fn no_answer_to_a_consumer_has_two_batches_without_records_in_a_row() {
         }
         log.put(batch(&["a=2"]));
         log.pass();
-        let follower = new_log(compacted());
+        // It has never been compacted itself.
+        let mut follower = new_log(LogConfig::default());
         for (_, batch) in log.batches() {
             follower.append_as_follower(&batch, LeaderEpoch(0), NOW).unwrap();
         }
         let expected = [[[1, 0].repeat(singles), vec![1]].concat(), vec![1, 0, 1], vec![1]];
         assert_eq!([answers(&log.log), answers(&follower)], [expected.clone(), expected.clone()]);
+        log.log.set_config(Arc::default());
+        assert_eq!(answers(&log.log), expected, "after compaction was switched off");
+        follower.reopen(Shutdown::SameBoot);
+        assert_eq!(answers(&follower), expected, "after a restart");
         for index in ["index", "timeindex"] {
             std::fs::remove_file(log.log.dir().join(format!("{:020}.{index}", 0))).unwrap();
         }

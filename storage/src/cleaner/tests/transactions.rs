@@ -17,7 +17,8 @@ fn records_of_an_aborted_transaction_go_at_once_and_replace_nothing() {
     log.end(8, true);
     log.put(batch(&["f=1"]));
     log.pass();
-    assert_eq!(log.content(), ["0 a=1", "4 b=2", "5 d=1", "6..=7 empty 7", "8 abort 7", "9 commit 8", "10 f=1"]);
+    let kept = ["0 a=1", "2..=3 empty 7", "4 b=2", "5 d=1", "6..=7 empty 7", "8 abort 7", "9 commit 8", "10 f=1"];
+    assert_eq!(log.content(), kept);
 }
 
 #[test]
@@ -36,7 +37,7 @@ fn a_transaction_may_span_segments_runs_and_passes() {
     log.end(7, false);
     log.put(batch(&["e=1"]));
     log.pass();
-    let kept = ["0 a=1", "4 b=2", "5 commit 8", "6..=6 empty 7", "7 abort 7", "8 e=1"];
+    let kept = ["0 a=1", "2..=3 empty 7", "4 b=2", "5 commit 8", "6..=6 empty 7", "7 abort 7", "8 e=1"];
     assert_eq!(log.content(), kept);
 }
 

@@ -49,7 +49,9 @@ fn a_new_replica_recognises_a_retry_of_the_last_committed_batch() {
         let log = replaced_batches();
         put_tail(&log);
         assert!(is_duplicate(&copy_after_pass(&log), numbered(0, 2)), "tail {index}");
-        assert_eq!(log.content(), ["2..=2 empty 7", "3 a=2"], "tail {index}");
+        // Only after the first tail may the producer still retry the earlier ones.
+        let kept = ["0..=0 empty 7", "1..=1 empty 7", "2..=2 empty 7", "3 a=2"];
+        assert_eq!(log.content(), kept[if index == 0 { 0 } else { 2 }..], "tail {index}");
     }
 }
 

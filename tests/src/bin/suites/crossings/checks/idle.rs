@@ -28,7 +28,7 @@ pub(super) fn check(stage: &Stage, round: usize, verdict: &mut Verdict) {
     };
     let lost_ends = broken(|reading| Vec::from_iter(idle::lost_end(reading)));
     verdict.check("a compacted log that went idle keeps its last record or marker", &lost_ends);
-    verdict.check("compaction leaves no more empty batches than Kafka's", &broken(idle::needless_batches));
+    verdict.check("compaction leaves no needless empty batches", &broken(idle::needless_batches));
     verdict.check("a compacted log that went idle loses its older tombstones", &violations(readings));
 }
 
