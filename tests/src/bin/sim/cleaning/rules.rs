@@ -20,7 +20,6 @@ use weir_protocol::records::RecordIter;
 use weir_storage::log::Log;
 use weir_storage::producer_state::DEFAULT_PRODUCER_ID_EXPIRATION_MS;
 
-use super::batch::Batch;
 use super::committed::Facts;
 use super::history::History;
 use super::reader::{MAX_BATCH_BYTES, Reader};
@@ -105,17 +104,6 @@ pub(super) fn check_producers(log: &Log, history: &History, now_ms: i64) -> Resu
         }
     }
     Ok(())
-}
-
-/// Whether a leader may refuse a repeated batch in place of recognising it: the cleaner has removed it, or a later one of its
-/// producer. The producer's last batch is always recognised.
-pub(super) fn may_refuse_repeat(log: &Log, history: &History, batch: &Batch) -> bool {
-    let Some(first) = history.find(batch) else { return false };
-    let producer_of = |batch: &Batch| batch.last_sequence().map(|(producer, _)| producer);
-    let since = history.from(first.base_offset).iter().filter(|it| producer_of(&it.batch) == producer_of(batch));
-    // A removed batch that began a leader epoch leaves a header without its producer.
-    let is_gone = |offsets| !stored(log, offsets).iter().any(|(header, _)| header.has_producer_id());
-    since.rev().skip(1).any(|written| is_gone(written.base_offset..written.next_offset()))
 }
 
 /// Checks that the last batch has records, and that no tombstone and no marker is left before it.

@@ -8,8 +8,7 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use weir_protocol::ids::{BrokerId, Offset};
 use weir_storage::config::{CleanupPolicy, LogConfig};
-use weir_storage::log::AppendError;
-use weir_storage::producer_state::{DEFAULT_PRODUCER_ID_EXPIRATION_MS, ProducerStateError};
+use weir_storage::producer_state::DEFAULT_PRODUCER_ID_EXPIRATION_MS;
 
 use super::batch::Batch;
 use super::committed::{Committed, Facts};
@@ -335,11 +334,6 @@ impl World {
         let id = node.id;
         match node.append(batch, now_ms) {
             None => Ok(()),
-            Some(Err(AppendError::Producer(ProducerStateError::OutOfOrderSequence { .. })))
-                if node.log.as_ref().is_some_and(|log| rules::may_refuse_repeat(log, &node.history, batch)) =>
-            {
-                Ok(())
-            }
             Some(Err(error)) => Err(format!("leader {id} refuses {batch:?}: {error}")),
             Some(Ok(info)) if before == info.duplicate.then_some(info.first_offset) => Ok(()),
             Some(Ok(info)) => {
