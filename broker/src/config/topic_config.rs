@@ -88,6 +88,11 @@ impl TopicConfig {
     pub fn min_insync_replicas(layers: Layers<'_>, topic: &ResourceConfigs) -> usize {
         Reader { layers, topic }.min_insync_replicas()
     }
+
+    /// The tail that has the records of `epoch`, if a rewind has dropped them.
+    pub(crate) fn dropped_tail(&self, epoch: LeaderEpoch) -> Option<&DroppedTail> {
+        self.dropped.iter().find(|tail| tail.epochs.contains(&epoch))
+    }
 }
 
 struct Reader<'a> {

@@ -159,16 +159,15 @@ impl Partition {
     ) -> (LeaderEpoch, Offset) {
         let (epoch, end) = found;
         let config = self.topic.config.load();
-        let tail = config.dropped.iter().find(|tail| tail.epochs.contains(&asked));
-        let tail = tail.filter(|tail| epoch != LeaderEpoch::NONE && epoch < tail.epochs.start);
+        let tail = config.dropped_tail(asked).filter(|tail| epoch != LeaderEpoch::NONE && epoch < tail.epochs.start);
         tail.map_or(found, |tail| (asked, end.min(tail.start_of(self.index()))))
     }
 
     /// The start of a rewound drill whose records a follower still has, if the leader's `log` has records without epochs in
     /// their place. Nothing else shows that they differ.
     pub(super) fn start_of_dropped(&self, log: &Log, fetch: &FollowerFetch) -> Result<Option<EpochEnd>, ReadError> {
-        let (config, epoch) = (self.topic.config.load(), fetch.last_fetched_epoch);
-        let Some(tail) = config.dropped.iter().find(|tail| tail.epochs.contains(&epoch)) else { return Ok(None) };
+        let config = self.topic.config.load();
+        let Some(tail) = config.dropped_tail(fetch.last_fetched_epoch) else { return Ok(None) };
         let end = fetch.fetch_offset.min(log.log_end_offset());
         let is_replaced = end > log.log_start_offset() && log.epoch_for_offset(end + -1)?.is_none();
         // With the epoch before the drill's, a follower that was elected uncleanly goes back to where it began to lead.
@@ -181,7 +180,7 @@ impl Partition {
     pub(super) fn rewound_bucket_end(&self, log: &Log) -> Option<Offset> {
         let gap = self.gap()?;
         let config = self.topic.config.load();
-        let has_dropped = |epoch| config.dropped.iter().any(|tail| tail.epochs.contains(&epoch));
+        let has_dropped = |epoch| config.dropped_tail(epoch).is_some();
         let is_from_before =
             |drill: &Drill| gap.start <= drill.end_of(self.index()) && gap.end <= drill.named_end_of(self.index());
         let drill = config.link.as_ref().and_then(|link| link.drill.as_ref());

@@ -329,7 +329,7 @@ impl LeaderState {
     /// because it may be elected. A follower deletes only committed records, and those of earlier leaders lie below
     /// this epoch.
     ///
-    /// That does not hold for a link's copy, which is truncated while its ISR stays.
+    /// Do not ask this of a link's copy, which is truncated while its ISR stays.
     pub fn vouches_for(&self, fetch: &FollowerFetch) -> bool {
         self.isr.may_be_elected(fetch.broker) && fetch.fetch_offset <= self.high_watermark.max(self.epoch_start)
     }
