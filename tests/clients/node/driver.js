@@ -39,7 +39,7 @@ async function until(what, condition) {
   }
 }
 
-// Holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too.
+// Holds back the suite's restarts: without idempotence, a change of leader can double or lose records, in Kafka too.
 async function withoutRestartsIf(needed, body) {
   const lock = process.env.RESTART_LOCK;
   if (!needed || !lock) return body();
@@ -67,14 +67,16 @@ function digest(values) {
   return `${values.length} values ${sum.toString(16)}`;
 }
 
-async function withProducer(options, body, client = kafka) {
-  const producer = client.producer(options);
-  await producer.connect();
-  try {
-    return await body(producer);
-  } finally {
-    await producer.disconnect();
-  }
+function withProducer(options, body, client = kafka) {
+  return withoutRestartsIf(!options.idempotent, async () => {
+    const producer = client.producer(options);
+    await producer.connect();
+    try {
+      return await body(producer);
+    } finally {
+      await producer.disconnect();
+    }
+  });
 }
 
 // Reads with a group of its own: kafkajs has no other way.
@@ -102,8 +104,8 @@ async function codecs() {
 async function acknowledgements() {
   for (const acks of [0, 1, -1]) {
     const topic = `kafkajs-acks${acks}`;
-    await withoutRestartsIf(acks === 0, async () => {
-      await withProducer({}, (producer) => producer.send({ topic, acks, messages: numbered(50) }));
+    await withProducer({}, async (producer) => {
+      await producer.send({ topic, acks, messages: numbered(50) });
       line(`acks.${acks}`, digest((await read(topic, 50)).map((message) => message.value)));
     });
   }

@@ -4,6 +4,7 @@ import asyncio
 import ssl
 import sys
 import traceback
+from contextlib import asynccontextmanager
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
@@ -23,10 +24,12 @@ async def of(case, body):
         line(case, error(problem))
 
 
+@asynccontextmanager
 async def producer(**more):
-    client = AIOKafkaProducer(**{"bootstrap_servers": BOOTSTRAP, **more})
-    await client.start()
-    return client
+    is_idempotent = more.get("enable_idempotence") or "transactional_id" in more
+    with without_restarts_if(not is_idempotent):
+        async with AIOKafkaProducer(**{"bootstrap_servers": BOOTSTRAP, **more}) as client:
+            yield client
 
 
 async def consumer(*topics, **more):
@@ -51,47 +54,41 @@ async def codecs():
     for codec in [None, "gzip", "snappy", "lz4", "zstd"]:
         for idempotent in [False, True]:
             topic = f"aiokafka-{codec}-{idempotent}"
-            client = await producer(compression_type=codec, enable_idempotence=idempotent, linger_ms=20)
-            futures = [await client.send(topic, key=b"k%d" % i, value=b"value %d " % i * 20, timestamp_ms=1_600_000_000_000 + i) for i in range(200)]
-            last = (await asyncio.gather(*futures))[-1]
-            await client.stop()
+            async with producer(compression_type=codec, enable_idempotence=idempotent, linger_ms=20) as client:
+                futures = [await client.send(topic, key=b"k%d" % i, value=b"value %d " % i * 20, timestamp_ms=1_600_000_000_000 + i) for i in range(200)]
+                last = (await asyncio.gather(*futures))[-1]
             line(f"codec.{codec}.{idempotent}", f"last offset {last.offset} {digest([r.value for r in await read(topic, 200)])}")
 
 
 async def shapes():
-    client = await producer()
-    await client.send_and_wait("aiokafka-shapes", value=b"no key", timestamp_ms=1000)
-    await client.send_and_wait("aiokafka-shapes", key=b"no value", timestamp_ms=2000)
-    await client.send_and_wait("aiokafka-shapes", key=b"k", value=b"v", headers=[("same", b"1"), ("same", b"2"), ("null", None)], timestamp_ms=3000)
-    await client.stop()
+    async with producer() as client:
+        await client.send_and_wait("aiokafka-shapes", value=b"no key", timestamp_ms=1000)
+        await client.send_and_wait("aiokafka-shapes", key=b"no value", timestamp_ms=2000)
+        await client.send_and_wait("aiokafka-shapes", key=b"k", value=b"v", headers=[("same", b"1"), ("same", b"2"), ("null", None)], timestamp_ms=3000)
     for record in await read("aiokafka-shapes", 3):
         line(f"shapes.{record.offset}", (record.key, record.value, record.headers, record.timestamp, record.timestamp_type))
 
 
 async def acknowledgements():
     for acks in [0, 1, "all"]:
-        with without_restarts_if(acks == 0):
-            client = await producer(acks=acks)
+        async with producer(acks=acks) as client:
             for index in range(50):
                 await client.send_and_wait(f"aiokafka-acks-{acks}", value=b"v%d" % index)
-            await client.stop()
             line(f"acks.{acks}", digest([r.value for r in await read(f"aiokafka-acks-{acks}", 50)]))
 
 
 async def large(admin):
     await admin.create_topics([NewTopic("aiokafka-large", 1, REPLICATION, topic_configs={"max.message.bytes": "70000000"})])
-    client = await producer(max_request_size=70_000_000)
-    value = bytes(range(256)) * (64 * 4096)
-    line("large.sent", (await client.send_and_wait("aiokafka-large", value=value)).offset)
-    line("large.read", digest([r.value for r in await read("aiokafka-large", 1, max_partition_fetch_bytes=70_000_000)]))
-    await of("large.refused", client.send_and_wait("aiokafka-shapes", value=bytes(3_000_000)))
-    await client.stop()
+    async with producer(max_request_size=70_000_000) as client:
+        value = bytes(range(256)) * (64 * 4096)
+        line("large.sent", (await client.send_and_wait("aiokafka-large", value=value)).offset)
+        line("large.read", digest([r.value for r in await read("aiokafka-large", 1, max_partition_fetch_bytes=70_000_000)]))
+        await of("large.refused", client.send_and_wait("aiokafka-shapes", value=bytes(3_000_000)))
 
 
 async def partitioning():
-    client = await producer()
-    line("keyed", [(await client.send_and_wait(TOPIC, key=b"key%d" % i, value=b"v")).partition for i in range(20)])
-    await client.stop()
+    async with producer() as client:
+        line("keyed", [(await client.send_and_wait(TOPIC, key=b"key%d" % i, value=b"v")).partition for i in range(20)])
 
 
 async def positions():
@@ -164,13 +161,12 @@ async def call(body, plain):
 
 async def transactions():
     name = "aiokafka-in-transaction"
-    client = await producer(transactional_id=name)
-    for offset, (value, end) in enumerate({b"aborted": client.abort_transaction, b"committed": client.commit_transaction}.items()):
-        await client.begin_transaction()
-        await client.send_and_wait(name, value=value)
-        await client.send_offsets_to_transaction({TopicPartition(name, 0): offset}, name)
-        await end()
-    await client.stop()
+    async with producer(transactional_id=name) as client:
+        for offset, (value, end) in enumerate({b"aborted": client.abort_transaction, b"committed": client.commit_transaction}.items()):
+            await client.begin_transaction()
+            await client.send_and_wait(name, value=value)
+            await client.send_offsets_to_transaction({TopicPartition(name, 0): offset}, name)
+            await end()
     for level, count in {"read_committed": 1, "read_uncommitted": 2}.items():
         line(f"transactions.{level}", [(r.offset, r.value) for r in await read(name, count, isolation_level=level, fetch_max_wait_ms=20)])
 
@@ -178,11 +174,10 @@ async def transactions():
 async def tls():
     context = ssl.create_default_context(cafile=SSL_CA)
     secure = {"bootstrap_servers": SSL_BOOTSTRAP, "security_protocol": "SSL", "ssl_context": context}
-    client = await producer(**secure)
-    for _ in range(20):
-        last = await client.send_and_wait("aiokafka-tls", value=bytes(10_000))
-    line("tls.sent", last.offset)
-    await client.stop()
+    async with producer(**secure) as client:
+        for _ in range(20):
+            last = await client.send_and_wait("aiokafka-tls", value=bytes(10_000))
+        line("tls.sent", last.offset)
     line("tls.read", digest([r.value for r in await read("aiokafka-tls", 20, **secure)]))
 
 

@@ -51,6 +51,12 @@ def send(client, topic, records):
     return [reports.get(index) for index in range(len(records))]
 
 
+def send_without_restarts(client, topic, records):
+    """For a producer without idempotence, which is this client's default."""
+    with without_restarts_if(True):
+        return send(client, topic, records)
+
+
 def read(topic, count, partitions=1, **more):
     client = consumer("confluent-reader", **more)
     client.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in range(partitions)])
@@ -94,13 +100,14 @@ def codecs():
         for idempotent in [False, True]:
             client = producer(compression_type=codec, enable_idempotence=idempotent, linger_ms=20)
             topic = f"confluent-{codec}-{'idempotent' if idempotent else 'plain'}"
-            reports = send(client, topic, [(b"k%d" % i, b"value %d " % i * 20, None, 0) for i in range(200)])
+            with without_restarts_if(not idempotent):
+                reports = send(client, topic, [(b"k%d" % i, b"value %d " % i * 20, None, 0) for i in range(200)])
             line(f"codec.{topic}", f"{reports[0]} to {reports[-1]} {digest([m.value() for m in read(topic, 200)])}")
 
 
 def shapes():
     headers = [("same", b"1"), ("same", b"2"), ("null", None), ("empty", b"")]
-    reports = send(producer(), "confluent-one", [(None, b"no key", None, 0), (b"no value", None, None, 0), (b"", b"", headers, 0)])
+    reports = send_without_restarts(producer(), "confluent-one", [(None, b"no key", None, 0), (b"no value", None, None, 0), (b"", b"", headers, 0)])
     line("shapes.sent", reports)
     for message in read("confluent-one", 3):
         line(f"shapes.{message.offset()}", f"{(message.key(), message.value(), message.headers(), message.timestamp())} epoch {message.leader_epoch()}")
@@ -109,19 +116,20 @@ def shapes():
 def large():
     value = bytes(range(256)) * (64 * 4096)
     client = producer(message_max_bytes=70_000_000)
-    line("large.sent", send(client, "confluent-large", [(None, value, None, 0), (None, b"small", None, 0)]))
+    line("large.sent", send_without_restarts(client, "confluent-large", [(None, value, None, 0), (None, b"small", None, 0)]))
     line("large.read", digest([m.value() for m in read("confluent-large", 2)]))
-    line("large.refused", send(client, "confluent-one", [(None, bytes(3_000_000), None, 0), (None, b"next", None, 0)])[0])
+    line("large.refused", send_without_restarts(client, "confluent-one", [(None, bytes(3_000_000), None, 0), (None, b"next", None, 0)])[0])
 
 
 def partitioning():
     for partitioner in ["consistent", "murmur2", "fnv1a"]:
-        line(f"partitioner.{partitioner}", send(producer(partitioner=partitioner), TOPIC, [(b"key%d" % i, b"v", None, -1) for i in range(20)]))
+        records = [(b"key%d" % i, b"v", None, -1) for i in range(20)]
+        line(f"partitioner.{partitioner}", send_without_restarts(producer(partitioner=partitioner), TOPIC, records))
 
 
 def acknowledgements():
     for acks in ["0", "1", "all"]:
-        with without_restarts_if(acks == "0"):
+        with without_restarts_if(True):
             client = producer(acks=acks)
             reports = send(client, f"confluent-acks-{acks}", [(None, b"v%d" % i, None, 0) for i in range(50)])
             line(f"acks.{acks}", f"{reports[-1] if acks != '0' else 'sent'} {digest([m.value() for m in read(f'confluent-acks-{acks}', 50)])}")
@@ -224,7 +232,7 @@ def consumer_protocol(admin):
         """Waits for equal shares, and then for ten more records of each partition."""
         before = len(set(got))
         settle(live, before)
-        send(writer, name, [(None, b"v", None, index % 4) for index in range(40)])
+        send_without_restarts(writer, name, [(None, b"v", None, index % 4) for index in range(40)])
         settle(live, before + 40)
         for client in live:
             retried(lambda client=client: client.commit(offsets=client.position(client.assignment()), asynchronous=False))
@@ -351,7 +359,7 @@ def transactions(admin):
 
 def tls():
     client = producer(bootstrap_servers=SSL_BOOTSTRAP, security_protocol="SSL", ssl_ca_location=SSL_CA)
-    line("tls.sent", send(client, "confluent-tls", [(None, bytes(10_000), None, 0)] * 100)[-1])
+    line("tls.sent", send_without_restarts(client, "confluent-tls", [(None, bytes(10_000), None, 0)] * 100)[-1])
     line("tls.read", digest([m.value() for m in read("confluent-tls", 100, bootstrap_servers=SSL_BOOTSTRAP, security_protocol="SSL", ssl_ca_location=SSL_CA)]))
 
 

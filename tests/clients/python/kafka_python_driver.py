@@ -69,7 +69,7 @@ def codecs():
 
 def acknowledgements():
     for acks, idempotent in [(0, False), (1, False), ("all", False), ("all", True)]:
-        with without_restarts_if(acks == 0):
+        with without_restarts_if(not idempotent):
             client = producer(acks=acks, enable_idempotence=idempotent)
             topic = f"kafka-python-acks-{acks}-{idempotent}"
             futures = [client.send(topic, value=b"v%d" % i) for i in range(50)]

@@ -55,7 +55,7 @@ def until(what, step):
 
 @contextmanager
 def without_restarts_if(needed):
-    """Holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too."""
+    """Holds back the suite's restarts: without idempotence, a change of leader can double or lose records, in Kafka too."""
     lock = os.environ.get("RESTART_LOCK")
     if not needed or not lock:
         yield

@@ -100,7 +100,7 @@ func acknowledgements() error {
 		"leader": {kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite()},
 		"all":    {kgo.RequiredAcks(kgo.AllISRAcks())}} {
 		topic := "franz-acks-" + name
-		err := outcome.WithoutRestartsIf(name == "none", func() error {
+		err := outcome.WithoutRestartsIf(name != "all", func() error {
 			producer := client(append(options, kgo.AllowAutoTopicCreation())...)
 			if err := send(producer, values(50, topic)...); err != nil {
 				return err
@@ -284,8 +284,11 @@ func administration(admin *kadm.Client) error {
 		return err
 	}
 	outcome.Line("configs", "%d", len(configs[0].Configs))
-	brokers, err := admin.ListBrokers(ctx)
-	if err != nil {
+	var brokers kadm.BrokerDetails
+	if err := outcome.UntilAllBrokers(func() (_ int, err error) {
+		brokers, err = admin.ListBrokers(ctx)
+		return len(brokers), err
+	}); err != nil {
 		return err
 	}
 	outcome.Line("brokers", "%v", brokers.NodeIDs())

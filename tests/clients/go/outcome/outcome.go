@@ -40,7 +40,7 @@ func Section(name string, body func() error) {
 	fmt.Fprintf(os.Stderr, "%s took %s\n", name, time.Since(started))
 }
 
-// WithoutRestartsIf holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too.
+// WithoutRestartsIf holds back the suite's restarts: without idempotence, a change of leader can double or lose records, in Kafka too.
 func WithoutRestartsIf(needed bool, body func() error) (result error) {
 	lock := os.Getenv("RESTART_LOCK")
 	if !needed || lock == "" {
@@ -59,6 +59,16 @@ func WithoutRestartsIf(needed bool, body func() error) (result error) {
 	}
 	defer func() { result = errors.Join(result, os.Remove(lock)) }()
 	return body()
+}
+
+// UntilAllBrokers repeats a listing, which returns its number of brokers, until none is missing. A broker is not listed while it restarts.
+func UntilAllBrokers(list func() (int, error)) error {
+	for deadline := time.Now().Add(Patience); ; time.Sleep(100 * time.Millisecond) {
+		count, err := list()
+		if err != nil || count >= len(Bootstrap()) || time.Now().After(deadline) {
+			return err
+		}
+	}
 }
 
 // Result is the outcome of an operation that returns only an error.

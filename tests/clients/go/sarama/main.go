@@ -36,7 +36,6 @@ func settings() *sarama.Config {
 }
 
 func send(config *sarama.Config, addresses []string, messages []*sarama.ProducerMessage) error {
-	// Without idempotence, the retry after a change of leader can double a record, in Kafka too.
 	return outcome.WithoutRestartsIf(!config.Producer.Idempotent, func() error {
 		producer, err := sarama.NewSyncProducer(addresses, config)
 		if err != nil {
@@ -376,7 +375,10 @@ func administration() error {
 	outcome.Line("records.deleted", "%s", plain(func() error { return admin.DeleteRecords(self+"-none", map[int32]int64{0: 50}) }))
 	var brokers []*sarama.Broker
 	var controller int32
-	if err := again(func() (err error) { brokers, controller, err = admin.DescribeCluster(); return }); err != nil {
+	if err := outcome.UntilAllBrokers(func() (int, error) {
+		err := again(func() (err error) { brokers, controller, err = admin.DescribeCluster(); return })
+		return len(brokers), err
+	}); err != nil {
 		return err
 	}
 	outcome.Line("cluster", "%d brokers, controller %d", len(brokers), controller)

@@ -93,7 +93,7 @@ final class Outcome {
         return answer;
     }
 
-    /** Holds back the suite's restarts: a change of leader loses records sent with acks=0, in Kafka too. */
+    /** Holds back the suite's restarts: without idempotence, a change of leader can double or lose records, in Kafka too. */
     static void withoutRestartsIf(boolean needed, Body body) throws Exception {
         String lock = System.getenv("RESTART_LOCK");
         if (!needed || lock == null) {

@@ -26,7 +26,7 @@ final class ProduceCases {
             Outcome.section("produce.large", () -> large(admin));
             Outcome.section("produce.partitions", () -> partitions(admin));
             Outcome.section("produce.times", () -> times(admin));
-            Outcome.section("produce.refusals", () -> refusals(admin));
+            Outcome.section("produce.refusals", () -> Outcome.withoutRestartsIf(true, () -> refusals(admin)));
             Outcome.section("produce.auto-creation", ProduceCases::autoCreation);
             Outcome.section("produce.tls", () -> tls(admin));
         }
@@ -35,7 +35,7 @@ final class ProduceCases {
     private static void acks(Admin admin) throws Exception {
         for (String acks : List.of("0", "1", "all")) {
             for (String idempotent : acks.equals("all") ? List.of("false", "true") : List.of("false")) {
-                Outcome.withoutRestartsIf(acks.equals("0"), () -> sendAndRead(admin, acks, idempotent));
+                Outcome.withoutRestartsIf(idempotent.equals("false"), () -> sendAndRead(admin, acks, idempotent));
             }
         }
     }

@@ -1,7 +1,7 @@
 //! A cluster whose nodes are restarted one after the other, as in an upgrade.
 //!
-//! A change of leader loses writes with `acks=0`, in Kafka too. So a driver holds the restarts back during that case. The
-//! lock is a folder, which every language can create atomically.
+//! Without idempotence, a change of leader can double or lose records, in Kafka too. So a driver holds the restarts back
+//! during such writes. The lock is a folder, which every language can create atomically.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};

@@ -23,7 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(100);
 const MAX_LOCK_WAIT: Duration = Duration::from_secs(180);
 
-/// Holds back the suite's restarts until dropped: a change of leader loses records sent with `acks=0`, in Kafka too.
+/// Holds back the suite's restarts until dropped: without idempotence, a change of leader can double or lose records, in
+/// Kafka too.
 struct RestartLock(PathBuf);
 
 impl RestartLock {
@@ -132,7 +133,9 @@ async fn codecs() -> Result<(), AnyError> {
         for idempotent in ["false", "true"] {
             let topic = format!("rdkafka-{codec}-{idempotent}");
             let settings = [("compression.codec", codec), ("enable.idempotence", idempotent), ("linger.ms", "20")];
+            let lock = if idempotent == "true" { None } else { RestartLock::acquire().await? };
             let places = send(&producer(&settings)?, &topic, 200).await?;
+            drop(lock);
             line(&format!("codec.{codec}.{idempotent}"), format!("{places}, {}", read(&topic, 200)?));
         }
     }
@@ -141,7 +144,7 @@ async fn codecs() -> Result<(), AnyError> {
 
 async fn acknowledgements() -> Result<(), AnyError> {
     for acks in ["0", "1", "all"] {
-        let _lock = if acks == "0" { RestartLock::acquire().await? } else { None };
+        let _lock = RestartLock::acquire().await?;
         let topic = format!("rdkafka-acks-{acks}");
         send(&producer(&[("acks", acks)])?, &topic, 50).await?;
         line(&format!("acks.{acks}"), read(&topic, 50)?);
@@ -157,11 +160,13 @@ async fn shapes() -> Result<(), AnyError> {
     }
     let topic = "rdkafka-shapes";
     let unkeyed = FutureRecord::<(), str>::to(topic).payload("no key").timestamp(1000);
+    let lock = RestartLock::acquire().await?;
     producer.send(unkeyed, PATIENCE).await.map_err(|(error, _)| error)?;
     let tombstone = FutureRecord::<str, ()>::to(topic).key("no value").timestamp(2000);
     producer.send(tombstone, PATIENCE).await.map_err(|(error, _)| error)?;
     let headed = FutureRecord::to(topic).key("k").payload("v").headers(headers).timestamp(3000);
     producer.send(headed, PATIENCE).await.map_err(|(error, _)| error)?;
+    drop(lock);
     let consumer = assigned("rdkafka-reader", topic, Offset::Beginning, &[])?;
     for _ in 0..3 {
         let message = next(&consumer)?;
@@ -184,7 +189,9 @@ async fn large(admin: &AdminClient<DefaultClientContext>) -> Result<(), AnyError
     let producer = producer(&[("message.max.bytes", "70000000")])?;
     let value: Vec<u8> =
         (0..64_u32 << 20).map(|index| (index.wrapping_mul(31) ^ (index >> 11)).to_le_bytes()[0]).collect();
+    let lock = RestartLock::acquire().await?;
     let sent = producer.send(FutureRecord::<(), _>::to("rdkafka-large").payload(&value), PATIENCE).await;
+    drop(lock);
     line("large.sent", sent.map_err(|(error, _)| error)?.offset);
     let consumer = assigned("rdkafka-reader", "rdkafka-large", Offset::Beginning, &[])?;
     line("large.read", next(&consumer)?.payload() == Some(value.as_slice()));
