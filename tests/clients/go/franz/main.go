@@ -382,7 +382,10 @@ func main() {
 	outcome.Section("partitioning", partitioning)
 	outcome.Section("groups", func() error { return groups(admin) })
 	outcome.Section("kip848", func() error { return consumerProtocol(admin) })
-	outcome.Section("administration", func() error { return administration(admin) })
+	outcome.Section("administration", func() error {
+		// The admin client gives up if the coordinator that it knows refuses the connection.
+		return outcome.WithoutRestartsIf(true, func() error { return administration(admin) })
+	})
 	outcome.Section("transactions", transactions)
 	outcome.Section("tls", secured)
 }

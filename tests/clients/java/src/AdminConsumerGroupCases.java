@@ -1,6 +1,8 @@
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
+import java.util.concurrent.ExecutionException;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.ConsumerGroupDescription;
 import org.apache.kafka.clients.admin.ListGroupsOptions;
@@ -10,6 +12,7 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.GroupState;
 import org.apache.kafka.common.GroupType;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.UnknownTopicOrPartitionException;
 
 /** Admin calls for a group of the consumer protocol, with members and without. */
 final class AdminConsumerGroupCases {
@@ -25,7 +28,7 @@ final class AdminConsumerGroupCases {
         ConsumerProtocol.createWithLongSession(NAME, NAME, 2);
         Brokers.create(ADMIN, UNREAD.topic(), 1);
         // The offsets make a classic group, which the first member takes over.
-        Outcome.of("admin.alter-offsets.new", () -> alter(Map.of(READ, new OffsetAndMetadata(0), UNREAD, new OffsetAndMetadata(7, "seven"))));
+        Outcome.of("admin.alter-offsets.new", () -> alterInNewTopics(Map.of(READ, new OffsetAndMetadata(0), UNREAD, new OffsetAndMetadata(7, "seven"))));
         try (Member member = new Member(new Ledger(), NAME, "a", "group.instance.id", "instance", "client.rack", "rack").reading(NAME)) {
             Member.settle(2, member);
             live();
@@ -81,6 +84,20 @@ final class AdminConsumerGroupCases {
     private static String alter(Map<TopicPartition, OffsetAndMetadata> offsets) throws Exception {
         ADMIN.alterConsumerGroupOffsets(NAME, offsets).all().get();
         return offsets();
+    }
+
+    /** The coordinator may learn of a topic later than the broker that has described it. */
+    private static String alterInNewTopics(Map<TopicPartition, OffsetAndMetadata> offsets) throws Exception {
+        return Outcome.eventually("a coordinator that knows the topics", () -> {
+            try {
+                return alter(offsets);
+            } catch (ExecutionException error) {
+                if (error.getCause() instanceof UnknownTopicOrPartitionException) {
+                    return null;
+                }
+                throw error;
+            }
+        }, Objects::nonNull);
     }
 
     private static String deleteOffset(TopicPartition partition) throws Exception {
