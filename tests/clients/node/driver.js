@@ -299,7 +299,8 @@ async function main() {
   await of("section.large", () => large(admin));
   await of("section.partitioning", partitioning);
   await of("section.groups", groups);
-  await of("section.commits", commits);
+  // This client does not repeat a LeaveGroup that a restart has cut off, and the administration needs an empty group.
+  await of("section.commits", () => withoutRestartsIf(true, commits));
   await of("section.administration", () => administration(admin));
   await of("section.transactions", transactions);
   await of("section.tls", tls);
