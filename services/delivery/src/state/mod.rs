@@ -139,6 +139,28 @@ impl State {
             verdict.await.ok()
         };
         let answer = timeout_at(deadline, exchange).await.ok().flatten();
-        answer.ok_or_else(|| self.obstacle().unwrap_or_else(|| log::away("its leader is slow")))
+        answer.ok_or_else(|| self.obstacle().unwrap_or_else(overdue))
+    }
+}
+
+/// Nothing has failed, so the replicas may all be there.
+fn overdue() -> Halt {
+    let next = "see `weir health`, and check whether the nodes are overloaded".to_owned();
+    Halt { next, ..log::away(format_args!("no result within {} s", TIMEOUT.as_secs())) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_failure_asks_for_the_replicas() {
+        let (requests, _unread) = mpsc::channel(MAX_QUEUED);
+        let state = State { replica: Arc::default(), requests };
+        let next_step = async || state.submit(Proposal::default(), Instant::now()).await.err().unwrap().next;
+        assert!(next_step().await.contains("overloaded"));
+
+        *state.replica.obstacle.lock() = Some(log::away("LEADER_NOT_AVAILABLE"));
+        assert_eq!(next_step().await, "bring its replicas back");
     }
 }
