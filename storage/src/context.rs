@@ -13,6 +13,7 @@
 //! - Stalled: the disk does not answer. Everything is refused until it does.
 
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering, fence};
 use std::sync::{Arc, OnceLock};
@@ -77,6 +78,7 @@ impl<F> std::fmt::Debug for Hook<F> {
 #[derive(Debug)]
 pub struct StorageContext {
     path: PathBuf,
+    device: u64,
     files: Arc<FileCache>,
     keyring: Option<Arc<Keyring>>,
     offline: OnceLock<String>,
@@ -115,8 +117,10 @@ impl StorageContext {
 
     /// The context of the directory at `path`. With a `keyring`, all records that are written there are encrypted.
     pub fn with_keyring(path: impl Into<PathBuf>, files: Arc<FileCache>, keyring: Option<Arc<Keyring>>) -> Arc<Self> {
+        let path = path.into();
         Arc::new(Self {
-            path: path.into(),
+            device: std::fs::metadata(&path).map_or(0, |found| found.dev()),
+            path,
             files,
             keyring,
             offline: OnceLock::new(),
@@ -139,6 +143,11 @@ impl StorageContext {
             #[cfg(test)]
             faults: crate::faults::Faults::default(),
         })
+    }
+
+    /// The device number of its file system; 0 if the directory was missing.
+    pub fn device(&self) -> u64 {
+        self.device
     }
 
     /// The directory.

@@ -19,6 +19,7 @@ use std::time::SystemTime;
 use rustix::io::Errno;
 use weir_os::budget::{self, SLICE_BYTES, disk};
 
+use crate::access::Access;
 use crate::encryption::{FileCipher, Keyring};
 
 /// An open file of record batches. Every access names its position, so threads can share the file.
@@ -110,7 +111,13 @@ impl DataFile {
     /// Fills `buffer` from `position` on. Fails with `UnexpectedEof` if the file ends before.
     #[inline]
     pub fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
-        self.file.read_exact_at(buffer, position)?;
+        self.read_exact_with(Access::MayWait, buffer, position)
+    }
+
+    /// Like [`Self::read_exact_at`], if `access` allows it.
+    #[inline]
+    pub(crate) fn read_exact_with(&self, access: Access, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        access.read_exact_at(&self.file, buffer, position)?;
         if let Some(cipher) = &self.cipher {
             cipher.decrypt(buffer, position);
         }
@@ -135,11 +142,6 @@ impl DataFile {
         disk::slice(&self.file, access)
     }
 
-    /// Has background work on this file's disk give way, until the result is dropped.
-    pub fn disk_request(&self) -> disk::Request {
-        disk::Request::new(&self.file)
-    }
-
     /// Reads into `buffers` from `position` on, and returns the number of bytes; 0 at the end of the file.
     #[inline]
     pub fn read_at(&self, buffers: &mut [IoSliceMut<'_>], position: u64) -> Result<usize, Errno> {
@@ -152,6 +154,11 @@ impl DataFile {
     pub fn read_cached_at(&self, buffers: &mut [IoSliceMut<'_>], position: u64) -> Result<usize, Errno> {
         let read = weir_os::read_cached_at(&self.file, buffers, position);
         read.inspect(|read| self.decrypt(buffers, *read, position))
+    }
+
+    /// Whether all of a range is in the page cache (`mincore`). Fails where the system does not tell.
+    pub fn is_cached(&self, range: Range<u64>) -> io::Result<bool> {
+        weir_os::is_cached(&self.file, range)
     }
 
     /// Decrypts the first `length` bytes in `buffers`, which were read at `position`.

@@ -14,6 +14,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
+use crate::access::Access;
 use crate::faults::{self, Operation};
 
 /// Number of entries in memory at which they are written to the file.
@@ -116,8 +117,13 @@ impl<const BYTES: usize> IndexTail<BYTES> {
 
 /// Entry `number` of an index file.
 pub(crate) fn read_entry<const BYTES: usize>(file: &File, number: u32) -> io::Result<[u8; BYTES]> {
+    read_entry_with(file, Access::MayWait, number)
+}
+
+/// Like [`read_entry`], if `access` allows it.
+pub(crate) fn read_entry_with<const BYTES: usize>(file: &File, access: Access, number: u32) -> io::Result<[u8; BYTES]> {
     let mut entry = [0; BYTES];
-    file.read_exact_at(&mut entry, u64::from(number) * BYTES as u64)?;
+    access.read_exact_at(file, &mut entry, u64::from(number) * BYTES as u64)?;
     Ok(entry)
 }
 
@@ -138,6 +144,7 @@ pub(crate) fn search_memory<const BYTES: usize>(
 /// and the largest key: a close one saves reads, a wrong one costs some.
 pub(crate) fn search_file<const BYTES: usize>(
     file: &File,
+    access: Access,
     len: u32,
     target: i64,
     keys: (i64, i64),
@@ -158,7 +165,7 @@ pub(crate) fn search_file<const BYTES: usize>(
         guesses += 1;
         let start = middle.saturating_sub(BLOCK_ENTRIES / 2).max(low).min(high.saturating_sub(BLOCK_ENTRIES).max(low));
         let count = (high - start).min(BLOCK_ENTRIES) as usize;
-        file.read_exact_at(block[..count].as_flattened_mut(), u64::from(start) * BYTES as u64)?;
+        access.read_exact_at(file, block[..count].as_flattened_mut(), u64::from(start) * BYTES as u64)?;
         match block[..count].partition_point(|entry| key(entry) <= target) {
             0 => {
                 upper = Some(block[0]);
@@ -214,7 +221,7 @@ mod tests {
         ) {
             keys.sort_unstable();
             let entries: Vec<[u8; 8]> = keys.iter().map(|key| key.to_be_bytes()).collect();
-            let found = search_file(&file_of(&keys), keys.len() as u32, target, (0, bound), key).unwrap();
+            let found = search_file(&file_of(&keys), Access::MayWait, keys.len() as u32, target, (0, bound), key).unwrap();
             prop_assert_eq!(found, search_memory(&entries, target, key));
         }
     }
@@ -250,7 +257,7 @@ mod tests {
                 looked_at.set(looked_at.get() + 1);
                 key(entry)
             };
-            search_file(&file, keys.len() as u32, target, bounds, counted).unwrap();
+            search_file(&file, Access::MayWait, keys.len() as u32, target, bounds, counted).unwrap();
             looked_at.get().div_ceil(7)
         };
         keys.iter().step_by(997).map(|key| blocks(key + 1)).max().unwrap()

@@ -16,6 +16,7 @@
 //!   release wrote, or that its master keys do not open.
 
 mod absent;
+pub mod access;
 pub mod checkpoint;
 mod cleaner;
 pub mod config;

@@ -13,12 +13,12 @@
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 
 use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::BatchHeader;
 
-use crate::index_file::{IndexTail, Neighbours, read_entry, search_file, search_memory};
+use crate::access::Access;
+use crate::index_file::{IndexTail, Neighbours, read_entry, read_entry_with, search_file, search_memory};
 
 /// One entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,29 +140,36 @@ impl OffsetIndex {
 /// The entries around `target` among the first `len` of the file; `end_offset` is the approximate end of the segment.
 pub(crate) fn lookup_in_file(
     file: &File,
+    access: Access,
     len: u32,
     base_offset: Offset,
     end_offset: Offset,
     target: Offset,
 ) -> io::Result<Surroundings> {
     let bounds = (0, end_offset - base_offset);
-    Ok(search_file(file, len, target - base_offset, bounds, relative_offset)?.into())
+    Ok(search_file(file, access, len, target - base_offset, bounds, relative_offset)?.into())
 }
 
 /// The entries around the file position `at` among the first `len` of the file.
-pub(crate) fn lookup_position_in_file(file: &File, len: u32, size: u32, at: u32) -> io::Result<Surroundings> {
-    Ok(search_file(file, len, i64::from(at), (0, i64::from(size)), position)?.into())
+pub(crate) fn lookup_position_in_file(
+    file: &File,
+    access: Access,
+    len: u32,
+    size: u32,
+    at: u32,
+) -> io::Result<Surroundings> {
+    Ok(search_file(file, access, len, i64::from(at), (0, i64::from(size)), position)?.into())
 }
 
 /// The positions within `range` that the first `len` entries of the file name.
-pub(crate) fn positions_in_file(file: &File, len: u32, range: &Range<u32>) -> io::Result<Vec<u32>> {
+pub(crate) fn positions_in_file(file: &File, access: Access, len: u32, range: &Range<u32>) -> io::Result<Vec<u32>> {
     /// Enough for 2 MiB of batches.
     const BLOCK_ENTRIES: usize = 512;
     let (mut block, mut found) = ([[0; OffsetIndexEntry::BYTES]; BLOCK_ENTRIES], Vec::new());
-    let first = entries_while(file, len, |entry| entry.position < range.start)?;
+    let first = entries_while(file, access, len, |entry| entry.position < range.start)?;
     for at in (first..len).step_by(BLOCK_ENTRIES) {
         let block = &mut block[..BLOCK_ENTRIES.min((len - at) as usize)];
-        file.read_exact_at(block.as_flattened_mut(), u64::from(at) * OffsetIndexEntry::BYTES as u64)?;
+        access.read_exact_at(file, block.as_flattened_mut(), u64::from(at) * OffsetIndexEntry::BYTES as u64)?;
         for entry in block.iter().copied().map(OffsetIndexEntry::decode) {
             if !range.contains(&entry.position) {
                 return Ok(found);
@@ -185,10 +192,10 @@ pub(crate) fn entries_in_file(file: &File) -> io::Result<u32> {
 pub(crate) fn believable_entries(file: &File, size: u32, all: bool) -> io::Result<Option<u32>> {
     let whole = file.metadata()?.len() / OffsetIndexEntry::BYTES as u64;
     let Ok(mut len) = u32::try_from(whole) else { return Ok(None) };
-    let within = lookup_position_in_file(file, len, size, size.saturating_sub(1))?;
+    let within = lookup_position_in_file(file, Access::MayWait, len, size, size.saturating_sub(1))?;
     if let Some(beyond) = within.upper {
         // Drop the entries of truncated batches. Their positions show where they begin.
-        len = entries_while(file, len, |entry| entry.position < beyond.position)?;
+        len = entries_while(file, Access::MayWait, len, |entry| entry.position < beyond.position)?;
     }
     if len == 0 {
         return Ok(Some(0));
@@ -205,16 +212,16 @@ pub(crate) fn believable_entries(file: &File, size: u32, all: bool) -> io::Resul
 
 /// The number of entries, among the first `len` of a file, whose relative offset is below `relative`.
 pub(crate) fn entries_below(file: &File, len: u32, relative: i64) -> io::Result<u32> {
-    entries_while(file, len, |entry| i64::from(entry.relative_offset) < relative)
+    entries_while(file, Access::MayWait, len, |entry| i64::from(entry.relative_offset) < relative)
 }
 
 /// The number of leading entries, among the first `len`, that `holds` accepts. It must refuse every entry after the
 /// first that it refuses.
-fn entries_while(file: &File, len: u32, holds: impl Fn(OffsetIndexEntry) -> bool) -> io::Result<u32> {
+fn entries_while(file: &File, access: Access, len: u32, holds: impl Fn(OffsetIndexEntry) -> bool) -> io::Result<u32> {
     let (mut low, mut high) = (0, len);
     while low < high {
         let middle = low + (high - low) / 2;
-        if holds(OffsetIndexEntry::decode(read_entry(file, middle)?)) {
+        if holds(OffsetIndexEntry::decode(read_entry_with(file, access, middle)?)) {
             low = middle + 1;
         } else {
             high = middle;
@@ -287,11 +294,11 @@ mod tests {
         index.tail.write_out(&file).unwrap();
         index.tail.trim();
         let ActiveLookup::File(len) = index.lookup(Offset(55)) else { panic!("the entry is not in memory") };
-        let found = lookup_in_file(&file, len, Offset(0), Offset(3001), Offset(55)).unwrap();
+        let found = lookup_in_file(&file, Access::MayWait, len, Offset(0), Offset(3001), Offset(55)).unwrap();
         assert_eq!(found, Surroundings { lower: Some(entry(50, 500)), upper: Some(entry(60, 600)) });
         let edge = i64::from(OffsetIndexEntry::decode(index.tail.in_memory()[0]).relative_offset);
         let ActiveLookup::File(len) = index.lookup(Offset(edge - 1)) else { panic!("one below") };
-        let found = lookup_in_file(&file, len, Offset(0), Offset(3001), Offset(edge - 1)).unwrap();
+        let found = lookup_in_file(&file, Access::MayWait, len, Offset(0), Offset(3001), Offset(edge - 1)).unwrap();
         assert_eq!(found.upper.unwrap().relative_offset, edge as u32);
     }
 

@@ -14,6 +14,7 @@ use std::io;
 
 use weir_protocol::ids::Offset;
 
+use crate::access::Access;
 use crate::index_file::{IndexTail, read_entry, search_file, search_memory};
 
 /// A timestamp and the offset of its batch.
@@ -119,7 +120,7 @@ pub(crate) fn lookup_in_file(
         return Ok(None);
     }
     let bounds = (timestamp(&read_entry(file, 0)?), timestamp(&read_entry(file, len - 1)?));
-    let (lower, _) = search_file(file, len, target, bounds, timestamp)?;
+    let (lower, _) = search_file(file, Access::MayWait, len, target, bounds, timestamp)?;
     Ok(lower.map(|entry| TimeIndexEntry::decode(entry).absolute(base_offset)))
 }
 

@@ -23,6 +23,7 @@ use bytes::{Buf, BufMut};
 use weir_protocol::ids::{Offset, ProducerId};
 
 use crate::absent::if_there;
+use crate::access::Access;
 use crate::faults::{self, Operation};
 
 const VERSION: i16 = 0;
@@ -192,7 +193,7 @@ impl TransactionIndex {
         upper_bound: Offset,
         out: &mut Vec<AbortedTransaction>,
     ) -> Result<bool, TransactionIndexError> {
-        self.search(fetch_offset, |entry| {
+        self.search(fetch_offset, Access::MayWait, |entry| {
             if entry.first_offset < upper_bound {
                 out.push(entry);
             }
@@ -205,6 +206,7 @@ impl TransactionIndex {
     pub(crate) fn search(
         &self,
         from: Offset,
+        access: Access,
         mut is_last: impl FnMut(AbortedTransaction) -> bool,
     ) -> Result<bool, TransactionIndexError> {
         // A reader at the end of the log opens no file. The last offset of a sealed index is not known.
@@ -214,9 +216,9 @@ impl TransactionIndex {
         {
             let count = self.written.min(file.metadata()?.len() as usize / AbortedTransaction::BYTES);
             let mut entries = [[0; AbortedTransaction::BYTES]; ENTRIES_PER_READ];
-            for at in (first_at_or_above(&file, count, from)?..count).step_by(ENTRIES_PER_READ) {
+            for at in (first_at_or_above(&file, access, count, from)?..count).step_by(ENTRIES_PER_READ) {
                 let entries = &mut entries[..ENTRIES_PER_READ.min(count - at)];
-                file.read_exact_at(entries.as_flattened_mut(), (at * AbortedTransaction::BYTES) as u64)?;
+                access.read_exact_at(&file, entries.as_flattened_mut(), (at * AbortedTransaction::BYTES) as u64)?;
                 for entry in entries {
                     if is_last(AbortedTransaction::decode(entry)?) {
                         return Ok(true);
@@ -261,11 +263,11 @@ impl TransactionIndex {
 }
 
 /// The number of the first of `count` entries in `file` whose marker is at or above `from`.
-fn first_at_or_above(file: &File, count: usize, from: Offset) -> Result<usize, TransactionIndexError> {
+fn first_at_or_above(file: &File, access: Access, count: usize, from: Offset) -> Result<usize, TransactionIndexError> {
     let (mut low, mut high, mut entry) = (0, count, [0; AbortedTransaction::BYTES]);
     while low < high {
         let middle = low.midpoint(high);
-        file.read_exact_at(&mut entry, (middle * AbortedTransaction::BYTES) as u64)?;
+        access.read_exact_at(file, &mut entry, (middle * AbortedTransaction::BYTES) as u64)?;
         if AbortedTransaction::decode(&entry)?.last_offset < from {
             low = middle + 1;
         } else {

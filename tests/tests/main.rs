@@ -4,6 +4,7 @@ mod bad_surroundings;
 mod balancer;
 mod cluster_admin;
 mod cluster_tls;
+mod cold_reads;
 mod committed_offsets;
 mod compaction;
 mod controller_nodes;

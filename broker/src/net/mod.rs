@@ -51,7 +51,7 @@ mod tls_config;
 mod transport;
 
 pub use address_rate::AddressRate;
-pub(crate) use cold_read::read_slice;
+pub(crate) use cold_read::{read_elsewhere, read_slice};
 pub use config::{ListenerConfig, ListenerSecurity, NetworkConfig};
 pub use connection_quota::{ConnectionLimits, ConnectionQuota, ListenerLimits};
 pub use context::{Connection, ConnectionContext, InProcessClient, SecurityProtocol, User};

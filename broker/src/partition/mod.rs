@@ -21,7 +21,7 @@
 //! # Fetch
 //!
 //! 1. `api/records/fetch.rs` updates the fetch session, and reads each partition once. A read gives slices of segment
-//!    files.
+//!    files. If it needs an index or a batch header that is not in memory, it waits while another thread reads that.
 //! 2. If the slices have too few bytes, the request waits in the purgatory, and reads again when one of its partitions
 //!    grows.
 //! 3. `net/transport` sends the slices: with `sendfile` in plaintext, read and encrypted with TLS. Another thread first

@@ -6,6 +6,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::TimestampType;
 use weir_protocol::records::batch::BatchHeader;
+use weir_storage::access::Access;
 use weir_storage::log::{AbortedTxn, FileSlice, Log, LogRead, ReadError, ReadUpperBound};
 
 use super::{LogRef, Partition, PartitionError};
@@ -79,11 +80,13 @@ pub struct ReadFailure {
     pub high_watermark: Offset,
     /// The log start offset, or `NONE`.
     pub log_start_offset: Offset,
+    /// Whether it has failed only because it needs the disk, and was not allowed to wait.
+    pub is_cold: bool,
 }
 
 impl From<PartitionError> for ReadFailure {
     fn from(error: PartitionError) -> Self {
-        Self { error, high_watermark: Offset::NONE, log_start_offset: Offset::NONE }
+        Self { error, high_watermark: Offset::NONE, log_start_offset: Offset::NONE, is_cold: false }
     }
 }
 
@@ -98,7 +101,7 @@ impl Partition {
         max_bytes: u32,
         min_one: bool,
     ) -> Result<Read, ReadFailure> {
-        self.read_on_disk(from..ReadUpperBound::LOG_END.0, believed, reader, max_bytes, min_one)
+        self.read_on_disk(from..ReadUpperBound::LOG_END.0, believed, reader, max_bytes, min_one, Access::MayWait)
     }
 
     /// Reads at most `max_bytes` of these offsets; with `min_one`, at least one whole batch (KIP-74). An offset that is only
@@ -110,6 +113,7 @@ impl Partition {
         reader: Reader,
         max_bytes: u32,
         min_one: bool,
+        access: Access,
     ) -> Result<Read, ReadFailure> {
         self.check_reader(believed, reader)?;
         let log = &self.log().map_err(ReadFailure::from)?;
@@ -118,7 +122,7 @@ impl Partition {
         let local_start = log.log_start_offset();
         let log_start_offset = self.log_start(local_start);
         let failure = |error| match reader {
-            Reader::Follower => ReadFailure { error, high_watermark, log_start_offset },
+            Reader::Follower => ReadFailure { error, high_watermark, log_start_offset, is_cold: false },
             Reader::Consumer { .. } => ReadFailure::from(error),
         };
         let log_end_offset = log.log_end_offset();
@@ -153,14 +157,18 @@ impl Partition {
         }
         let upper = ReadUpperBound(end);
         let found = match reader {
-            _ if reader.sees_aborted() => log.read_with_aborted(from, max_bytes, upper, min_one),
-            Reader::Consumer { .. } => log.read_records(from, max_bytes, upper, min_one).map(|read| (read, Vec::new())),
-            Reader::Follower => log.read(from, max_bytes, upper, min_one).map(|read| (read, Vec::new())),
+            _ if reader.sees_aborted() => log.read_with_aborted(from, max_bytes, upper, min_one, access),
+            Reader::Consumer { .. } => {
+                log.read_records(from, max_bytes, upper, min_one, access).map(|read| (read, Vec::new()))
+            }
+            Reader::Follower => {
+                log.read_batches(from, max_bytes, upper, min_one, access).map(|read| (read, Vec::new()))
+            }
         };
         let (read, aborted_transactions) = found.map_err(|error| match error {
             // Retention has deleted the segment meanwhile.
             ReadError::OffsetOutOfRange { .. } => failure(PartitionError::new(out_of_range(), error)),
-            error => failure(error.into()),
+            error => ReadFailure { is_cold: access == Access::CachedOnly && error.is_cold(), ..failure(error.into()) },
         })?;
         let LogRead { slice, has_more, log_end_offset, .. } = read;
         let record_count = match &slice {

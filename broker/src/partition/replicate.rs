@@ -18,7 +18,7 @@ use crate::partition::purgatory::Wake;
 impl Partition {
     /// Handles a follower's fetch, which confirms that everything below its fetch offset is on the follower's disk.
     /// Returns the point where its log diverges from this one, if it does; the follower is then sent that point and no
-    /// records. Call this once for each fetch, when it arrives: a second call adds nothing.
+    /// records. Call this when a fetch is first read: a second call adds nothing.
     pub fn on_follower_fetch(
         self: &Arc<Self>,
         fetch: &FollowerFetch,
@@ -42,6 +42,7 @@ impl Partition {
             error,
             high_watermark: log.high_watermark(),
             log_start_offset: self.log_start(log.log_start_offset()),
+            is_cold: false,
         };
         let common = match self.last_epoch(log, fetch.last_fetched_epoch) {
             LastEpoch::OnDisk => common,

@@ -8,6 +8,7 @@ use weir_coordinator::share::{Batch, Content, Facts, KeyHash};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::Offset;
 use weir_protocol::records::{Aborts, BatchHeader, RecordBuffer, RecordView, RecordViews, batches};
+use weir_storage::access::Access;
 use weir_storage::log::{AbortedTxn, MAX_DECOMPRESSED_BYTES};
 
 use super::Queue;
@@ -49,7 +50,12 @@ pub(super) async fn read(
     let log = queue.whole_log();
     let reader = Reader::Consumer { isolation, takes_followers: false };
     let failed = |error: &dyn std::fmt::Display| PartitionError::new(ErrorCode::KafkaStorageError, error);
-    match log.read(ReadRequest::new(from, queue.leader_epoch, reader, max_bytes)).map_err(|failure| failure.error) {
+    let request = ReadRequest::new(from, queue.leader_epoch, reader, max_bytes);
+    let mut found = log.read(ReadRequest { access: Access::CachedOnly, ..request });
+    if found.as_ref().is_err_and(|failure| failure.is_cold) {
+        found = WholeLog::load(&queue.partition, request).await.and_then(|()| log.read(request));
+    }
+    match found.map_err(|failure| failure.error) {
         Ok(WholeRead::Disk(read)) => {
             let Some(slice) = read.slice else { return Ok(Found::Nothing) };
             let bytes = read_slice(slice.into()).await.map_err(|error| failed(&error))?;

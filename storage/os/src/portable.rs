@@ -49,6 +49,11 @@ pub fn read_cached_at(_file: &File, _buffers: &mut [IoSliceMut<'_>], _position: 
     Err(Errno::OPNOTSUPP)
 }
 
+/// Unsupported, like [`read_cached_at`].
+pub fn is_cached(_file: &File, _range: Range<u64>) -> io::Result<bool> {
+    Err(ErrorKind::Unsupported.into())
+}
+
 /// Copies through a buffer. The next call reads the bytes again that `out` has not accepted.
 pub fn send_file(out: impl AsFd, file: &File, position: u64, most: usize) -> Result<usize, Errno> {
     let mut buffer = [0; MAX_COPIED_BYTES];

@@ -54,6 +54,16 @@ macro_rules! contracts {
             }
 
             #[test]
+            fn a_range_is_cached_up_to_the_last_page_of_the_file_or_that_is_unsupported() {
+                let (file, page) = (file_with(&vec![7; 1 << 18]), rustix::param::page_size() as u64);
+                let end = 1 << 18;
+                match os::is_cached(&file, page + 1..end) {
+                    Err(error) => assert_eq!(error.kind(), ErrorKind::Unsupported),
+                    Ok(is_cached) => assert!(is_cached && !os::is_cached(&file, page + 1..end + 1).unwrap()),
+                }
+            }
+
+            #[test]
             fn preallocation_keeps_the_size_and_allocation_takes_space() {
                 let file = file_with(b"abc");
                 assert!(matches!(os::preallocate(&file, 1 << 16), Ok(()) | Err(Errno::OPNOTSUPP)));

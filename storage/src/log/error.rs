@@ -195,6 +195,13 @@ pub enum ReadError {
     Io(#[from] io::Error),
 }
 
+impl ReadError {
+    /// Whether a look-up with [`Access::CachedOnly`](crate::access::Access::CachedOnly) needs the disk.
+    pub fn is_cold(&self) -> bool {
+        matches!(self, Self::Io(error) if error.kind() == io::ErrorKind::WouldBlock)
+    }
+}
+
 /// Error of opening a log.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {

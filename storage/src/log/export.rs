@@ -10,6 +10,7 @@ use weir_protocol::records::batch::{BatchError, batches, split_first, verify_crc
 use super::read::Wanted;
 use super::replay::replay_producer;
 use super::{FileSlice, Log, ReadError};
+use crate::access::Access;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::{ProducerState, ProducerStateEntry, encode_snapshot};
 use crate::transaction_index::AbortedTransaction;
@@ -45,7 +46,7 @@ impl Log {
             buffer.clear();
             loop {
                 let room = max_bytes.saturating_sub(buffer.len() as u32);
-                let read = log.try_read(end, room, upper, buffer.is_empty(), Wanted::Batches)?;
+                let read = log.try_read(end, room, upper, buffer.is_empty(), Wanted::Batches, Access::MayWait)?;
                 let Some(slice) = read.slice else { break };
                 let (at, start) = (buffer.len(), end);
                 append(buffer, &slice)?;

@@ -7,6 +7,7 @@ use weir_protocol::ids::Offset;
 
 use super::read::{View, read_error};
 use super::{Log, ReadError};
+use crate::access::Access;
 use crate::data_file::DataFile;
 use crate::segment::locate::Extent;
 use crate::segment::scan::{BatchScanner, SHORT_WALK_BYTES, Scanned};
@@ -59,7 +60,7 @@ impl<'a> OrderedWalk<'a> {
     ) -> Result<Self, ReadError> {
         let base_offset = view.segment.base_offset;
         let confirmed = match log.surroundings(view, offset.max(base_offset))?.lower {
-            Some(entry) => Extent { file, base_offset, size: view.size }.named_batch(entry)?,
+            Some(entry) => Extent { file, base_offset, size: view.size, access: Access::MayWait }.named_batch(entry)?,
             None => None,
         };
         let scanner = BatchScanner::new(file, confirmed.map_or(0, |batch| batch.position), view.size, buffer);

@@ -16,6 +16,7 @@ use weir_protocol::records::batch::BatchHeader;
 use super::state::State;
 use super::{FileSlice, Log, ReadError};
 use crate::absent::if_there;
+use crate::access::Access;
 use crate::data_file::DataFile;
 use crate::offset_index::{self, ActiveLookup, Surroundings};
 use crate::segment::Segment;
@@ -67,6 +68,8 @@ pub(super) struct View {
     pub(super) size: u32,
     pub(super) end_offset: Offset,
     pub(super) active: bool,
+    /// Whether the look-ups in it may wait for the disk.
+    access: Access,
     generation: u32,
     dir: Arc<std::path::Path>,
 }
@@ -100,10 +103,22 @@ impl Log {
         upper: ReadUpperBound,
         min_one: bool,
     ) -> Result<LogRead, ReadError> {
-        self.with_stable_segments(|log| log.try_read(from, max_bytes, upper.0, min_one, Wanted::Batches))
+        self.read_batches(from, max_bytes, upper, min_one, Access::MayWait)
     }
 
-    /// Does [`Self::read`] for a consumer: batches that compaction has left without records are passed over, unless
+    /// Does [`Self::read`], if `access` allows it.
+    pub fn read_batches(
+        &self,
+        from: Offset,
+        max_bytes: u32,
+        upper: ReadUpperBound,
+        min_one: bool,
+        access: Access,
+    ) -> Result<LogRead, ReadError> {
+        self.with_stable_segments(|log| log.try_read(from, max_bytes, upper.0, min_one, Wanted::Batches, access))
+    }
+
+    /// Does [`Self::read_batches`] for a consumer: batches that compaction has left without records are passed over, unless
     /// nothing else is there below `upper`. librdkafka takes an answer without records for one that was cut off. It asks
     /// for more each time, and after some such answers it gives up.
     ///
@@ -114,8 +129,9 @@ impl Log {
         max_bytes: u32,
         upper: ReadUpperBound,
         min_one: bool,
+        access: Access,
     ) -> Result<LogRead, ReadError> {
-        self.with_stable_segments(|log| log.try_read(from, max_bytes, upper.0, min_one, Wanted::Records))
+        self.with_stable_segments(|log| log.try_read(from, max_bytes, upper.0, min_one, Wanted::Records, access))
     }
 
     /// Runs a look-up that reads files outside the mutex. Repeats it if its error may come from a truncation or a
@@ -164,6 +180,7 @@ impl Log {
         upper: Offset,
         min_one: bool,
         wanted: Wanted,
+        access: Access,
     ) -> Result<LogRead, ReadError> {
         let state = self.lock_to_read()?;
         let mut read = LogRead {
@@ -185,7 +202,7 @@ impl Log {
         if from >= upper || (max_bytes == 0 && !min_one) {
             return Ok(read);
         }
-        let view = state.view(state.segment_index(from));
+        let view = View { access, ..state.view(state.segment_index(from)) };
         let recent = view.active.then(|| state.active.recent_batch(from)).flatten();
         // The header of a batch without records is read, to pass over it.
         let recent = recent.filter(|batch| batch.size as usize > BatchHeader::LEN);
@@ -243,7 +260,7 @@ impl Log {
             // Retention may have removed segments from the front meanwhile, so the next one is found by offset, not by
             // index.
             let next = state.segment_index(view.end_offset);
-            view = state.view(next);
+            view = View { access: view.access, ..state.view(next) };
         }
     }
 
@@ -256,7 +273,7 @@ impl Log {
             }
             let view = {
                 let state = self.lock_to_read()?;
-                state.view(state.segment_index(next))
+                View { access: found.0.access, ..state.view(state.segment_index(next)) }
             };
             let is_below = |start: &Start| start.header.is_some_and(|header| header.last_offset() < upper.0);
             match self.find_start(view, None, next)? {
@@ -284,7 +301,7 @@ impl Log {
             && let Some(file) = view.offset_index(self)?
         {
             let len = len.map_or_else(|| offset_index::entries_in_file(&file), Ok)?;
-            positions = offset_index::positions_in_file(&file, len, range)?;
+            positions = offset_index::positions_in_file(&file, view.access, len, range)?;
         }
         positions.append(&mut in_memory);
         Ok(positions
@@ -305,7 +322,7 @@ impl Log {
         let around = self.surroundings(view, target)?;
         let file = view.data(self)?;
         let base_offset = view.segment.base_offset;
-        let extent = Extent { file: &file, base_offset, size: view.size };
+        let extent = Extent { file: &file, base_offset, size: view.size, access: view.access };
         extent.locate(around, target).map_err(|error| read_error(base_offset, error))
     }
 
@@ -331,7 +348,7 @@ impl Log {
             None => offset_index::entries_in_file(&file)?,
         };
         let base_offset = view.segment.base_offset;
-        let around = offset_index::lookup_in_file(&file, len, base_offset, view.end_offset, target)?;
+        let around = offset_index::lookup_in_file(&file, view.access, len, base_offset, view.end_offset, target)?;
         Ok(around.below(view.size))
     }
 
@@ -346,7 +363,7 @@ impl Log {
         let around = self.surroundings(view, upper)?;
         let file = view.data(self)?;
         let base_offset = view.segment.base_offset;
-        let extent = Extent { file: &file, base_offset, size: view.size };
+        let extent = Extent { file: &file, base_offset, size: view.size, access: view.access };
         let failed = |error| read_error(base_offset, error);
         if let Some(lower) = around.lower.filter(|lower| lower.position > enough)
             && extent.named_batch(lower)?.is_some()
@@ -407,7 +424,7 @@ impl Log {
             Some(len) => len,
             None => offset_index::entries_in_file(&file)?,
         };
-        let around = offset_index::lookup_position_in_file(&file, len, view.size, at)?;
+        let around = offset_index::lookup_position_in_file(&file, view.access, len, view.size, at)?;
         Ok(around.lower.map(|lower| lower.position))
     }
 }
@@ -425,6 +442,7 @@ impl State {
             size,
             end_offset: self.end_offset_at(index),
             active,
+            access: Access::MayWait,
             generation: self.generation,
             dir: Arc::clone(&self.dir),
         }

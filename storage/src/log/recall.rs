@@ -13,6 +13,7 @@ use weir_protocol::records::batch::BatchHeader;
 use super::append::{is_copied, producer_batch};
 use super::state::State;
 use super::{AppendError, Log, SegmentLoadError};
+use crate::access::Access;
 use crate::offset_index::{self, ActiveLookup, OffsetIndexEntry, Surroundings};
 use crate::producer_state::{ProducerState, Recall};
 use crate::segment::Segment;
@@ -112,8 +113,10 @@ impl Log {
         };
         let base_offset = segment.base_offset;
         let around: Surroundings = match search {
-            Search::Offset(target) => offset_index::lookup_in_file(&file, len, base_offset, target, target)?,
-            Search::Position(at) => offset_index::lookup_position_in_file(&file, len, size, at)?,
+            Search::Offset(target) => {
+                offset_index::lookup_in_file(&file, Access::MayWait, len, base_offset, target, target)?
+            }
+            Search::Position(at) => offset_index::lookup_position_in_file(&file, Access::MayWait, len, size, at)?,
         };
         Ok(around.below(size).lower)
     }

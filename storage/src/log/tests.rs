@@ -30,6 +30,7 @@ use weir_protocol::records::batch::{BatchHeader, batches};
 use weir_protocol::records::{BatchBuilder, EndTransactionMarker, RecordIter, TimestampType, batch};
 
 use super::*;
+use crate::access::Access;
 use crate::config::{CleanupPolicy, CompressionType};
 use crate::encryption::Keyring;
 use crate::file_cache::FileCache;
@@ -291,8 +292,9 @@ fn a_reader_that_is_far_behind_gets_the_aborted_transactions_of_its_batches_in_o
     log.set_high_watermark(log.log_end_offset());
     let (mut from, mut reads) = (0, 0);
     while from < log.log_end_offset().0 {
-        let (read, aborted) =
-            log.read_with_aborted(Offset(from), u32::MAX, ReadUpperBound(log.log_end_offset()), true).unwrap();
+        let (read, aborted) = log
+            .read_with_aborted(Offset(from), u32::MAX, ReadUpperBound(log.log_end_offset()), true, Access::MayWait)
+            .unwrap();
         let bytes = read.slice.unwrap().to_bytes().unwrap();
         let headers: Vec<_> = batches(&bytes).map(|found| found.unwrap().0).collect();
         let listed: Vec<_> = aborted.iter().map(|it| it.first_offset.0).collect();

@@ -9,6 +9,7 @@ use weir_protocol::ids::{Offset, ProducerEpoch, ProducerId};
 use super::read::Wanted;
 use super::state::State;
 use super::{Log, LogRead, ReadError, ReadUpperBound, StorageError};
+use crate::access::Access;
 use crate::producer_state::{CompletedTransaction, ProducerStateEntry};
 use crate::segment::{SealedSegment, SegmentFile};
 use crate::transaction_index::{AbortedTransaction, TransactionIndex, TransactionIndexError};
@@ -138,26 +139,27 @@ impl Log {
         max_bytes: u32,
         upper: ReadUpperBound,
         min_one: bool,
+        access: Access,
     ) -> Result<(LogRead, Vec<AbortedTxn>), ReadError> {
         self.with_stable_segments(|log| {
-            let read = log.try_read(from, max_bytes, upper.0, min_one, Wanted::Records)?;
+            let read = log.try_read(from, max_bytes, upper.0, min_one, Wanted::Records, access)?;
             if read.slice.is_none() {
                 return Ok((read, Vec::new()));
             }
-            let (aborted, end) = log.find_some_aborted(from, upper.0, ABORTS_PER_READ)?;
+            let (aborted, end) = log.find_some_aborted(from, upper.0, ABORTS_PER_READ, access)?;
             if end == upper.0 {
                 return Ok((read, views(&aborted)));
             }
-            match log.try_read(from, max_bytes, end, min_one, Wanted::Records)? {
+            match log.try_read(from, max_bytes, end, min_one, Wanted::Records, access)? {
                 shorter if shorter.slice.is_some() => Ok((LogRead { has_more: true, ..shorter }, views(&aborted))),
                 // Compaction has left no batch there.
-                _ => Ok((read, views(&log.find_aborted(from, upper.0)?))),
+                _ => Ok((read, views(&log.find_some_aborted(from, upper.0, usize::MAX, access)?.0))),
             }
         })
     }
 
     pub(super) fn find_aborted(&self, from: Offset, to: Offset) -> Result<Vec<AbortedTransaction>, ReadError> {
-        Ok(self.find_some_aborted(from, to, usize::MAX)?.0)
+        Ok(self.find_some_aborted(from, to, usize::MAX, Access::MayWait)?.0)
     }
 
     /// The aborted transactions with records in `from..end`, and that `end`: `to`, or less once `enough` are found.
@@ -166,6 +168,7 @@ impl Log {
         from: Offset,
         to: Offset,
         enough: usize,
+        access: Access,
     ) -> Result<(Vec<AbortedTransaction>, Offset), ReadError> {
         let (indexes, is_abandoned) = {
             let state = self.lock_to_read()?;
@@ -189,7 +192,7 @@ impl Log {
             entry.last_stable_offset >= end
         };
         for index in indexes {
-            if index.search(from, &mut is_last).map_err(io_error)? {
+            if index.search(from, access, &mut is_last).map_err(io_error)? {
                 break;
             }
         }

@@ -23,6 +23,7 @@ use super::load::{DeletedFiles, load_state};
 use super::state::{State, Torn};
 use super::{AppendError, Log, LogLoad, Shutdown, StorageError};
 use crate::absent::if_there;
+use crate::access::Access;
 use crate::checkpoint::Durability;
 use crate::config::LogConfig;
 use crate::offset_index::Surroundings;
@@ -246,7 +247,7 @@ impl Log {
         };
         let file = segment.data(&dir, &self.context, false)?;
         let size = load::data_size(&file, segment.base_offset)?;
-        let extent = Extent { file: &file, base_offset: segment.base_offset, size };
+        let extent = Extent { file: &file, base_offset: segment.base_offset, size, access: Access::MayWait };
         let position = match extent.locate(self.file_surroundings(&segment, &dir, offset, state)?, offset) {
             Ok(found) => found.map_or(size, |found| found.position),
             Err(ScanError::Io(error)) => return Err(error.into()),
@@ -279,7 +280,7 @@ impl Log {
             return Ok(Surroundings::default());
         };
         let len = crate::offset_index::entries_in_file(&file)?;
-        crate::offset_index::lookup_in_file(&file, len, segment.base_offset, state.log_end, offset)
+        crate::offset_index::lookup_in_file(&file, Access::MayWait, len, segment.base_offset, state.log_end, offset)
     }
 
     /// Brings all other state back to the new log end.

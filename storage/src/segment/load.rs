@@ -18,6 +18,7 @@ use super::locate::Extent;
 use super::scan::{BatchScanner, LONG_WALK_BYTES, ScanError, Scanned};
 use super::{Segment, SegmentFile, cut_data_file};
 use crate::absent::if_there;
+use crate::access::Access;
 use crate::context::StorageContext;
 use crate::data_file::DataFile;
 use crate::index_file::{IndexTail, read_entry};
@@ -113,7 +114,7 @@ pub(crate) fn load(
         cut_index_files(&active, dir)?;
         return Ok(LoadedSegment { active, next_offset: base_offset });
     }
-    let extent = Extent { file: &file, base_offset, size };
+    let extent = Extent { file: &file, base_offset, size, access: Access::MayWait };
     let indexed = if how.has_indexes { adopt_indexes(&mut active, dir, extent, how)? } else { None };
     let from = first_position(&active, dir, extent, indexed, how)?;
     active.largest_timestamp = active.time_index.last();
@@ -225,7 +226,8 @@ fn first_position(
         return Ok(indexed.position);
     }
     let index = File::open(active.segment.path(dir, SegmentFile::OffsetIndex))?;
-    let around = offset_index::lookup_in_file(&index, len, base_offset, how.visit_from, how.visit_from)?;
+    let around =
+        offset_index::lookup_in_file(&index, Access::MayWait, len, base_offset, how.visit_from, how.visit_from)?;
     let Some(lower) = around.lower else { return Ok(0) };
     let leads_to_batch = extent.named_batch(lower)?.is_some();
     Ok(if leads_to_batch { lower.position.min(indexed.position) } else { 0 })
@@ -343,9 +345,9 @@ pub(crate) fn checked_position(
     let index = if_there(File::open(segment.path(dir, SegmentFile::OffsetIndex)))?;
     let Some(index) = index else { return Ok(beginning) };
     let Some(len) = offset_index::believable_entries(&index, size, true)? else { return Ok(beginning) };
-    let around = offset_index::lookup_in_file(&index, len, base_offset, from, from)?;
+    let around = offset_index::lookup_in_file(&index, Access::MayWait, len, base_offset, from, from)?;
     let Some(lower) = around.lower else { return Ok(beginning) };
-    let named = Extent { file, base_offset, size }.named_batch(lower)?;
+    let named = Extent { file, base_offset, size, access: Access::MayWait }.named_batch(lower)?;
     Ok(named.map_or(beginning, |batch| (batch.position, Offset(batch.header.base_offset))))
 }
 

@@ -12,6 +12,7 @@ use weir_protocol::ids::Offset;
 use weir_protocol::records::batch::BatchHeader;
 
 use super::scan::{BatchScanner, SHORT_WALK_BYTES, ScanError, Scanned};
+use crate::access::Access;
 use crate::data_file::DataFile;
 use crate::offset_index::{OffsetIndexEntry, Surroundings};
 
@@ -21,6 +22,7 @@ pub(crate) struct Extent<'a> {
     pub(crate) file: &'a DataFile,
     pub(crate) base_offset: Offset,
     pub(crate) size: u32,
+    pub(crate) access: Access,
 }
 
 impl Extent<'_> {
@@ -59,7 +61,7 @@ impl Extent<'_> {
             return Ok(None);
         }
         let mut bytes = [0; BatchHeader::LEN];
-        self.file.read_exact_at(&mut bytes, u64::from(position))?;
+        self.file.read_exact_with(self.access, &mut bytes, u64::from(position))?;
         Ok(BatchHeader::parse(&bytes).ok())
     }
 
@@ -75,7 +77,7 @@ impl Extent<'_> {
     /// The first batch from `position` on whose last offset is at least `target`.
     fn walk(&self, position: u32, target: Offset) -> Result<Option<Scanned>, ScanError> {
         let mut buffer = [0; SHORT_WALK_BYTES];
-        let mut scanner = BatchScanner::new(self.file, position, self.size, &mut buffer);
+        let mut scanner = BatchScanner::new(self.file, position, self.size, &mut buffer).with_access(self.access);
         while let Some(scanned) = scanner.next()? {
             if scanned.header.last_offset() >= target.0 {
                 return Ok(Some(scanned));

@@ -8,6 +8,7 @@ use std::io;
 
 use weir_protocol::records::batch::{BatchError, BatchHeader};
 
+use crate::access::Access;
 use crate::data_file::DataFile;
 
 /// Size of a buffer on the stack, for walks of an index interval or two.
@@ -46,6 +47,7 @@ pub(crate) enum ScanError {
 #[derive(Debug)]
 pub(crate) struct BatchScanner<'a> {
     file: &'a DataFile,
+    access: Access,
     position: u64,
     end: u64,
     buffer: &'a mut [u8],
@@ -60,7 +62,12 @@ impl<'a> BatchScanner<'a> {
     pub(crate) fn new(file: &'a DataFile, position: u32, end: u32, buffer: &'a mut [u8]) -> Self {
         assert!(buffer.len() >= 2 * BatchHeader::LEN);
         let (position, end) = (u64::from(position), u64::from(end));
-        Self { file, position, end, buffer, buffer_at: position, filled: 0, last_size: 0 }
+        Self { file, access: Access::MayWait, position, end, buffer, buffer_at: position, filled: 0, last_size: 0 }
+    }
+
+    /// Sets whether it may wait for the disk, which it does by default.
+    pub(crate) fn with_access(self, access: Access) -> Self {
+        Self { access, ..self }
     }
 
     /// The next batch, `None` at the end.
@@ -93,7 +100,7 @@ impl<'a> BatchScanner<'a> {
         // If the buffer holds several batches, they are read together. Of larger ones only the header is read.
         let want = if self.last_size * 4 <= self.buffer.len() { self.buffer.len() } else { BatchHeader::LEN };
         let want = want.min((self.end - self.position) as usize);
-        self.file.read_exact_at(&mut self.buffer[..want], self.position)?;
+        self.file.read_exact_with(self.access, &mut self.buffer[..want], self.position)?;
         (self.buffer_at, self.filled) = (self.position, want);
         Ok(0)
     }

@@ -34,7 +34,7 @@ use crate::partition::{Isolation, Reader};
 use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
 use decide::{Decision, FirstRead, Terms, Urgency, Wait};
-use read_partitions::{FetchResults, read_again, read_first};
+use read_partitions::{FetchResults, Pass, finish, read_again, read_first};
 pub(in crate::api) use watched::Watched;
 
 /// First version that names topics by id (KIP-516).
@@ -157,14 +157,17 @@ pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
 
     let waits_for_presence = params.waits_for_presence(&call);
     let results = read_first(&call, &plan, &params);
-    let has_partitions = !plan.partitions.is_empty() || plan.incremental.is_some();
-    // After the read: if the pulse has stopped meanwhile, this request has confirmed nothing.
-    let rest_ends = (!is_whole).then(|| watched.rest_ends(&terms));
-    let read = FirstRead { findings: &results.findings, has_partitions, waits_for_presence, rest_ends };
-    let decision = terms.on_first_read(read, || call.node.durability.tiering().map(|tiering| tiering.fetch_wait()));
-
-    let fetch = Fetch { call, params, plan, epoch, is_whole, watched, results };
-    match decision {
+    let mut fetch = Fetch { call, params, plan, epoch, is_whole, watched, results };
+    if !fetch.results.is_finished() {
+        return Dispatch::Waiting(Box::pin(async move {
+            fetch.finish(Pass::First).await;
+            match fetch.on_first_read(&terms, waits_for_presence) {
+                Decision::AnswerNow => fetch.answer(),
+                Decision::WaitUntil(deadline) => fetch.wait(deadline).await,
+            }
+        }));
+    }
+    match fetch.on_first_read(&terms, waits_for_presence) {
         Decision::AnswerNow => Dispatch::Ready(fetch.answer()),
         Decision::WaitUntil(deadline) => Dispatch::Waiting(Box::pin(fetch.wait(deadline))),
     }
@@ -184,6 +187,22 @@ struct Fetch {
 }
 
 impl Fetch {
+    fn on_first_read(&self, terms: &Terms, waits_for_presence: bool) -> Decision {
+        let has_partitions = !self.plan.partitions.is_empty() || self.plan.incremental.is_some();
+        // After the read: if the pulse has stopped meanwhile, this request has confirmed nothing.
+        let rest_ends = (!self.is_whole).then(|| self.watched.rest_ends(terms));
+        let read = FirstRead { findings: &self.results.findings, has_partitions, waits_for_presence, rest_ends };
+        terms.on_first_read(read, || self.call.node.durability.tiering().map(|tiering| tiering.fetch_wait()))
+    }
+
+    /// Completes a read that has met a cold partition.
+    async fn finish(&mut self, pass: Pass) {
+        if !self.results.is_finished() {
+            // Boxed, so that it does not add to the size of every request that waits.
+            Box::pin(finish(&self.call, &self.plan, &self.params, pass, &mut self.results)).await;
+        }
+    }
+
     /// Reads again and again until there is enough to send, or until the deadline.
     async fn wait(mut self, deadline: Instant) -> Response {
         let mut wait = Wait::new(self.params.min_bytes, deadline);
@@ -195,7 +214,7 @@ impl Fetch {
                 let _ = tokio::time::timeout_at(deadline, self.call.node.lifecycle.presence().until_certain()).await;
             }
             if is_stale {
-                self.read_again();
+                self.read_again().await;
             }
             let Decision::WaitUntil(next_read_at) = wait.on_read(Instant::now(), &self.results.findings) else { break };
             self.watch();
@@ -203,7 +222,7 @@ impl Fetch {
                 Wake::Notified => {}
                 Wake::Deadline if !wait.is_over(Instant::now()) => {}
                 Wake::Deadline | Wake::Closed | Wake::Full => {
-                    self.read_again();
+                    self.read_again().await;
                     break;
                 }
             }
@@ -219,7 +238,7 @@ impl Fetch {
         if self.is_whole { self.watched.set(keys) } else { self.watched.add(keys) }
     }
 
-    fn read_again(&mut self) {
+    async fn read_again(&mut self) {
         let notified = self.watched.take_notified();
         let known = self.plan.partitions.len();
         if let Some(session) = &self.plan.incremental {
@@ -227,6 +246,7 @@ impl Fetch {
         }
         let earlier = std::mem::take(&mut self.results.partitions);
         self.results = read_again(&self.call, &self.plan, &self.params, earlier, &notified);
+        self.finish(Pass::Later).await;
         // A roll call may have woken it, and only a first read answers that.
         let mut woken = self.plan.partitions.iter().zip(&self.results.partitions).skip(known);
         if self.params.is_follower() && woken.any(|(wanted, result)| result.is_at_end(wanted, &self.params)) {

@@ -22,7 +22,7 @@ use weir_storage::log::TimestampAndOffset;
 
 use crate::api::call::Call;
 use crate::cluster::survey::Place;
-use crate::durability::tiering::{LookUp, Position, Sought, WholeLog};
+use crate::durability::tiering::{Position, Sought, WholeLog};
 use crate::net::Dispatch;
 use crate::partition::{Isolation, Partition, PartitionError, Placement, Reader};
 use crate::security::{Operation, Resource};
@@ -94,7 +94,8 @@ pub(in crate::api) fn handle(call: Call, request: ListOffsetsRequest) -> Dispatc
                 Placement::Local(_) if is_held => Err(ErrorCode::NotLeaderOrFollower.into()),
                 Placement::Local(partition) => look_up(&call, &partition, asked, reader).map(|found| {
                     found.unwrap_or_else(|sought| {
-                        searches.push(Search { partition, sought, place: (response.topics.len(), at) });
+                        let believed = LeaderEpoch(asked.current_leader_epoch);
+                        searches.push(Search { partition, sought, believed, place: (response.topics.len(), at) });
                         Found::NOTHING
                     })
                 }),
@@ -125,22 +126,31 @@ pub(in crate::api) fn handle(call: Call, request: ListOffsetsRequest) -> Dispatc
     })
 }
 
-/// A look-up by time that may need the bucket.
+/// A look-up by time, which may need the disk or the bucket.
 struct Search {
     partition: Arc<Partition>,
     sought: Sought,
+    /// The leader epoch that the client names, or -1.
+    believed: LeaderEpoch,
     /// Topic and partition index of its answer in the response.
     place: (usize, usize),
 }
 
 impl Search {
-    /// Takes as long as the client allows (KIP-1075), or else `remote.list.offsets.request.timeout.ms`.
+    /// With a bucket, it takes as long as the client allows (KIP-1075), or else `remote.list.offsets.request.timeout.ms`.
     async fn run(&self, call: &Call, reader: Reader, timeout_ms: i32) -> Result<Found, PartitionError> {
-        let tiering = call.node.durability.tiering().ok_or(ErrorCode::KafkaStorageError)?;
-        let allowed = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
-        let search = WholeLog::new(&self.partition, Some(tiering)).find(self.sought);
-        let search = timeout(allowed.unwrap_or_else(|| tiering.search_timeout()), search);
-        let found = search.await.map_err(|_| ErrorCode::RequestTimedOut)??;
+        let tiering = call.node.durability.tiering();
+        let log = WholeLog::new(&self.partition, tiering);
+        let search = log.find(self.sought);
+        let found = match tiering.filter(|_| log.may_need_bucket()) {
+            Some(tiering) => {
+                let allowed = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+                let search = timeout(allowed.unwrap_or_else(|| tiering.search_timeout()), search);
+                search.await.map_err(|_| ErrorCode::RequestTimedOut)??
+            }
+            None => search.await?,
+        };
+        log.check_leader(self.believed)?;
         readable(found, self.partition.known_end(reader)?, || self.partition.readable_end(reader))
     }
 }
@@ -161,7 +171,7 @@ fn asked_times(call: &Call, image: &MetadataImage, request: &ListOffsetsRequest)
     Some(partitions.zip(offsets).map(|(partition, offset)| (partition, offset, isolation)).collect())
 }
 
-/// The answer, or the search in the bucket that it needs.
+/// The answer, or the search by time that it needs.
 fn look_up(
     call: &Call,
     partition: &Partition,
@@ -189,11 +199,8 @@ fn look_up(
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD if !partition.is_tiered() => Found::NOTHING,
         LATEST_TIERED => Found { usage: Some(log.usage()?), ..log.last_uploaded().map_or(Found::NOTHING, at) },
         EARLIEST_PENDING_UPLOAD => at(log.first_pending()?),
-        timestamp => {
-            let sought = if timestamp == MAX_TIMESTAMP { Sought::Newest } else { Sought::AtOrAfter(timestamp) };
-            let LookUp::Done(found) = log.find_now(sought)? else { return Ok(Err(sought)) };
-            readable(found, partition.known_end(reader)?, || partition.readable_end(reader))?
-        }
+        MAX_TIMESTAMP => return Ok(Err(Sought::Newest)),
+        timestamp => return Ok(Err(Sought::AtOrAfter(timestamp))),
     };
     Ok(Ok(found))
 }

@@ -31,7 +31,7 @@
 //! | `splice` | new parts in the place of old ones |
 //! | `cut_back` | drops the records of a failover drill |
 //! | `failed_deletions`, `ring_keys` | the troubles of deletions that fail, and of keys that this broker cannot open |
-//! | `search`, `epochs` | look-ups by time, and by leader epoch |
+//! | `search`, `epochs`, `disk_look_up` | look-ups by time and by leader epoch, and those that wait for the disk |
 //! | `starts` | replicas that start after the records in the bucket |
 //! | `download` | replicas of a restored cluster that are not tiered |
 //! | `findings` | the damage that readers have met, and pointers that the metadata may have lost |
@@ -53,6 +53,7 @@
 mod cache;
 mod cut_back;
 pub mod decide;
+mod disk_look_up;
 mod download;
 mod epochs;
 mod failed_deletions;

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Mutex;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Entry, Folder, Walk};
 use weir_protocol::bucket::Extent;
@@ -14,12 +15,17 @@ use weir_protocol::records::batch::batches;
 use weir_protocol::records::{NO_TIMESTAMP, RecordSkim};
 use weir_storage::log::{Log, MAX_DECOMPRESSED_BYTES, ReadError, TimestampAndOffset};
 
-use super::Tiering;
 use super::loader::{Asker, Loader, Miss};
+use super::{Tiering, disk_look_up};
 use crate::partition::{Partition, PartitionError, PartitionKey};
 
 /// Delay before a search is repeated.
 const RETRY: Duration = Duration::from_millis(10);
+
+thread_local! {
+    /// A thread's searches go to the disk one at a time, so that fetches do not queue behind one for many partitions.
+    static TURN: Arc<Mutex<()>> = Arc::default();
+}
 
 /// The record that a search is for.
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +44,13 @@ impl Sought {
             Self::Newest => log.max_timestamp_offset(),
         }
     }
+
+    /// Does [`Self::in_log`] on another thread.
+    pub(super) async fn on_disk(self, partition: &Partition) -> Result<Option<TimestampAndOffset>, PartitionError> {
+        let _turn = TURN.with(Arc::clone).lock_owned().await;
+        let log = Arc::clone(&*partition.log()?);
+        Ok(disk_look_up::run(partition, move || self.in_log(&log)).await??)
+    }
 }
 
 impl Tiering {
@@ -50,11 +63,9 @@ impl Tiering {
         loop {
             // The disk comes first. The bucket is then searched up to where the disk starts afterwards, so no record
             // slips between the two.
-            let (on_disk, local_start) = {
-                let log = partition.log()?;
-                partition.follow_committed_start(&log);
-                (sought.in_log(&log)?, log.log_start_offset())
-            };
+            partition.follow_committed_start(&*partition.log()?);
+            let on_disk = sought.on_disk(partition).await?;
+            let local_start = partition.log()?.log_start_offset();
             let offsets = partition.log_start(local_start)..local_start;
             let least_ms = match sought {
                 Sought::AtOrAfter(timestamp_ms) => timestamp_ms,

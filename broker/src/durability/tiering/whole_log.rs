@@ -11,6 +11,7 @@ use weir_controller::record::PointerStart;
 use weir_private::bucket_usage::BucketUsage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_storage::access::Access;
 use weir_storage::log::{EpochEnd, TimestampAndOffset};
 
 use super::decide::{Draft, Expiry};
@@ -19,7 +20,7 @@ use super::reader::{BucketRead, Wanted};
 use super::retention::usage;
 use super::search::Sought;
 use super::store::is_lost;
-use super::{Tiering, start_at};
+use super::{Tiering, disk_look_up, start_at};
 use crate::partition::decide::tier::uploaded;
 use crate::partition::{Partition, PartitionError, Read, ReadFailure, Reader};
 
@@ -53,6 +54,8 @@ pub(crate) struct ReadRequest {
     pub(crate) max_bytes: u32,
     /// Whether a first batch is returned even if it is larger (KIP-74).
     pub(crate) min_one: bool,
+    /// Whether the look-up may wait for the disk. A network thread calls [`WholeLog::load`] instead.
+    pub(crate) access: Access,
 }
 
 impl ReadRequest {
@@ -60,7 +63,7 @@ impl ReadRequest {
     #[inline]
     pub(crate) fn new(from: Offset, believed: LeaderEpoch, reader: Reader, max_bytes: u32) -> Self {
         let upper = Offset(i64::MAX);
-        Self { from, upper, needed_end: upper, believed, reader, max_bytes, min_one: true }
+        Self { from, upper, needed_end: upper, believed, reader, max_bytes, min_one: true, access: Access::MayWait }
     }
 }
 
@@ -116,8 +119,8 @@ impl<'a> WholeLog<'a> {
     /// OFFSET_MOVED_TO_TIERED_STORAGE instead of the bucket's records.
     #[inline]
     pub(crate) fn read(self, request: ReadRequest) -> Result<WholeRead, ReadFailure> {
-        let ReadRequest { from, upper, believed, reader, max_bytes, min_one, .. } = request;
-        match self.partition.read_on_disk(from..upper, believed, reader, max_bytes, min_one) {
+        let ReadRequest { from, upper, believed, reader, max_bytes, min_one, access, .. } = request;
+        match self.partition.read_on_disk(from..upper, believed, reader, max_bytes, min_one, access) {
             Ok(read) => Ok(WholeRead::Disk(read)),
             Err(failure)
                 if failure.error.code == ErrorCode::OffsetMovedToTieredStorage && reader != Reader::Follower =>
@@ -125,6 +128,18 @@ impl<'a> WholeLog<'a> {
                 Ok(self.read_bucket(request)?)
             }
             Err(failure) => Err(failure),
+        }
+    }
+
+    /// Makes the look-up of a [cold](ReadFailure::is_cold) read on another thread. That brings the indexes and batch headers
+    /// which it needs into the page cache, and the caller reads again. Fails if the disk fails or does not answer.
+    pub(crate) async fn load(partition: &Arc<Partition>, request: ReadRequest) -> Result<(), ReadFailure> {
+        let (owned, ReadRequest { from, upper, believed, reader, max_bytes, min_one, .. }) =
+            (Arc::clone(partition), request);
+        let read = move || owned.read_on_disk(from..upper, believed, reader, max_bytes, min_one, Access::MayWait);
+        match disk_look_up::run(partition, read).await? {
+            Err(failure) if failure.error.code == ErrorCode::KafkaStorageError => Err(failure),
+            _ => Ok(()),
         }
     }
 
@@ -228,9 +243,14 @@ impl<'a> WholeLog<'a> {
         Ok((last_epoch.map_or(epoch, |last| last.min(epoch)), end))
     }
 
-    /// Finds a record by its time, unless the bucket may have it.
+    /// Whether a search by time may need the bucket.
+    pub(crate) fn may_need_bucket(self) -> bool {
+        self.partition.tiered_pointer().is_some()
+    }
+
+    /// Finds a record by its time, unless the bucket may have it. May wait for the disk.
     pub(crate) fn find_now(self, sought: Sought) -> Result<LookUp<Option<TimestampAndOffset>>, PartitionError> {
-        if self.partition.tiered_pointer().is_some() {
+        if self.may_need_bucket() {
             return Ok(LookUp::NeedsBucket);
         }
         Ok(LookUp::Done(sought.in_log(&*self.partition.log()?)?))
@@ -238,10 +258,14 @@ impl<'a> WholeLog<'a> {
 
     /// Finds a record by its time. It waits for as long as the bucket is unavailable.
     pub(crate) async fn find(self, sought: Sought) -> Result<Option<TimestampAndOffset>, PartitionError> {
-        match self.find_now(sought)? {
-            LookUp::Done(found) => Ok(found),
-            LookUp::NeedsBucket => self.tiering()?.search(self.partition, sought).await,
+        if !self.may_need_bucket() {
+            let found = sought.on_disk(self.partition).await?;
+            // The first upload may have let records leave the disk meanwhile.
+            if !self.may_need_bucket() {
+                return Ok(found);
+            }
         }
+        self.tiering()?.search(self.partition, sought).await
     }
 
     /// The first record.

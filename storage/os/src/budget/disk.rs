@@ -35,7 +35,10 @@ impl Disk {
 
     /// `None` also after an error, which the caller's own use of the file reports.
     fn of(file: &File) -> Option<&'static Self> {
-        let device = file.metadata().ok()?.dev();
+        Self::numbered(file.metadata().ok()?.dev())
+    }
+
+    fn numbered(device: u64) -> Option<&'static Self> {
         DISKS.iter().find(|disk| *disk.device.get_or_init(|| device) == device)
     }
 
@@ -61,7 +64,15 @@ pub struct Request(Option<&'static Disk>);
 impl Request {
     /// Notes a request for the disk of `file`.
     pub fn new(file: &File) -> Self {
-        let disk = Disk::of(file);
+        Self::at(Disk::of(file))
+    }
+
+    /// Notes a request for the disk with this device number.
+    pub fn for_device(device: u64) -> Self {
+        Self::at(Disk::numbered(device))
+    }
+
+    fn at(disk: Option<&'static Disk>) -> Self {
         if let Some(disk) = disk {
             disk.requests.fetch_add(1, Ordering::Relaxed);
         }

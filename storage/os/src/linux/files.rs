@@ -8,7 +8,7 @@ use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use memmap2::{Mmap, MmapMut};
+use memmap2::{Mmap, MmapMut, MmapOptions};
 use rustix::fs::{Advice, FallocateFlags, OFlags, fadvise, fallocate};
 use rustix::io::{Errno, ReadWriteFlags};
 
@@ -29,6 +29,21 @@ pub fn open_direct(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
 #[inline]
 pub fn read_cached_at(file: &File, buffers: &mut [IoSliceMut<'_>], position: u64) -> Result<usize, Errno> {
     rustix::io::preadv2(file, buffers, position, ReadWriteFlags::NOWAIT)
+}
+
+/// Whether every page of a range is in the page cache. One that the disk is still reading is not, nor is one beyond the
+/// end of the file. Reads nothing. May be unsupported, or forbidden by a sandbox.
+#[expect(unsafe_code, reason = "no library in the build has this call")]
+pub fn is_cached(file: &File, range: Range<u64>) -> io::Result<bool> {
+    let page = rustix::param::page_size();
+    let start = range.start - range.start % page as u64;
+    let map = MmapOptions::new().offset(start).len((range.end - start) as usize).map_raw_read_only(file)?;
+    let mut pages = vec![0_u8; map.len().div_ceil(page)];
+    // SAFETY: the map lives, and the kernel writes one byte of `pages` for each of its pages.
+    if unsafe { libc::mincore(map.as_mut_ptr().cast(), map.len(), pages.as_mut_ptr()) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    Ok(pages.iter().all(|page| page & 1 == 1))
 }
 
 /// Copies up to `most` bytes from `position` on to `out`. Returns their number; 0 at the end of the file.

@@ -1,6 +1,7 @@
 //! The log's last record stays, whatever it is: consumers find the end of a table by it.
 
 use super::*;
+use crate::access::Access;
 use crate::log::Shutdown;
 
 /// Cleans until every horizon has passed.
@@ -84,7 +85,9 @@ fn a_log_that_an_earlier_release_has_left_without_its_last_record_keeps_its_end(
     outlast_horizons(&mut log);
     log.log.reopen(Shutdown::Unclean);
     assert_eq!(log.content(), ["0 a=1", "2..=3 empty"]);
-    assert!(log.log.read_records(Offset(1), 1, ReadUpperBound::LOG_END, true).unwrap().slice.is_some());
+    assert!(
+        log.log.read_records(Offset(1), 1, ReadUpperBound::LOG_END, true, Access::MayWait).unwrap().slice.is_some()
+    );
     log.put(batch(&["b=1"]));
     log.pass();
     assert_eq!(log.content(), ["0 a=1", "4 b=1"]);

@@ -1,6 +1,7 @@
 //! Which records are left of a log without transactions.
 
 use super::*;
+use crate::access::Access;
 use crate::config::CompressionType;
 use crate::log::Shutdown;
 
@@ -311,7 +312,7 @@ fn a_consumer_passes_over_batches_without_records() {
     log.pass();
     assert_eq!(log.content().len(), 21, "each producer keeps its last batch");
     let read = |upper| {
-        let read = log.log.read_records(Offset(0), 1, ReadUpperBound(Offset(upper)), true).unwrap();
+        let read = log.log.read_records(Offset(0), 1, ReadUpperBound(Offset(upper)), true, Access::MayWait).unwrap();
         let header = BatchHeader::parse(&read.slice.unwrap().to_bytes().unwrap()).unwrap();
         (header.base_offset, header.records_count)
     };
@@ -324,7 +325,9 @@ fn a_consumer_passes_over_batches_without_records() {
 /// The number of records in each batch of each answer that a consumer gets.
 fn answers(log: &Log) -> Vec<Vec<i32>> {
     let (mut answers, mut next) = (Vec::new(), Offset(0));
-    while let Some(slice) = log.read_records(next, u32::MAX, ReadUpperBound::LOG_END, true).unwrap().slice {
+    while let Some(slice) =
+        log.read_records(next, u32::MAX, ReadUpperBound::LOG_END, true, Access::MayWait).unwrap().slice
+    {
         let bytes = slice.to_bytes().unwrap();
         let headers: Vec<_> = batches(&bytes).map(|batch| batch.unwrap().0).collect();
         next = Offset(headers[headers.len() - 1].next_offset());

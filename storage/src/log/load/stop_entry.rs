@@ -1,6 +1,7 @@
 //! Decides whether an entry of the [`crate::stop_checkpoint`] describes the batches that a start has found.
 
 use super::Loader;
+use crate::access::Access;
 use crate::log::SegmentLoadError;
 use crate::log::state::State;
 use crate::segment::SealedSegment;
@@ -39,7 +40,8 @@ impl Loader<'_> {
         let last = entry.last_batch;
         let Some(holder) = segments.iter().rfind(|it| it.base_offset() == entry.segment) else { return Ok(false) };
         let file = holder.segment.data(&self.how.dir, &self.how.context, false)?;
-        let header = Extent { file: &file, base_offset: entry.segment, size: holder.size }.header_at(last.position)?;
+        let header = Extent { file: &file, base_offset: entry.segment, size: holder.size, access: Access::MayWait }
+            .header_at(last.position)?;
         let is_long_enough = holder.size >= last.position.saturating_add(last.size);
         if is_long_enough && header.is_some_and(|header| LastBatch::of(&header, last.position) == last) {
             return Ok(true);

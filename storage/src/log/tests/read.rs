@@ -128,3 +128,34 @@ fn a_read_or_a_look_up_ends_with_an_error_if_a_file_stays_missing() {
     assert!(matches!(log.read(Offset(0), 1 << 20, ReadUpperBound::LOG_END, true), Err(ReadError::Io(_))));
     assert!(matches!(log.offset_for_timestamp(NOW), Err(ReadError::Io(_))));
 }
+
+#[test]
+fn a_look_up_that_may_not_wait_fails_at_each_file_that_is_not_cached_and_is_right_otherwise() {
+    let log = new_log(LogConfig { index_interval_bytes: 4096, ..keep_all() });
+    for sequence in 0..200 {
+        log.append(sequenced(7, 0, sequence, 1, true));
+        log.end_transaction(7, false);
+    }
+    log.roll(NOW).unwrap();
+    log.set_high_watermark(log.log_end_offset());
+    let read = |access| {
+        let (read, aborted) = log.read_with_aborted(Offset(101), 5000, ReadUpperBound(Offset(300)), true, access)?;
+        Ok::<_, ReadError>((read.slice.map(|slice| (slice.position, slice.length)), aborted))
+    };
+    let expected = read(Access::MayWait).unwrap();
+    for suffix in ["log", "index", "txnindex"] {
+        let file = fs::File::open(log.dir().join(format!("{:020}.{suffix}", 0))).unwrap();
+        file.sync_all().unwrap();
+        if weir_os::read_cached_at(&file, &mut [std::io::IoSliceMut::new(&mut [0])], 0).is_err() {
+            return;
+        }
+        // The kernel may begin to read at the attempt, and a quick disk may be done before the attempt is.
+        weir_wait::until(suffix, || {
+            // Drops the pages, because they are clean.
+            weir_os::begin_write_back(&file, 0..1 << 20);
+            weir_wait::matching(read(Access::CachedOnly), |read| read.as_ref().is_err_and(ReadError::is_cold)).map(drop)
+        });
+        assert_eq!(read(Access::MayWait).unwrap(), expected);
+        assert_eq!(read(Access::CachedOnly).unwrap(), expected);
+    }
+}

@@ -299,7 +299,8 @@ fn a_reader_of_committed_records_is_told_of_aborted_ones_that_compaction_removes
     let TestLog { root: _root, log, .. } = with_an_abort();
     let log = Arc::new(log);
     let read = |log: &Log| {
-        let (read, aborted) = log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(7)), true).unwrap();
+        let (read, aborted) =
+            log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(7)), true, Access::MayWait).unwrap();
         (BatchHeader::parse(&read.slice.unwrap().to_bytes().unwrap()).unwrap().base_offset, aborted.len())
     };
     assert_eq!(read(&log), (0, 1));
@@ -588,7 +589,8 @@ fn an_aborted_transaction_is_known_as_long_as_its_marker() {
     log.append(batch_of(1, 1));
     checkpoint(&log);
     let aborted = || {
-        let (_, aborted) = log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(7)), true).unwrap();
+        let (_, aborted) =
+            log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(7)), true, Access::MayWait).unwrap();
         aborted.iter().map(|transaction| transaction.first_offset.0).collect::<Vec<_>>()
     };
     assert_eq!(aborted(), [0, 2, 4]);

@@ -295,7 +295,7 @@ fn a_log_that_has_moved_away_does_not_answer_from_an_index_that_is_gone() {
     let deleted = log.dir().with_extension("delete");
     log.abandon_to(&deleted).unwrap();
     fs::remove_file(index_path(&log, 0)).unwrap();
-    assert!(log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(2)), true).is_err());
+    assert!(log.read_with_aborted(Offset(0), 1 << 20, ReadUpperBound(Offset(2)), true, Access::MayWait).is_err());
     fs::remove_dir_all(deleted).unwrap();
 }
 

@@ -1,4 +1,7 @@
 //! One read of all partitions that a fetch asks for.
+//!
+//! It stops at a partition whose index or batch headers are not in the page cache. [`finish`] has another thread read
+//! them, and goes on from there. So the results are those of a read that waits, but the network thread never does.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,6 +11,7 @@ use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, Offset};
+use weir_storage::access::Access;
 
 use super::decide::{Findings, News, Urgency};
 use super::{FetchParams, Requester, misrouted, relayed};
@@ -29,6 +33,54 @@ pub(super) struct FetchResults {
     pub(super) throttled_bytes: usize,
     /// The effect of the limits of serverless mode.
     pub(super) limited: LimitedRead,
+    /// The look-up at which the read has stopped. `partitions` then has the results before it.
+    cold: Option<Box<ColdRead>>,
+}
+
+impl FetchResults {
+    fn new(call: &Call, plan: &FetchPlan, params: &FetchParams) -> Self {
+        Self {
+            partitions: Vec::with_capacity(plan.partitions.len()),
+            findings: Findings { urgency: params.is_called(call).then_some(Urgency::RollCall), ..Findings::default() },
+            throttled_bytes: 0,
+            limited: LimitedRead::default(),
+            cold: None,
+        }
+    }
+
+    /// Whether all partitions were read. If not, [`finish`] reads the others.
+    pub(super) fn is_finished(&self) -> bool {
+        self.cold.is_none()
+    }
+}
+
+/// A look-up that needs the disk.
+pub(super) struct ColdRead {
+    partition: Arc<Partition>,
+    request: ReadRequest,
+}
+
+/// The reason why a partition has no result.
+pub(super) enum NoResult {
+    /// It cannot be read.
+    Failed(ReadFailure),
+    /// It can be read once the disk has answered.
+    Cold(Box<ColdRead>),
+}
+
+impl<E: Into<ReadFailure>> From<E> for NoResult {
+    fn from(failure: E) -> Self {
+        Self::Failed(failure.into())
+    }
+}
+
+/// The kind of a read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pass {
+    /// The first of its request, which also records a follower's progress.
+    First,
+    /// One of a request that waits.
+    Later,
 }
 
 /// The result for one partition.
@@ -119,14 +171,8 @@ impl PartitionResult {
 
 /// Reads all partitions, and records a follower's progress.
 pub(super) fn read_first(call: &Call, plan: &FetchPlan, params: &FetchParams) -> FetchResults {
-    let results = read_partitions(call, plan, params, true, std::iter::empty());
-    if let Some(pulse) = &params.pulse {
-        // A partition that has rejected the follower's new position still holds the old one.
-        if results.partitions.iter().any(|result| result.key().is_none()) {
-            pulse.stop();
-        }
-        pulse.beat(call.node.partitions.local().now_ms());
-    }
+    let mut results = FetchResults::new(call, plan, params);
+    read_partitions(call, plan, params, (Pass::First, Access::CachedOnly), std::iter::empty(), &mut results);
     results
 }
 
@@ -142,27 +188,41 @@ pub(super) fn read_again(
         let holds = result.is_at_end(wanted, params) && result.key().is_some_and(|key| !notified.contains(&key));
         holds.then_some(result)
     });
-    read_partitions(call, plan, params, false, unchanged)
+    let mut results = FetchResults::new(call, plan, params);
+    read_partitions(call, plan, params, (Pass::Later, Access::CachedOnly), unchanged, &mut results);
+    results
 }
 
-/// `unchanged` has the results that need no read, in the order of the plan.
+/// Goes on with a read that has stopped at a cold partition, until all are read.
+pub(super) async fn finish(
+    call: &Call,
+    plan: &FetchPlan,
+    params: &FetchParams,
+    pass: Pass,
+    results: &mut FetchResults,
+) {
+    while let Some(cold) = results.cold.take() {
+        let failure = WholeLog::load(&cold.partition, cold.request).await.err().map(PartitionResult::Failed);
+        // It may wait now, so that the read gets on even if the pages are evicted at once.
+        read_partitions(call, plan, params, (pass, Access::MayWait), std::iter::once(failure), results);
+    }
+}
+
+/// Reads the partitions that `results` lacks. `access` is that of the first of them; the others do not wait for the disk.
+/// `unchanged` has the results that need no read, in the same order.
 fn read_partitions(
     call: &Call,
     plan: &FetchPlan,
     params: &FetchParams,
-    is_first: bool,
+    (pass, mut access): (Pass, Access),
     mut unchanged: impl Iterator<Item = Option<PartitionResult>>,
-) -> FetchResults {
+    results: &mut FetchResults,
+) {
     let image = call.image();
-    let mut results = FetchResults {
-        partitions: Vec::with_capacity(plan.partitions.len()),
-        findings: Findings { urgency: params.is_called(call).then_some(Urgency::RollCall), ..Findings::default() },
-        throttled_bytes: 0,
-        limited: LimitedRead::default(),
-    };
     let findings = &mut results.findings;
     let waits_for_presence = params.waits_for_presence(call);
-    for wanted in &plan.partitions {
+    for wanted in &plan.partitions[results.partitions.len()..] {
+        let access = std::mem::replace(&mut access, Access::CachedOnly);
         let left = params.max_bytes.saturating_sub(findings.bytes);
         let max_bytes = (wanted.max_bytes.max(0) as usize).min(left) as u32;
         let takes_records = params.takes_records(wanted);
@@ -170,7 +230,7 @@ fn read_partitions(
         let read = || {
             let partition = find(call, &image, wanted, params)?;
             if waits_for_presence {
-                return Err(failed(ErrorCode::NotLeaderOrFollower));
+                return Err(failed(ErrorCode::NotLeaderOrFollower).into());
             }
             throttling = Throttling::of(call, &partition, params);
             let (max_bytes, min_one) = match throttling {
@@ -179,20 +239,29 @@ fn read_partitions(
                 _ if !takes_records => (0, false),
                 Throttling::None | Throttling::Counted => (max_bytes, findings.bytes == 0),
             };
-            read_partition(call, partition, &image, wanted, params, (max_bytes, min_one, is_first))
+            let request = ReadRequest::new(wanted.fetch_offset, wanted.current_leader_epoch, params.reader, max_bytes);
+            let request = ReadRequest { min_one, access, ..request };
+            read_partition(call, partition, &image, wanted, params, request, pass == Pass::First)
         };
         let known = unchanged.next().flatten().filter(|_| !waits_for_presence);
-        let result = known.map_or_else(read, Ok).unwrap_or_else(|failure| {
-            match misrouted::redirect(call, &image, wanted, params, failure.error.code) {
-                Some(replica) => PartitionResult::Elsewhere {
-                    replica,
-                    high_watermark: Offset(-1),
-                    last_stable_offset: Offset(-1),
-                    log_start_offset: Offset(-1),
-                },
-                None => PartitionResult::Failed(failure),
+        let result = match known.map_or_else(read, Ok) {
+            Ok(result) => result,
+            Err(NoResult::Cold(cold)) => {
+                results.cold = Some(cold);
+                return;
             }
-        });
+            Err(NoResult::Failed(failure)) => {
+                match misrouted::redirect(call, &image, wanted, params, failure.error.code) {
+                    Some(replica) => PartitionResult::Elsewhere {
+                        replica,
+                        high_watermark: Offset(-1),
+                        last_stable_offset: Offset(-1),
+                        log_start_offset: Offset(-1),
+                    },
+                    None => PartitionResult::Failed(failure),
+                }
+            }
+        };
         match throttling {
             Throttling::HeldBack(until) => {
                 findings.held_back_until = Some(findings.held_back_until.map_or(until, |earliest| earliest.min(until)));
@@ -237,7 +306,13 @@ fn read_partitions(
         findings.bytes += result.records_bytes();
         results.partitions.push(result);
     }
-    results
+    if let Some(pulse) = params.pulse.as_ref().filter(|_| pass == Pass::First) {
+        // A partition that has rejected the follower's new position still holds the old one.
+        if results.partitions.iter().any(|result| result.key().is_none()) {
+            pulse.stop();
+        }
+        pulse.beat(call.node.partitions.local().now_ms());
+    }
 }
 
 /// The effect of a throttle on one partition of a fetch (KIP-73), or of a limit of serverless mode.
@@ -325,8 +400,9 @@ fn read_partition(
     image: &MetadataImage,
     wanted: &FetchPartition,
     params: &FetchParams,
-    (max_bytes, min_one, is_first): (u32, bool, bool),
-) -> Result<PartitionResult, ReadFailure> {
+    request: ReadRequest,
+    is_first: bool,
+) -> Result<PartitionResult, NoResult> {
     let log = WholeLog::new(&partition, call.node.durability.tiering());
     match &params.requester {
         Requester::Follower { broker, broker_epoch, sent_after } if is_first && let Some(pulse) = &params.pulse => {
@@ -353,7 +429,7 @@ fn read_partition(
             if call.node.relay.get().is_some()
                 && let Some(leader) = call.stood_in_for(image, &partition, rack, wanted.fetch_offset) =>
         {
-            return as_leader_says(call, leader, &partition, wanted.fetch_offset);
+            return Ok(as_leader_says(call, leader, &partition, wanted.fetch_offset)?);
         }
         Requester::Consumer { rack } if !rack.is_empty() && may_redirect(call, log, wanted, params, is_first) => {
             if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
@@ -369,8 +445,6 @@ fn read_partition(
         }
         Requester::Follower { .. } | Requester::Consumer { .. } => {}
     }
-    let request = ReadRequest::new(wanted.fetch_offset, wanted.current_leader_epoch, params.reader, max_bytes);
-    let request = ReadRequest { min_one, ..request };
     if let (Some(can_download), Requester::Follower { broker, .. }) = (params.can_download, &params.requester)
         && let Some(relay) = call.node.relay.get().filter(|_| partition.is_relayed())
     {
@@ -384,8 +458,8 @@ fn read_partition(
         && let Some(leader) = call.stands_in_for(image, &partition.topic().name, partition.index())
     {
         return match read_log(call, partition.clone(), wanted, params, request) {
-            Err(failure) if failure.error.code == ErrorCode::OffsetOutOfRange => {
-                as_leader_says(call, leader, &partition, wanted.fetch_offset)
+            Err(NoResult::Failed(failure)) if failure.error.code == ErrorCode::OffsetOutOfRange => {
+                Ok(as_leader_says(call, leader, &partition, wanted.fetch_offset)?)
             }
             outcome => outcome,
         };
@@ -425,17 +499,19 @@ fn read_log(
     wanted: &FetchPartition,
     params: &FetchParams,
     request: ReadRequest,
-) -> Result<PartitionResult, ReadFailure> {
-    match WholeLog::new(&partition, call.node.durability.tiering()).read(request)? {
-        WholeRead::Disk(read)
+) -> Result<PartitionResult, NoResult> {
+    match WholeLog::new(&partition, call.node.durability.tiering()).read(request) {
+        Ok(WholeRead::Disk(read))
             if params.is_follower()
                 && read.slice.is_some()
                 && partition.is_cut_below(wanted.fetch_offset, wanted.last_fetched_epoch) =>
         {
-            Err(failed(ErrorCode::NotLeaderOrFollower))
+            Err(failed(ErrorCode::NotLeaderOrFollower).into())
         }
-        WholeRead::Disk(read) => Ok(PartitionResult::Read(partition, read)),
-        WholeRead::Bucket(read, found) => Ok(PartitionResult::FromBucket(partition, read, found)),
+        Ok(WholeRead::Disk(read)) => Ok(PartitionResult::Read(partition, read)),
+        Ok(WholeRead::Bucket(read, found)) => Ok(PartitionResult::FromBucket(partition, read, found)),
+        Err(failure) if failure.is_cold => Err(NoResult::Cold(Box::new(ColdRead { partition, request }))),
+        Err(failure) => Err(failure.into()),
     }
 }
 

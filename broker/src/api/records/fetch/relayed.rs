@@ -5,9 +5,9 @@ use std::sync::Arc;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerId;
 
-use super::read_partitions::PartitionResult;
+use super::read_partitions::{NoResult, PartitionResult};
 use crate::durability::tiering::ReadRequest;
-use crate::partition::{Partition, ReadFailure};
+use crate::partition::Partition;
 use crate::relay::decide::{Direct, Plan, Wanted};
 use crate::relay::{Hop, Relay};
 
@@ -19,8 +19,8 @@ pub(super) fn read(
     image: &MetadataImage,
     (follower, can_download): (BrokerId, bool),
     request: ReadRequest,
-    read_log: impl FnOnce(ReadRequest) -> Result<PartitionResult, ReadFailure>,
-) -> Result<PartitionResult, ReadFailure> {
+    read_log: impl FnOnce(ReadRequest) -> Result<PartitionResult, NoResult>,
+) -> Result<PartitionResult, NoResult> {
     let wanted = Wanted { from: request.from, max_bytes: request.max_bytes as usize, min_one: request.min_one };
     let plan = if can_download {
         relay.plan(partition, image, (follower, request.believed), wanted)

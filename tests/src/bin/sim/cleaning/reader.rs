@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use weir_client::visible;
 use weir_protocol::ids::Offset;
 use weir_protocol::messages::fetch_response::AbortedTransaction;
+use weir_storage::access::Access;
 use weir_storage::log::{AbortedTxn, Log, ReadUpperBound};
 
 use super::batch::{Key, key_of, number_of};
@@ -36,7 +37,8 @@ impl Reader {
         }
         let (from, upper) = (self.position, ReadUpperBound(end));
         let failed = |error: &dyn std::fmt::Display| format!("a consumer cannot read on at {from}: {error}");
-        let (read, aborted) = log.read_with_aborted(from, max_bytes, upper, true).map_err(|error| failed(&error))?;
+        let (read, aborted) =
+            log.read_with_aborted(from, max_bytes, upper, true, Access::MayWait).map_err(|error| failed(&error))?;
         let Some(slice) = read.slice else {
             // Nothing is left up to there.
             self.position = end;
