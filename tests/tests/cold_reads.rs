@@ -13,7 +13,7 @@ use rustix::fs::{Advice, fadvise, major, minor};
 use rustix::io::ioctl_fionread;
 use tempfile::TempDir;
 use weir_protocol::compression::Codec;
-use weir_protocol::records::BatchBuilder;
+use weir_protocol::records::{BatchBuilder, batches};
 use weir_tests::cluster::Cluster;
 use weir_tests::disk::{Disk, NoDisk};
 use weir_tests::process::output_of;
@@ -62,9 +62,9 @@ fn fill(leader: &mut Wire) {
 }
 
 /// Drops `length` bytes from `start` on, or all of them for 0, of each file of a partition's first segment from the page cache.
-fn evict(log_dir: &Path, partition: i32, start: u64, length: u64) {
+pub(crate) fn evict(log_dir: &Path, (topic, partition): (&str, i32), start: u64, length: u64) {
     for suffix in ["log", "index", "timeindex"] {
-        let path = log_dir.join(format!("{TOPIC}-{partition}/{:020}.{suffix}", 0));
+        let path = log_dir.join(format!("{topic}-{partition}/{:020}.{suffix}", 0));
         let file = until("the file of a sealed segment", || File::open(&path));
         file.sync_all().unwrap();
         fadvise(&file, start, NonZeroU64::new(length), Advice::DontNeed).unwrap();
@@ -88,9 +88,44 @@ fn a_fetch_of_cold_and_hot_partitions_gets_the_records_that_it_gets_from_the_cac
         let expected = records(&wire.call(&request, FETCH).unwrap());
         assert!(expected[0].1.len() > BATCH_BYTES && expected.iter().all(|(error, _)| *error == 0));
         for cold in [&[0][..], &[2], &[1, 3], &[0, 1, 2, 3]] {
-            cold.iter().for_each(|partition| evict(&weir.options().data_dir(), *partition, 0, 0));
+            cold.iter().for_each(|partition| evict(&weir.options().data_dir(), (TOPIC, *partition), 0, 0));
             assert!(records(&wire.call(&request, FETCH).unwrap()) == expected, "{max_bytes} bytes, {cold:?} are cold");
         }
+    }
+}
+
+#[test]
+fn a_fetch_session_over_cold_partitions_gets_each_batch_once() {
+    let dir = TempDir::new().unwrap();
+    let (weir, mut wire) = start(WeirOptions::new(dir.path()).unwrap());
+    // A response has no room for all partitions, so some are read without being named again.
+    let mut request = fetch_request(TOPIC, 0, 0, 100_000).with_max_bytes(250_000).with_session_epoch(0);
+    let wanted = request.topics[0].partitions.remove(0);
+    let from = |index, offset| wanted.clone().with_partition(index).with_fetch_offset(offset);
+    request.topics[0].partitions = (0..PARTITIONS).map(|index| from(index, 0)).collect();
+    let mut next = [0; PARTITIONS as usize];
+    while next != [BATCHES; PARTITIONS as usize] {
+        (0..PARTITIONS).for_each(|partition| evict(&weir.options().data_dir(), (TOPIC, partition), 0, 0));
+        let response = wire.call(&request, FETCH).unwrap();
+        assert!(response.error_code == 0 && response.session_id != 0);
+        request = request.with_session_id(response.session_id);
+        request.session_epoch += 1;
+        request.topics[0].partitions.clear();
+        for data in response.responses.iter().flat_map(|topic| &topic.partitions) {
+            let (index, bytes) = (data.partition_index, data.records.clone().unwrap_or_default());
+            let offset = &mut next[index as usize];
+            // The last batch may be cut off.
+            for (header, batch) in batches(&bytes).map_while(Result::ok) {
+                assert_eq!(header.base_offset, *offset, "partition {index}");
+                // The count of a record's headers follows its value.
+                assert!(batch[..batch.len() - 1].ends_with(&vec![index as u8; BATCH_BYTES]));
+                *offset += 1;
+            }
+            if !bytes.is_empty() {
+                request.topics[0].partitions.push(from(index, *offset));
+            }
+        }
+        assert!(!request.topics[0].partitions.is_empty(), "no records at {next:?}");
     }
 }
 
@@ -117,7 +152,7 @@ fn a_new_replica_of_cold_partitions_gets_all_their_records() {
     let mut first = move_to(1);
     fill(&mut first);
     let expected = all_batches(&mut first);
-    (0..PARTITIONS).for_each(|partition| evict(&node(1).data_dir(), partition, 0, 0));
+    (0..PARTITIONS).for_each(|partition| evict(&node(1).data_dir(), (TOPIC, partition), 0, 0));
     assert!(all_batches(&mut move_to(2)) == expected);
 }
 
@@ -170,9 +205,9 @@ fn reads_that_wait_for_the_disk_hold_up_no_other_connection() {
     let list_offsets = ListOffsetsRequest::default().with_replica_id(BrokerId(-1)).with_topics(vec![topic]);
     let mut readers = [(); 3].map(|()| Wire::connect(&weir.bootstrap()).unwrap());
     readers.iter_mut().for_each(|reader| reader.api_versions().unwrap());
-    evict(&log_dir, 0, 0, 0);
-    evict(&log_dir, 1, 256 << 10, 256 << 10);
-    evict(&log_dir, 2, 0, 0);
+    evict(&log_dir, (TOPIC, 0), 0, 0);
+    evict(&log_dir, (TOPIC, 1), 256 << 10, 256 << 10);
+    evict(&log_dir, (TOPIC, 2), 0, 0);
 
     while_reads_hang(&disk, &below, || {
         for (reader, request) in readers.iter_mut().zip(&fetches) {

@@ -1,4 +1,4 @@
-//! Records that are only in the bucket, and logs from which compaction or a deletion has taken records.
+//! Records that are only in the bucket or not in the page cache, and logs from which compaction or a deletion has taken records.
 
 use weir_protocol::compression::Codec;
 use weir_protocol::share::AcknowledgeType::{Accept, Reject, Release};
@@ -7,6 +7,7 @@ use super::JOBS;
 use super::dead_letters::{CONSENT, TOPIC_KEY};
 use super::member::Member;
 use super::site::Site;
+use crate::cold_reads::evict;
 
 #[test]
 fn records_that_are_only_in_the_bucket_are_delivered_again_and_become_dead_letters() {
@@ -31,6 +32,21 @@ fn records_that_are_only_in_the_bucket_are_delivered_again_and_become_dead_lette
     }
     assert_eq!(member.take(1), [(2, 2)]);
     assert_eq!(site.await_records("dlq.jobs", 1)[0].value, Some("second".into()));
+}
+
+#[test]
+fn records_that_are_not_in_the_page_cache_are_delivered() {
+    let site = Site::start(1, &[]);
+    site.create_jobs(1, "-c segment.bytes=1048576");
+    // The last one begins a second segment.
+    for _ in 0..4 {
+        site.produce(JOBS, 0, Codec::None, [("", vec![7; 300_000])]);
+    }
+    let mut member = Member::new(&site, "a");
+    for offset in 0..4 {
+        evict(&site.cluster.nodes()[0].options().data_dir(), (JOBS, 0), 0, 0);
+        assert_eq!(member.take(1), [(offset, 1)]);
+    }
 }
 
 /// Clients have panicked at batches without records. The last batch of each idempotent producer stays as one.
