@@ -26,6 +26,11 @@ def new_key():
     return base64.b64encode(os.urandom(32)).decode()
 
 
+def is_lasting(file):
+    """Objects of the relay, deleted segments and deleted partitions are no copies: nothing reads them, and they are soon removed."""
+    return not (file.parent.name == "relay" or file.suffix == ".deleted" or file.parent.name.endswith("-delete"))
+
+
 class Scene:
     """`random` is the source of every choice within a step."""
 
@@ -134,8 +139,8 @@ class Scene:
                 yield from (folder / parent / name for name in names)
 
     def stored(self):
-        """Returns the records that have a lasting copy. An object of the relay is none: no restore reads it, and it is soon deleted."""
-        return stored_in(file for file in self.files() if file.parent.name != "relay")
+        """Returns the records that have a lasting copy."""
+        return stored_in(filter(is_lasting, self.files()))
 
     @contextmanager
     def destroying(self, at_risk):
