@@ -1,7 +1,7 @@
 //! The latency of acknowledgements under 1,000 records/s, alone and beside background work.
 //!
 //! The broker has one core, which its requests share with that work. The producer has real-time priority on the other cores,
-//! so its own waits for a processor do not count as the broker's.
+//! so it waits for a processor only while the kernel cannot preempt another process. Those waits count as the broker's.
 
 pub(super) mod moves;
 pub(super) mod scrub;
