@@ -357,8 +357,14 @@ fn up_to_version_7_a_fetch_names_one_group() {
     let all = ready(broker.coordinator.offset_fetch(&context(2), request.clone().with_topics(None)));
     assert_eq!(all.topics[0].name.as_str(), "topic");
     broker.coordinator.runtime().shutdown();
-    let refused = ready(broker.coordinator.offset_fetch(&context(2), request.clone()));
+    let refused = ready(broker.coordinator.offset_fetch(&context(4), request.clone()));
     assert_eq!((code(refused.error_code), refused.topics.len()), (ErrorCode::NotCoordinator, 0));
+    // aiokafka reads only the codes of partitions, and would reset its position.
+    for version in [2, 3] {
+        let refused = ready(broker.coordinator.offset_fetch(&context(version), request.clone()));
+        assert_eq!(code(refused.error_code), ErrorCode::NotCoordinator);
+        assert_eq!(code(refused.topics[0].partitions[0].error_code), ErrorCode::NotCoordinator);
+    }
     // Version 1 has no top-level error code.
     let refused = ready(broker.coordinator.offset_fetch(&context(1), request));
     assert_eq!(code(refused.topics[0].partitions[0].error_code), ErrorCode::NotCoordinator);

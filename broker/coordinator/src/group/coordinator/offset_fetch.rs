@@ -17,6 +17,10 @@ const MANY_GROUPS_VERSION: i16 = 8;
 /// First version whose answer has an error code of its own; before that, each partition carries it.
 const TOP_LEVEL_ERROR_VERSION: i16 = 2;
 
+/// Last version in which each partition carries the group's error; in Kafka it is 1. aiokafka sends up to version 3 and
+/// ignores the top-level code. It takes a missing partition for one without a commit, and applies `auto.offset.reset`.
+const LAST_PARTITION_ERROR_VERSION: i16 = 3;
+
 impl GroupCoordinator {
     /// OffsetFetch v1–v10. The caller has removed, and answers for, topics that may not be read, and has filled in the
     /// names of topics that came by id. It also fills in the ids of the topics that a fetch of all topics finds.
@@ -73,9 +77,12 @@ impl GroupCoordinator {
 }
 
 fn refused(request: &OffsetFetchRequestGroup, code: ErrorCode, api_version: i16) -> OffsetFetchResponseGroup {
-    let response = OffsetFetchResponseGroup::default().with_group_id(request.group_id.clone());
+    let mut response = OffsetFetchResponseGroup::default().with_group_id(request.group_id.clone());
     if api_version >= TOP_LEVEL_ERROR_VERSION {
-        return response.with_error_code(code.code());
+        response.error_code = code.code();
+    }
+    if api_version > LAST_PARTITION_ERROR_VERSION {
+        return response;
     }
     let refuse = |index: &i32| {
         OffsetFetchResponsePartitions::default()
