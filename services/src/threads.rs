@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock};
 use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
+use weir_os::budget;
 use weir_schema::limits::STACK_BYTES;
 
 /// The most threads that serve connections.
@@ -81,7 +82,7 @@ impl Threads {
             State::Unused => {
                 let mut builder = Builder::new_multi_thread();
                 builder.worker_threads(workers()).thread_name("weir-web").thread_stack_size(STACK_BYTES).enable_all();
-                builder.on_thread_start(contain_thread);
+                builder.on_thread_start(contain_thread).thread_keep_alive(budget::THREAD_KEEP_ALIVE);
                 // Tokio panics if the system has no thread for it.
                 let runtime =
                     contain(|| builder.build()).ok_or_else(|| io::Error::other("no thread can be started"))??;
@@ -104,10 +105,25 @@ impl Threads {
 mod tests {
     use std::os::unix::process::ExitStatusExt;
     use std::process::Command;
+    use std::thread;
+    use std::time::Duration;
 
     use super::*;
 
     const SIGABRT: i32 = 6;
+
+    #[test]
+    fn a_trickle_of_work_does_not_keep_a_blocking_thread() {
+        let threads = Threads::default();
+        let runtime = threads.runtime().unwrap();
+        let blocking_thread = || runtime.block_on(runtime.spawn_blocking(|| thread::current().id())).unwrap();
+        let first = blocking_thread();
+        let met_new_thread = (0..40).any(|_| {
+            thread::sleep(Duration::from_millis(250));
+            blocking_thread() != first
+        });
+        assert!(met_new_thread);
+    }
 
     /// The hook is the whole process's, so the test runs itself as a child.
     #[test]

@@ -11,13 +11,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Poll;
-use std::time::Duration;
 
 use slab::Slab;
 use tokio::net::TcpStream;
+use tokio::runtime::{Builder, LocalRuntime};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout};
+use weir_os::budget;
 
 use super::cold_read::BLOCKING_THREADS;
 use super::config::{ListenerSecurity, NetworkConfig};
@@ -42,8 +43,6 @@ pub(super) const MAX_HANDED_OVER: usize = 256;
 const MAX_REFUSED_BYTES: usize = 64 * 1024;
 /// Stack size of a network thread.
 const STACK_BYTES: usize = 1024 * 1024;
-/// Idle time after which blocking threads end.
-const COLD_READER_KEEP_ALIVE: Duration = Duration::from_secs(5);
 
 /// A new connection for a thread.
 pub(super) enum Arrival {
@@ -130,23 +129,12 @@ pub(super) fn spawn<H: Handler>(
     setup: ThreadSetup<H>,
     also: impl FnOnce() + Send + 'static,
 ) -> io::Result<std::thread::JoinHandle<()>> {
-    let (parked, unparked) = (Arc::clone(&setup.load), Arc::clone(&setup.load));
-    let metrics = Arc::clone(&setup.metrics);
-    let runtime = move || {
-        tokio::runtime::Builder::new_current_thread()
-            .enable_io()
-            .enable_time()
-            .max_blocking_threads(BLOCKING_THREADS)
-            .thread_keep_alive(COLD_READER_KEEP_ALIVE)
-            .on_thread_park(move || parked.parks(&metrics))
-            .on_thread_unpark(move || unparked.unparks())
-            .build_local(Default::default())
-    };
+    let (load, metrics) = (Arc::clone(&setup.load), Arc::clone(&setup.metrics));
     let (started, start) = std::sync::mpsc::sync_channel(1);
     let thread = std::thread::Builder::new()
         .name(format!("{}-{}", setup.config.thread_name, setup.index))
         .stack_size(STACK_BYTES)
-        .spawn(move || match runtime() {
+        .spawn(move || match runtime(load, metrics) {
             Ok(runtime) => {
                 let _ = started.send(Ok(()));
                 runtime.block_on(async {
@@ -161,6 +149,18 @@ pub(super) fn spawn<H: Handler>(
         })?;
     start.recv().map_err(io::Error::other)??;
     Ok(thread)
+}
+
+fn runtime(load: Arc<ThreadLoad>, metrics: Arc<NetworkThreadMetrics>) -> io::Result<LocalRuntime> {
+    let (parked, unparked) = (Arc::clone(&load), load);
+    Builder::new_current_thread()
+        .enable_io()
+        .enable_time()
+        .max_blocking_threads(BLOCKING_THREADS)
+        .thread_keep_alive(budget::THREAD_KEEP_ALIVE)
+        .on_thread_park(move || parked.parks(&metrics))
+        .on_thread_unpark(move || unparked.unparks())
+        .build_local(Default::default())
 }
 
 async fn serve<H: Handler>(mut setup: ThreadSetup<H>) {
@@ -314,5 +314,33 @@ fn log_closed(context: &ConnectionContext, reason: &CloseReason) {
             tracing::info!(listener, %peer, %reason, "closed");
         }
         _ => tracing::debug!(listener, %peer, %reason, "closed"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Barrier;
+    use std::thread;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_trickle_of_blocking_work_does_not_keep_the_threads_of_a_burst() {
+        const BURST: usize = 8;
+        let runtime = runtime(Arc::new(ThreadLoad::new()), Arc::default()).unwrap();
+        let thread_of = |task| runtime.block_on(task).unwrap();
+        let all_run = Arc::new(Barrier::new(BURST));
+        let tasks = [(); BURST].map(|()| {
+            let all_run = Arc::clone(&all_run);
+            runtime.spawn_blocking(move || (thread::current().id(), all_run.wait()).0)
+        });
+        let of_burst = tasks.map(thread_of);
+
+        let met_new_thread = (0..40).any(|_| {
+            thread::sleep(Duration::from_millis(250));
+            !of_burst.contains(&thread_of(runtime.spawn_blocking(|| thread::current().id())))
+        });
+        assert!(met_new_thread);
     }
 }
