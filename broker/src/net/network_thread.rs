@@ -329,17 +329,17 @@ mod tests {
     fn a_trickle_of_blocking_work_does_not_keep_the_threads_of_a_burst() {
         const BURST: usize = 8;
         let runtime = runtime(Arc::new(ThreadLoad::new()), Arc::default()).unwrap();
-        let thread_of = |task| runtime.block_on(task).unwrap();
         let all_run = Arc::new(Barrier::new(BURST));
         let tasks = [(); BURST].map(|()| {
             let all_run = Arc::clone(&all_run);
             runtime.spawn_blocking(move || (thread::current().id(), all_run.wait()).0)
         });
-        let of_burst = tasks.map(thread_of);
+        let of_burst = tasks.map(|task| runtime.block_on(task).unwrap());
 
         let met_new_thread = (0..40).any(|_| {
             thread::sleep(Duration::from_millis(250));
-            !of_burst.contains(&thread_of(runtime.spawn_blocking(|| thread::current().id())))
+            let task = runtime.spawn_blocking(|| thread::current().id());
+            !of_burst.contains(&runtime.block_on(task).unwrap())
         });
         assert!(met_new_thread);
     }
