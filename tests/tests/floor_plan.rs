@@ -245,7 +245,7 @@ fn every_crate_is_in_the_list() {
 fn services_are_only_clients_and_schemas_need_only_json() {
     assert_eq!(
         dependencies("services"),
-        ["protocol", "json", "client", "bucket", "schema", "private", "admin", "delivery"]
+        ["protocol", "json", "client", "os", "bucket", "schema", "private", "admin", "delivery"]
     );
     assert_eq!(
         dependencies("services/console"),
