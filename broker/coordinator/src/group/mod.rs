@@ -50,7 +50,7 @@ pub use config::{ConsumerConfig, GroupConfig, GroupTiming, MigrationPolicy, Stre
 pub use consumer::assignor::Assignor;
 pub use consumer::pattern::TopicPattern;
 pub use consumer::{Consumer, ConsumerGroup, ConsumerMember};
-pub use coordinator::{GroupCoordinator, GroupProgress, RequestContext};
+pub use coordinator::{GroupCoordinator, GroupProgress, LAST_PARTITION_ERROR_VERSION, RequestContext};
 pub use coordinator::{heartbeat_error, refused_commit, undescribed_consumer_group};
 pub use epochs::{EpochGroup, EpochMember, Kind, Subscription};
 pub use group_type::GroupType;

@@ -263,6 +263,8 @@ fn groups(id: Uuid) -> Vec<Case> {
         case(2..=9, commit_by_name(), &[(Read, Topic)], TOPIC_DENIED),
         case(10..=10, commit_by_id, &[(Read, Topic)], TOPIC_DENIED),
         case(1..=7, fetch_old(), &[(Describe, Group)], GROUP_DENIED),
+        // aiokafka reads only the codes of partitions.
+        case(1..=3, fetch_old(), &[(Describe, Group)], Shows("committed_offset: -1")),
         case(1..=7, fetch_old(), &[(Describe, Topic)], TOPIC_DENIED),
         case(2..=7, fetch_offsets_of_one_group(None), &[(Describe, Topic)], Hides(TOPIC)),
         case(8..=9, fetch_by_name(), &[(Describe, Group)], GROUP_DENIED),

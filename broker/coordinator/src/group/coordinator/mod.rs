@@ -27,6 +27,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 
 pub use consumer::{heartbeat_error, undescribed_consumer_group};
+pub use offset_fetch::LAST_PARTITION_ERROR_VERSION;
 pub use offsets::refused_commit;
 pub use share_state::GroupProgress;
 

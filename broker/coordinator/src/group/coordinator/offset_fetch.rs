@@ -17,9 +17,9 @@ const MANY_GROUPS_VERSION: i16 = 8;
 /// First version whose answer has an error code of its own; before that, each partition carries it.
 const TOP_LEVEL_ERROR_VERSION: i16 = 2;
 
-/// Last version in which each partition carries the group's error; in Kafka it is 1. aiokafka sends up to version 3 and
+/// Last version of OffsetFetch in which each partition carries the group's error; in Kafka it is 1. aiokafka sends up to version 3 and
 /// ignores the top-level code. It takes a missing partition for one without a commit, and applies `auto.offset.reset`.
-const LAST_PARTITION_ERROR_VERSION: i16 = 3;
+pub const LAST_PARTITION_ERROR_VERSION: i16 = 3;
 
 impl GroupCoordinator {
     /// OffsetFetch v1–v10. The caller has removed, and answers for, topics that may not be read, and has filled in the

@@ -1,5 +1,6 @@
 //! OffsetFetch v1–v7, whose requests and responses are about one group.
 
+use weir_coordinator::group::LAST_PARTITION_ERROR_VERSION;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
 use weir_protocol::messages::offset_fetch_response::{OffsetFetchResponsePartition, OffsetFetchResponseTopic};
@@ -12,17 +13,19 @@ use crate::api::wire::text;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
-/// First version whose response has an error code of its own; before that, each partition carries it.
+/// First version whose response has an error code of its own.
 const FIRST_WITH_ERROR_CODE: i16 = 2;
 
 pub(super) fn handle(call: Call, mut request: OffsetFetchRequest) -> Dispatch {
     if let Err(code) = call.authorise(Operation::Describe, Resource::Group(&request.group_id)) {
-        let refused = OffsetFetchResponse::default();
-        return call.ready(&if call.version() >= FIRST_WITH_ERROR_CODE {
-            refused.with_error_code(code.code())
-        } else {
-            refused.with_topics(request.topics.iter().flatten().map(|topic| refusal(topic, code)).collect())
-        });
+        let mut refused = OffsetFetchResponse::default();
+        if call.version() >= FIRST_WITH_ERROR_CODE {
+            refused.error_code = code.code();
+        }
+        if call.version() <= LAST_PARTITION_ERROR_VERSION {
+            refused.topics = request.topics.iter().flatten().map(|topic| refusal(topic, code)).collect();
+        }
+        return call.ready(&refused);
     }
     let denied: Vec<_> = match &mut request.topics {
         Some(topics) => topics.extract_if(.., |topic| !may_describe_topic(&call, &topic.name)).collect(),
