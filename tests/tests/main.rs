@@ -32,6 +32,7 @@ mod produce_refusals;
 mod provisioners;
 mod queues;
 mod registry;
+mod repeated_partitions;
 mod rest;
 mod restore;
 mod rot;

@@ -110,7 +110,7 @@ async fn first_offset(queue: &Queue) -> Result<Offset, PartitionError> {
         Start::Latest => return Ok(end),
         Start::Ago { duration_ms } => Sought::AtOrAfter(now_ms().saturating_sub(duration_ms).max(0)),
     };
-    let found = queue.whole_log().find(sought).await?;
+    let found = queue.whole_log().find(sought, None).await?;
     Ok(found.map_or(end, |found| found.offset.min(end)))
 }
 

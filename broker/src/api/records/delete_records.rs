@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use tokio::time::{Instant, timeout_at};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use weir_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
+use super::by_partition;
 use crate::api::call::Call;
 use crate::api::topics::names::is_internal;
 use crate::net::Dispatch;
@@ -73,7 +73,8 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
     // Shared by all partitions: a full disk delays the answer no longer than for one of them.
     let own_deadline = deadline.max(Instant::now() + OWN_WRITE_PATIENCE);
     call.later(async move |call| {
-        let committed = join_all(pending.iter().map(|pending| delete_tiered(&call, pending, own_deadline))).await;
+        let commit = async |pending: &Pending| delete_tiered(&call, pending, own_deadline).await;
+        let committed = by_partition::join(&mut pending, |it| it.partition.key(), commit).await;
         for (Pending { partition, before, place: (topic, part), .. }, committed) in pending.into_iter().zip(committed) {
             let result = &mut response.topics[topic].partitions[part];
             let deleted = match committed {

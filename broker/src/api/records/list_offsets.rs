@@ -6,8 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use tokio::time::timeout;
+use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_private::bucket_usage::BucketUsage;
 use weir_private::next_record::decode_numbers;
@@ -20,6 +19,7 @@ use weir_protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 
 use weir_storage::log::TimestampAndOffset;
 
+use super::by_partition;
 use crate::api::call::Call;
 use crate::cluster::survey::Place;
 use crate::durability::tiering::{Position, Sought, WholeLog};
@@ -110,9 +110,10 @@ pub(in crate::api) fn handle(call: Call, request: ListOffsetsRequest) -> Dispatc
     if asked_times.is_none() && searches.is_empty() {
         return call.ready(&response);
     }
-    let timeout_ms = request.timeout_ms;
+    let deadline = bucket_deadline(&call, request.timeout_ms);
     call.later(async move |call| {
-        let found = join_all(searches.iter().map(|search| search.run(&call, reader, timeout_ms))).await;
+        let run = async |search: &Search| search.run(&call, reader, deadline).await;
+        let found = by_partition::join(&mut searches, |it| it.partition.key(), run).await;
         for (Search { place: (topic, at), .. }, found) in searches.into_iter().zip(found) {
             let partition = &mut response.topics[topic].partitions[at];
             *partition = answer(partition.partition_index, found, call.version());
@@ -126,6 +127,13 @@ pub(in crate::api) fn handle(call: Call, request: ListOffsetsRequest) -> Dispatc
     })
 }
 
+/// How long the bucket is searched: as the client allows (KIP-1075), or else `remote.list.offsets.request.timeout.ms`.
+fn bucket_deadline(call: &Call, timeout_ms: i32) -> Option<Instant> {
+    let tiering = call.node.durability.tiering()?;
+    let allowed = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+    Instant::now().checked_add(allowed.unwrap_or_else(|| tiering.search_timeout()))
+}
+
 /// A look-up by time, which may need the disk or the bucket.
 struct Search {
     partition: Arc<Partition>,
@@ -137,19 +145,9 @@ struct Search {
 }
 
 impl Search {
-    /// With a bucket, it takes as long as the client allows (KIP-1075), or else `remote.list.offsets.request.timeout.ms`.
-    async fn run(&self, call: &Call, reader: Reader, timeout_ms: i32) -> Result<Found, PartitionError> {
-        let tiering = call.node.durability.tiering();
-        let log = WholeLog::new(&self.partition, tiering);
-        let search = log.find(self.sought);
-        let found = match tiering.filter(|_| log.may_need_bucket()) {
-            Some(tiering) => {
-                let allowed = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
-                let search = timeout(allowed.unwrap_or_else(|| tiering.search_timeout()), search);
-                search.await.map_err(|_| ErrorCode::RequestTimedOut)??
-            }
-            None => search.await?,
-        };
+    async fn run(&self, call: &Call, reader: Reader, deadline: Option<Instant>) -> Result<Found, PartitionError> {
+        let log = WholeLog::new(&self.partition, call.node.durability.tiering());
+        let found = log.find(self.sought, deadline).await?;
         log.check_leader(self.believed)?;
         readable(found, self.partition.known_end(reader)?, || self.partition.readable_end(reader))
     }

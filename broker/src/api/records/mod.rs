@@ -1,5 +1,6 @@
 //! The APIs that write, read and delete the records of partitions.
 
+mod by_partition;
 pub(super) mod delete_records;
 pub(super) mod fetch;
 pub(super) mod list_offsets;

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join_all;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
 use weir_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use weir_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 use weir_storage::log::EpochEnd;
 
+use super::by_partition;
 use crate::api::call::Call;
 use crate::durability::tiering::{LookUp, WholeLog};
 use crate::net::Dispatch;
@@ -53,7 +53,7 @@ pub(in crate::api) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -
         return call.ready(&response);
     }
     call.later(async move |call| {
-        let found = join_all(searches.iter().map(|search| search.run(&call))).await;
+        let found = by_partition::join(&mut searches, |it| it.partition.key(), async |it| it.run(&call).await).await;
         for (Search { place: (topic, at), .. }, found) in searches.into_iter().zip(found) {
             let partition = &mut response.topics[topic].partitions[at];
             *partition = answer(partition.partition, found);

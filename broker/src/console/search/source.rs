@@ -126,7 +126,7 @@ impl<'a> Source<'a> {
         let partition = self.partition.clone();
         let (answer, found) = mpsc::channel();
         let task = runtime.spawn(async move {
-            drop(answer.send(WholeLog::new(&partition, Some(&tiering)).find(sought).await));
+            drop(answer.send(WholeLog::new(&partition, Some(&tiering)).find(sought, None).await));
         });
         let found = found.recv_timeout(LOOK_UP_TIMEOUT);
         task.abort();

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tokio::time::{Instant, timeout_at};
 use weir_controller::record::PointerStart;
 use weir_private::bucket_usage::BucketUsage;
 use weir_protocol::error_code::ErrorCode;
@@ -244,7 +245,7 @@ impl<'a> WholeLog<'a> {
     }
 
     /// Whether a search by time may need the bucket.
-    pub(crate) fn may_need_bucket(self) -> bool {
+    fn may_need_bucket(self) -> bool {
         self.partition.tiered_pointer().is_some()
     }
 
@@ -256,8 +257,12 @@ impl<'a> WholeLog<'a> {
         Ok(LookUp::Done(sought.in_log(&*self.partition.log()?)?))
     }
 
-    /// Finds a record by its time. It waits for as long as the bucket is unavailable.
-    pub(crate) async fn find(self, sought: Sought) -> Result<Option<TimestampAndOffset>, PartitionError> {
+    /// Finds a record by its time. A search of the bucket ends at `deadline`, or else waits for as long as the bucket is unavailable.
+    pub(crate) async fn find(
+        self,
+        sought: Sought,
+        deadline: Option<Instant>,
+    ) -> Result<Option<TimestampAndOffset>, PartitionError> {
         if !self.may_need_bucket() {
             let found = sought.on_disk(self.partition).await?;
             // The first upload may have let records leave the disk meanwhile.
@@ -265,7 +270,11 @@ impl<'a> WholeLog<'a> {
                 return Ok(found);
             }
         }
-        self.tiering()?.search(self.partition, sought).await
+        let search = self.tiering()?.search(self.partition, sought);
+        match deadline {
+            Some(deadline) => timeout_at(deadline, search).await.map_err(|_| ErrorCode::RequestTimedOut)?,
+            None => search.await,
+        }
     }
 
     /// The first record.
