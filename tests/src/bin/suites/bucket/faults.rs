@@ -134,6 +134,27 @@ pub(super) fn a_silent_store_holds_up_only_the_readers_of_old_records(place: &Pl
     Ok(old.assert_holds_from(0)?)
 }
 
+pub(super) fn the_entries_of_a_request_share_one_wait_for_a_silent_store(place: &Place<'_>) -> Outcome {
+    /// With a wait for each, the connection would time out.
+    const ENTRIES: usize = 1_000;
+    let (mut site, proxy) = Site::start_with_proxy(place, &["bucket.request.timeout.ms=2000"])?;
+    let mut topic = site.create("epochs", ONLY_IN_BUCKET)?;
+    topic.write(100)?;
+    site.restart()?;
+    topic.write(100)?;
+    let first_epoch = topic.epoch_at(0)?;
+    topic.wait_until_only_in_bucket()?;
+    proxy.always(Fault::Silence);
+    site.restart()?;
+    topic.write(100)?;
+    let codes: Vec<_> = topic.ask_for_end_of_epoch(first_epoch, ENTRIES)?.iter().map(|it| it.error_code).collect();
+    assert_eq!(codes, [ErrorCode::OffsetNotAvailable.code(); ENTRIES]);
+    proxy.heal();
+    let end = site.wait_until("the epoch's end is found", || topic.end_of_epoch(first_epoch), |_| true)?;
+    assert_eq!(end, (first_epoch, RECORDS));
+    Ok(())
+}
+
 pub(super) fn wrong_keys_region_and_clock_are_named(place: &Place<'_>) -> Outcome {
     const WRONG: &str = "a-wrong-secret";
     let (mut site, proxy) = Site::start_with_proxy(place, &[&format!("bucket.secret.access.key={WRONG}")])?;

@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
+use kafka_protocol::messages::offset_for_leader_epoch_response::EpochEndOffset;
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use weir_protocol::compression::Codec;
@@ -83,14 +84,18 @@ impl Topic {
         Ok(())
     }
 
-    /// The answer of OffsetForLeaderEpoch to a consumer.
-    pub(super) fn end_of_epoch(&self, epoch: i32) -> io::Result<(i32, i64)> {
+    /// The answers to a consumer's OffsetForLeaderEpoch that names the partition so many times.
+    pub(super) fn ask_for_end_of_epoch(&self, epoch: i32, times: usize) -> io::Result<Vec<EpochEndOffset>> {
         let partition = OffsetForLeaderPartition::default().with_partition(self.index).with_leader_epoch(epoch);
         let name = TopicName(StrBytes::from_string(self.topic.clone()));
-        let topic = OffsetForLeaderTopic::default().with_topic(name).with_partitions(vec![partition]);
+        let topic = OffsetForLeaderTopic::default().with_topic(name).with_partitions(vec![partition; times]);
         let request = OffsetForLeaderEpochRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
-        let answer = self.leader()?.call(&request, OFFSET_FOR_LEADER_EPOCH)?;
-        match &answer.topics[0].partitions[0] {
+        Ok(self.leader()?.call(&request, OFFSET_FOR_LEADER_EPOCH)?.topics.remove(0).partitions)
+    }
+
+    /// The answer of OffsetForLeaderEpoch to a consumer.
+    pub(super) fn end_of_epoch(&self, epoch: i32) -> io::Result<(i32, i64)> {
+        match &self.ask_for_end_of_epoch(epoch, 1)?[0] {
             found if found.error_code == 0 => Ok((found.leader_epoch, found.end_offset)),
             refused => Err(io::Error::other(format!("error {}", refused.error_code))),
         }
