@@ -14,6 +14,9 @@ use weir_quorum::SubmitError;
 /// The least time without a new backup after which a cluster counts as stopped.
 const MIN_SILENCE: Duration = Duration::from_secs(5);
 
+/// The most attempts at a first marker by which one may be late.
+const MAX_ATTEMPTS: u64 = 1_000;
+
 pub(super) fn folder(cluster_id: &str) -> String {
     format!("{cluster_id}/generations")
 }
@@ -38,9 +41,15 @@ pub(super) fn after(newest: Option<u64>) -> u64 {
     BucketStateRecord::generation_after(newest.unwrap_or(0), fastrand::u32(..))
 }
 
-/// Another generation in the place of `own`, or a first one.
+/// Another generation in the place of `own`, or a first one. It is higher, because the marker of `own` may still be on its way
+/// to the bucket, and must not look like a takeover.
 pub(super) fn beside(own: u64) -> u64 {
-    after(Some(u64::from(ordinal(own).saturating_sub(1)) << u32::BITS))
+    if own == 0 { after(None) } else { own + 1 }
+}
+
+/// Whether `own` has come from `earlier` by [`beside`]. The first generation of another cluster is random, so it is far away.
+pub(super) fn is_beside(earlier: u64, own: u64) -> bool {
+    own.checked_sub(earlier).is_some_and(|attempts| attempts <= MAX_ATTEMPTS)
 }
 
 /// The place of a generation: 1 for a cluster that was never restored.

@@ -3,7 +3,7 @@
 use weir_controller::decide::Lineage;
 use weir_controller::record::BackupId;
 
-use crate::durability::backup::generation::ordinal;
+use crate::durability::backup::generation::{is_beside, ordinal};
 
 /// The newest objects of a listing.
 #[derive(Clone, Copy, Debug)]
@@ -26,7 +26,7 @@ pub(in crate::durability::backup) enum Verdict {
     Own,
     /// The same, but the marker is lost or was never written.
     Unmarked,
-    /// The bucket has neither marker nor head.
+    /// The bucket has no head, and no marker but those of generations that the cluster gave up before its first backup.
     Empty,
     /// It lacks a backup or a generation that the cluster has made: it is not shared, or it is an older copy.
     Behind,
@@ -51,6 +51,9 @@ pub(super) fn judge(found: Found, seen: Option<BackupId>, lineage: &Lineage) -> 
         return Verdict::TakenOver;
     }
     if generation != *own {
+        if found.head.is_none() && backups.knows_none() && is_beside(generation, *own) {
+            return Verdict::Empty;
+        }
         // A reclaim was interrupted between the controller and the marker.
         let is_reclaimed = backups.announced.is_empty() && backups.seen.is_some() && backups.seen == found.head;
         return if is_reclaimed { Verdict::Unmarked } else { Verdict::Behind };
@@ -71,6 +74,7 @@ mod tests {
 
     use super::Verdict::*;
     use super::*;
+    use crate::durability::backup::generation::beside;
 
     const FIRST: u64 = (1 << 32) + 7;
     const SECOND: u64 = 2 << 32;
@@ -109,6 +113,18 @@ mod tests {
         );
         let new = Lineage { generation: 0, backups: BackupsRecord::default() };
         assert_eq!(judge(Found { marker: Some(FIRST), head: None }, None, &new), Occupied);
+    }
+
+    #[test]
+    fn the_late_marker_of_an_earlier_attempt_leaves_a_bucket_empty() {
+        let lineage = Lineage { generation: beside(beside(FIRST)), backups: BackupsRecord::default() };
+        let verdict = |marker, head| judge(Found { marker: Some(marker), head }, None, &lineage);
+        assert_eq!([FIRST, beside(FIRST), lineage.generation].map(|it| verdict(it, None)), [Empty, Empty, Own]);
+        assert_eq!(verdict(FIRST, Some(id(FIRST, 1))), Behind, "that generation has made a backup");
+        for generation in [FIRST + 1_000_000, SECOND] {
+            let other = Lineage { generation, backups: BackupsRecord::default() };
+            assert_eq!(judge(Found { marker: Some(FIRST), head: None }, None, &other), Behind, "another cluster");
+        }
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! SeaweedFS as the store, behind a proxy that causes faults.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use weir_protocol::error_code::ErrorCode;
-use weir_tests::bucket::{Fault, Request, SECRET_ACCESS_KEY, Verb, new_master_key};
+use weir_tests::bucket::{Fault, Proxy, Request, SECRET_ACCESS_KEY, Verb, new_master_key};
 use weir_tests::disk::{NoDisk, SmallDisk};
 
 use super::reads::{fetch_of_both, record_bytes};
@@ -37,6 +38,26 @@ pub(super) fn a_store_that_fails_every_other_request_loses_nothing(place: &Place
         assert!(requests.iter().any(|it| (it.verb, it.fault) == (verb, Some(fault))), "no {verb:?} met {fault:?}");
     }
     assert!(!requests.iter().any(|request| request.is_conditional), "a store may ignore conditions");
+    Ok(())
+}
+
+pub(super) fn a_new_cluster_does_not_take_its_late_markers_for_a_takeover(place: &Place<'_>) -> Outcome {
+    const ATTEMPTS: usize = 4;
+    let is_marker = |request: &Request| request.verb == Verb::Put && request.target.contains("/generations/");
+    let proxy = Proxy::start(place.server()?)?;
+    // Each marker arrives after the node has given it up, and has taken another generation.
+    proxy.cause(move |request| is_marker(request).then_some(Fault::Delay(Duration::from_secs(10))));
+    let site = Site::start_behind(place, &proxy, &["bucket.request.timeout.ms=1000"])?;
+    let markers = || proxy.requests().into_iter().filter(is_marker).map(|it| it.target).collect::<Vec<_>>();
+    let sent =
+        site.wait_until("several attempts", || Ok(markers()), |all| BTreeSet::from_iter(all).len() >= ATTEMPTS)?;
+    assert!(sent.is_sorted(), "{sent:?}");
+    proxy.heal();
+    let mut topic = site.create("first", ONLY_IN_BUCKET)?;
+    topic.write(100)?;
+    topic.wait_until_only_in_bucket()?;
+    site.wait_until_well()?;
+    assert_eq!(site.cluster.complaints(&["Another cluster"])?, [""; 0]);
     Ok(())
 }
 

@@ -71,6 +71,7 @@ const CASES: &[Case] = cases![
     faults::a_store_that_is_away_for_longer_than_the_retention,
     faults::a_slow_store_is_asked_once_for_each_range,
     faults::a_leader_does_not_read_back_the_pages_that_it_writes,
+    faults::a_new_cluster_does_not_take_its_late_markers_for_a_takeover,
     faults::a_silent_store_holds_up_only_the_readers_of_old_records,
     faults::the_entries_of_a_request_share_one_wait_for_a_silent_store,
     faults::wrong_keys_region_and_clock_are_named,
