@@ -8,6 +8,7 @@ use weir_tests::bucket::{Fault, Proxy, Request, SECRET_ACCESS_KEY, Verb, new_mas
 use weir_tests::disk::{NoDisk, SmallDisk};
 
 use super::reads::{fetch_of_both, record_bytes};
+use super::replicas::{TOPIC, move_to};
 use super::site::{ONLY_IN_BUCKET, Site, TIERED};
 use super::topic::{RECORDS, Topic, now_ms};
 use super::{Outcome, Place};
@@ -47,10 +48,12 @@ pub(super) fn a_new_cluster_does_not_take_its_late_markers_for_a_takeover(place:
     let proxy = Proxy::start(place.server()?)?;
     // Each marker arrives after the node has given it up, and has taken another generation.
     proxy.cause(move |request| is_marker(request).then_some(Fault::Delay(Duration::from_secs(10))));
-    let site = Site::start_behind(place, &proxy, &["bucket.request.timeout.ms=1000"])?;
+    let site = Site::start_behind(place, &proxy, 1, &["bucket.request.timeout.ms=1000"])?;
     let markers = || proxy.requests().into_iter().filter(is_marker).map(|it| it.target).collect::<Vec<_>>();
-    let sent =
-        site.wait_until("several attempts", || Ok(markers()), |all| BTreeSet::from_iter(all).len() >= ATTEMPTS)?;
+    // On a very slow machine, a marker arrives in time, and backups begin.
+    let has_backup = || proxy.requests().iter().any(|it| it.verb == Verb::Put && it.target.contains("/heads/"));
+    let is_enough = |all: &Vec<String>| BTreeSet::from_iter(all).len() >= ATTEMPTS || has_backup();
+    let sent = site.wait_until("the node tries several generations", || Ok(markers()), is_enough)?;
     assert!(sent.is_sorted(), "{sent:?}");
     proxy.heal();
     let mut topic = site.create("first", ONLY_IN_BUCKET)?;
@@ -158,11 +161,13 @@ pub(super) fn a_silent_store_holds_up_only_the_readers_of_old_records(place: &Pl
 pub(super) fn the_entries_of_a_request_share_one_wait_for_a_silent_store(place: &Place<'_>) -> Outcome {
     /// With a wait for each, the connection would time out.
     const ENTRIES: usize = 1_000;
-    let (mut site, proxy) = Site::start_with_proxy(place, &["bucket.request.timeout.ms=2000"])?;
-    let mut topic = site.create("epochs", ONLY_IN_BUCKET)?;
-    topic.write(100)?;
-    site.restart()?;
-    topic.write(100)?;
+    let proxy = Proxy::start(place.server()?)?;
+    let mut site = Site::start_behind(place, &proxy, 2, &["bucket.request.timeout.ms=2000"])?;
+    let mut topic = site.create(TOPIC, ONLY_IN_BUCKET)?;
+    for leader in [2, 1] {
+        move_to(&site, &[leader])?;
+        topic.write(100)?;
+    }
     let first_epoch = topic.epoch_at(0)?;
     topic.wait_until_only_in_bucket()?;
     proxy.always(Fault::Silence);

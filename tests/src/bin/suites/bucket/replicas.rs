@@ -12,7 +12,7 @@ use super::site::{ONLY_IN_BUCKET, Site, TIERED};
 use super::topic::{RECORDS, Topic, now_ms};
 use super::{Outcome, Place};
 
-const TOPIC: &str = "replicated";
+pub(super) const TOPIC: &str = "replicated";
 const INIT_PRODUCER_ID: i16 = 4;
 
 fn start(place: &Place<'_>, replicas: &[i32], configs: &str) -> io::Result<(Site, Topic)> {
@@ -23,7 +23,7 @@ fn start(place: &Place<'_>, replicas: &[i32], configs: &str) -> io::Result<(Site
 }
 
 /// Gives the partition these replicas, and has the first one lead.
-fn move_to(site: &Site, replicas: &[i32]) -> io::Result<()> {
+pub(super) fn move_to(site: &Site, replicas: &[i32]) -> io::Result<()> {
     site.weir(&format!("partition move {TOPIC}-0={}", Vec::from_iter(replicas.iter().map(i32::to_string)).join(",")))?;
     let watch = site.cluster.watch();
     site.wait_until("the move ends", || watch.partitions(TOPIC), |states| states[0].replicas == replicas)?;

@@ -60,15 +60,15 @@ impl Site {
     /// One node that reaches SeaweedFS through a proxy of its own.
     pub(super) fn start_with_proxy(place: &Place<'_>, more: &[&str]) -> Result<(Site, Proxy), AnyError> {
         let proxy = Proxy::start(place.server()?)?;
-        Ok((Self::start_behind(place, &proxy, more)?, proxy))
+        Ok((Self::start_behind(place, &proxy, 1, more)?, proxy))
     }
 
-    /// The same, with a proxy that may cause faults from the start.
-    pub(super) fn start_behind(place: &Place<'_>, proxy: &Proxy, more: &[&str]) -> io::Result<Site> {
+    /// So many nodes behind a proxy, which may cause faults from the start.
+    pub(super) fn start_behind(place: &Place<'_>, proxy: &Proxy, nodes: usize, more: &[&str]) -> io::Result<Site> {
         let of_store = s3_settings(proxy.address(), place.name);
         // Later lines of a properties file win.
         let settings: Vec<&str> = of_store.iter().map(String::as_str).chain(more.iter().copied()).collect();
-        Self::start(place, 1, &settings)
+        Self::start(place, nodes, &settings)
     }
 
     /// The node with this id.
