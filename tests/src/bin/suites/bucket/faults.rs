@@ -162,7 +162,8 @@ pub(super) fn the_entries_of_a_request_share_one_wait_for_a_silent_store(place: 
     /// With a wait for each, the connection would time out.
     const ENTRIES: usize = 1_000;
     let proxy = Proxy::start(place.server()?)?;
-    let mut site = Site::start_behind(place, &proxy, 2, &["bucket.request.timeout.ms=2000"])?;
+    // Once a request to the store has failed, no entry waits.
+    let mut site = Site::start_behind(place, &proxy, 2, &["bucket.request.timeout.ms=3600000"])?;
     let mut topic = site.create(TOPIC, ONLY_IN_BUCKET)?;
     for leader in [2, 1] {
         move_to(&site, &[leader])?;
@@ -176,6 +177,7 @@ pub(super) fn the_entries_of_a_request_share_one_wait_for_a_silent_store(place: 
     let codes: Vec<_> = topic.ask_for_end_of_epoch(first_epoch, ENTRIES)?.iter().map(|it| it.error_code).collect();
     assert_eq!(codes, [ErrorCode::OffsetNotAvailable.code(); ENTRIES]);
     proxy.heal();
+    site.restart()?;
     let end = site.wait_until("the epoch's end is found", || topic.end_of_epoch(first_epoch), |_| true)?;
     assert_eq!(end, (first_epoch, RECORDS));
     Ok(())
