@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use weir_coordinator::clock::Clock;
 use weir_coordinator::share::{Progress, SharePartition, State, StateRequest};
 use weir_protocol::clock::now_ms;
@@ -118,7 +118,7 @@ async fn first_offset(queue: &Queue) -> Result<Offset, PartitionError> {
 async fn valid_end(queue: &Queue, written_in: LeaderEpoch) -> Result<Offset, PartitionError> {
     let log = queue.whole_log();
     loop {
-        match log.end_of_epoch(queue.leader_epoch, written_in).await {
+        match log.end_of_epoch(queue.leader_epoch, written_in, Instant::now()).await {
             Err(error) if error.code == ErrorCode::OffsetNotAvailable => sleep(END_RETRY).await,
             found => {
                 let (_, end) = found?;

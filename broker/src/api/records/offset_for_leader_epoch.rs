@@ -1,9 +1,8 @@
 //! OffsetForLeaderEpoch (23): the end offset of a leader epoch in the leader's log (KIP-101, KIP-320).
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
 use weir_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
@@ -55,9 +54,9 @@ pub(in crate::api) fn handle(call: Call, request: OffsetForLeaderEpochRequest) -
         return call.ready(&response);
     }
     // All searches together wait no longer than one would.
-    let deadline = Instant::now() + call.node.durability.tiering().map_or(Duration::ZERO, |it| it.fetch_wait());
+    let began = Instant::now();
     call.later(async move |call| {
-        let run = async |search: &Search| search.run(&call, deadline).await;
+        let run = async |search: &Search| search.run(&call, began).await;
         let found = by_partition::join(&mut searches, |it| it.partition.key(), run).await;
         for (Search { place: (topic, at), .. }, found) in searches.into_iter().zip(found) {
             let partition = &mut response.topics[topic].partitions[at];
@@ -77,10 +76,9 @@ struct Search {
 }
 
 impl Search {
-    async fn run(&self, call: &Call, deadline: Instant) -> Result<EpochEnd, ErrorCode> {
+    async fn run(&self, call: &Call, began: Instant) -> Result<EpochEnd, ErrorCode> {
         let log = WholeLog::new(&self.partition, call.node.durability.tiering());
-        let found = timeout_at(deadline, log.end_of_epoch(self.believed, self.epoch)).await;
-        let found = found.map_err(|_| ErrorCode::OffsetNotAvailable)?.map_err(|error| error.code)?;
+        let found = log.end_of_epoch(self.believed, self.epoch, began).await.map_err(|error| error.code)?;
         Ok(self.partition.end_of_dropped_epoch(self.epoch, found))
     }
 }

@@ -211,17 +211,18 @@ impl<'a> WholeLog<'a> {
         Ok(if needs_bucket { LookUp::NeedsBucket } else { LookUp::Done(on_disk) })
     }
 
-    /// Does [`Self::end_of_epoch_now`] for a consumer. It waits for the bucket no longer than a fetch would, and then fails
-    /// with OFFSET_NOT_AVAILABLE. Its requests go on, so the next call gets further.
+    /// Does [`Self::end_of_epoch_now`] for a consumer. It waits for the bucket until `remote.fetch.max.wait.ms` after
+    /// `began`, and then fails with OFFSET_NOT_AVAILABLE. Its requests go on, so the next call gets further.
     pub(crate) async fn end_of_epoch(
         self,
         believed: LeaderEpoch,
         asked: LeaderEpoch,
+        began: Instant,
     ) -> Result<EpochEnd, PartitionError> {
         let on_disk = self.end_of_epoch_on_disk(believed, asked, false)?;
         let Some(search) = EpochSearch::of(self.partition, asked, on_disk) else { return Ok(on_disk) };
         let tiering = self.tiering.ok_or(ErrorCode::OffsetNotAvailable)?;
-        match tokio::time::timeout(tiering.fetch_wait(), search.run(&tiering.loader)).await {
+        match timeout_at(began + tiering.fetch_wait(), search.run(&tiering.loader)).await {
             Ok(Ok(end)) => Ok(end),
             // The consumer may be past that object.
             Ok(Err(error)) if is_lost(&error) => Ok(on_disk),

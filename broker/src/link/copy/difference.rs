@@ -70,7 +70,7 @@ impl Comparison<'_> {
         let floor = position.start.max(source.start);
         let mut common = position;
         while let Verdict::Diverged(theirs) = compare(common, source) {
-            let own = log.end_of_epoch(LeaderEpoch::NONE, theirs.epoch).await;
+            let own = log.end_of_epoch(LeaderEpoch::NONE, theirs.epoch, Instant::now()).await;
             let (epoch, own_end) = own?;
             let end = theirs.end_offset.min(common.end + -1);
             common =

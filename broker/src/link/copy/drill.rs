@@ -4,6 +4,7 @@
 //! again, and finishes the work of an earlier one. The source may have been restored since the command compared both logs, so
 //! the leader compares them again before it drops anything.
 
+use tokio::time::Instant;
 use weir_controller::record::Drill;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{LeaderEpoch, Offset};
@@ -102,7 +103,7 @@ impl Cursor {
         }
         let log = WholeLog::new(partition, comparison.tiering);
         let below_drill = LeaderEpoch(first_epoch.get() - 1);
-        let (epoch, _) = log.end_of_epoch(LeaderEpoch::NONE, below_drill).await?;
+        let (epoch, _) = log.end_of_epoch(LeaderEpoch::NONE, below_drill, Instant::now()).await?;
         // A log without copied records repeats the asked epoch.
         let epoch = if epoch < below_drill { epoch } else { LeaderEpoch::NONE };
         let copied = CopyPosition { end: copied_end.min(position.end), epoch, ..position };
