@@ -6,11 +6,13 @@
 //! publisher was called. Kafka: `MetadataPublisher`, `MetadataLoader`.
 
 use std::fmt;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use weir_controller::image::{MetadataDelta, MetadataImage};
+use weir_protocol::ids::Offset;
 
 use super::failure::ControllerFailure;
 
@@ -30,17 +32,25 @@ pub trait MetadataPublisher: Send {
 /// State that the controller shares with the rest of the process.
 pub(crate) struct Publication {
     image: ArcSwap<MetadataImage>,
+    /// Offset of the last image that all publishers were called with.
+    published: AtomicI64,
     publishers: Mutex<Vec<Box<dyn MetadataPublisher>>>,
     failure: OnceLock<Arc<ControllerFailure>>,
 }
 
 impl Publication {
     pub(crate) fn new(image: MetadataImage) -> Self {
-        Self { image: ArcSwap::from_pointee(image), publishers: Mutex::default(), failure: OnceLock::new() }
+        let published = AtomicI64::new(offset_of(&image).get());
+        Self { image: ArcSwap::from_pointee(image), published, publishers: Mutex::default(), failure: OnceLock::new() }
     }
 
     pub(crate) fn image(&self) -> Arc<MetadataImage> {
         self.image.load_full()
+    }
+
+    /// Whether all publishers were called for the changes up to `offset`.
+    pub(crate) fn has_published(&self, offset: Offset) -> bool {
+        offset.get() <= self.published.load(Ordering::Acquire)
     }
 
     pub(crate) fn failure(&self) -> Option<&Arc<ControllerFailure>> {
@@ -66,6 +76,7 @@ impl Publication {
         for publisher in publishers.iter() {
             publisher.on_delta(delta, &image);
         }
+        self.published.store(offset_of(&image).get(), Ordering::Release);
     }
 
     /// Records why the controller stopped and tells every publisher; only the first failure counts.
@@ -80,6 +91,10 @@ impl Publication {
             publisher.on_failure(failure);
         }
     }
+}
+
+fn offset_of(image: &MetadataImage) -> Offset {
+    image.applied().map_or(Offset::NONE, |applied| applied.offset)
 }
 
 impl fmt::Debug for Publication {

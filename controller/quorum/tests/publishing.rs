@@ -1,7 +1,8 @@
 //! Publishers are called for every change, in order, before the request for it is answered.
 
-use std::sync::Arc;
+use std::sync::{Arc, Barrier};
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_quorum::MetadataPublisher;
@@ -36,6 +37,33 @@ fn a_submission_is_answered_after_every_publisher_heard() {
             assert_eq!(publisher.0.lock().last(), Some(&vec![topic.to_string()]));
         }
     }
+}
+
+/// Meets the test twice in each delta that has topics.
+struct Slow(Arc<Barrier>);
+
+impl MetadataPublisher for Slow {
+    fn on_delta(&self, delta: &MetadataDelta, _: &Arc<MetadataImage>) {
+        if !delta.topics.is_empty() {
+            self.0.wait();
+            self.0.wait();
+        }
+    }
+}
+
+#[test]
+fn a_change_counts_as_applied_only_after_every_publisher_heard() {
+    let (cluster, meeting) = (Cluster::new(), Arc::new(Barrier::new(2)));
+    cluster.controller.subscribe(Box::new(Slow(meeting.clone())));
+    std::thread::scope(|scope| {
+        scope.spawn(|| cluster.create("slow"));
+        meeting.wait();
+        let mut applied = cluster.controller.until_applied(cluster.controller.image().applied().unwrap().offset);
+        let too_early = (&mut applied).now_or_never();
+        meeting.wait();
+        assert!(too_early.is_none());
+        cluster.runtime.block_on(applied).unwrap();
+    });
 }
 
 #[test]

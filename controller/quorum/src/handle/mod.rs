@@ -303,8 +303,7 @@ impl Controller {
         let (raft, publication) = (self.raft.clone(), Arc::clone(&self.shared.publication));
         Box::pin(async move {
             let mut progress = raft.data_metrics();
-            let is_behind = || publication.image().applied().is_none_or(|applied| applied.offset < offset);
-            while is_behind() {
+            while !publication.has_published(offset) {
                 progress.changed().await.map_err(|_| ended(&raft, &publication))?;
             }
             Ok(())
