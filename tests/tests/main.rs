@@ -46,5 +46,6 @@ mod telemetry;
 mod test_files;
 mod tls;
 mod transactions;
+mod unacknowledged;
 mod validation;
 mod web;

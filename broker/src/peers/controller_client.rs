@@ -195,7 +195,8 @@ impl ControllerClient {
                 local(&self.exchange)
             } else {
                 let links = self.links.as_ref()?;
-                let answer = self.call_active(links, Lane::Changes, PrivateApi::Autoscale, body.into(), deadline).await;
+                let answer =
+                    self.call_active(links, Lane::Questions, PrivateApi::Autoscale, body.into(), deadline).await;
                 answer.ok().and_then(|answer| serde_json::from_slice(&answer).ok())
             };
             if status.is_some() || timeout_at(deadline, sleep(RETRY_INTERVAL)).await.is_err() {
@@ -240,6 +241,17 @@ impl ControllerClient {
         }
     }
 
+    /// Waits until this node has applied the active controller's log as it is now, but no longer than [`VISIBLE_TIMEOUT`].
+    pub(crate) async fn catch_up(&self) {
+        let deadline = Instant::now() + VISIBLE_TIMEOUT;
+        let Ok(QuorumResponse::Described(quorum)) = self.ask(QuorumRequest::Describe, deadline).await else { return };
+        // The high watermark of a new leader can be below what its predecessor has committed.
+        let leader = quorum.replicas.iter().find(|member| Some(member.id) == quorum.leader);
+        if let Some(end) = leader.and_then(|leader| leader.log_end_offset) {
+            let _ = timeout_at(deadline, self.controller.until_applied(Offset(end as i64 - 1))).await;
+        }
+    }
+
     /// Sends a request about the quorum itself to the active controller, until `deadline`.
     pub(crate) async fn ask(&self, request: QuorumRequest, deadline: Instant) -> Result<QuorumResponse, SubmitError> {
         loop {
@@ -266,8 +278,9 @@ impl ControllerClient {
         deadline: Instant,
     ) -> Result<QuorumResponse, SubmitError> {
         let cluster_id = Arc::clone(self.controller.cluster_id());
+        let lane = if matches!(request, QuorumRequest::Describe) { Lane::Questions } else { Lane::Changes };
         let body = ForwardedQuorumRequest { cluster_id, request }.encode();
-        let answer = self.call_active(links, Lane::Changes, PrivateApi::Quorum, body, deadline).await?;
+        let answer = self.call_active(links, lane, PrivateApi::Quorum, body, deadline).await?;
         match QuorumOutcome::decode(&answer) {
             Ok(QuorumOutcome::Done(response)) => Ok(response),
             Ok(QuorumOutcome::Refused(refusal)) => Err(refusal.into()),

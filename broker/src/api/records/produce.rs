@@ -5,8 +5,10 @@
 //! partition waits for the coordinator before it is appended, and so do the requests behind it. A batch that the
 //! validator must judge waits in the same way. `answer` makes the response, and `rejection` notes its errors.
 //! `relayed` forwards the batches for which this broker stands in for the leader, and `staged` uploads its own.
+//! `early` lets a request with acks=0 wait for the metadata of a new partition.
 
 mod answer;
+mod early;
 mod rejection;
 mod relayed;
 mod staged;
@@ -71,7 +73,14 @@ pub(super) struct Topic {
     pub(super) parts: Vec<Part>,
 }
 
-pub(in crate::api) fn handle(call: Call, mut request: ProduceRequest, frame: Frame) -> Dispatch {
+pub(in crate::api) fn handle(call: Call, request: ProduceRequest, frame: Frame) -> Dispatch {
+    if request.acks == 0 && early::lacks_metadata(&call, &request) {
+        return early::append_when_caught_up(call, request, frame);
+    }
+    locate_and_append(call, request, frame)
+}
+
+fn locate_and_append(call: Call, mut request: ProduceRequest, frame: Frame) -> Dispatch {
     request.transactional_id.take_if(|id| id.is_empty());
     let condition = condition(&call, &request);
     if condition.is_some() {
@@ -327,8 +336,9 @@ fn locate(call: &Call, request: ProduceRequest, condition: Option<Offset>, frame
     let by_id = call.version() >= FIRST_VERSION_WITH_TOPIC_IDS;
     let image = call.image();
     let locate_topic = |topic: TopicProduceData| {
-        let name =
-            if by_id { image.topic(topic.topic_id).map_or("", |topic| &*topic.name) } else { topic.name.as_str() };
+        let known_name =
+            if by_id { image.topic(topic.topic_id).map(|it| &*it.name) } else { Some(topic.name.as_str()) };
+        let name = known_name.unwrap_or_default();
         // Only nodes are authorised to write the state of deliveries.
         let is_internal =
             is_internal(name) && name != DELIVERIES_TOPIC && !call.writes_usage(name, &request.unknown_tagged_fields);
@@ -341,9 +351,8 @@ fn locate(call: &Call, request: ProduceRequest, condition: Option<Offset>, frame
                 call.node.partitions.find(&image, &topic.name, index)
             };
             let partition = match placement {
-                Placement::Unknown if by_id && image.topic(topic.topic_id).is_none() => {
-                    Err(ErrorCode::UnknownTopicId.into())
-                }
+                // Also if the table has the partition during a change: without a name, the ACLs were not checked.
+                _ if known_name.is_none() => Err(ErrorCode::UnknownTopicId.into()),
                 _ if let Err(code) = authorised => Err(code.into()),
                 Placement::Local(_) | Placement::Elsewhere(_) if is_internal => Err(internal_topic(name)),
                 Placement::Local(partition) => Ok(partition),

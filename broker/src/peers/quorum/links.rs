@@ -40,6 +40,9 @@ pub(crate) enum Lane {
     Life,
     /// Changes of the metadata that clients ask for.
     Changes,
+    /// Questions about the quorum, scaling and the balancer. Their time limits are short, and a timeout closes the
+    /// connection: the changes on it would be sent twice.
+    Questions,
     /// Requests for calls to this node, which has no listener that others could dial.
     Session,
     /// Questions for troubles, and for presence. A node that still starts closes the connection at the former.
