@@ -16,13 +16,14 @@ use std::sync::Arc;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
 use uuid::Uuid;
-use weir_controller::image::Acls;
+use weir_controller::image::{Acls, MetadataDelta, MetadataImage};
 use weir_protocol::api::ApiKey;
 use weir_protocol::messages::{Request, RequestKind, ResponseKind, SaslAuthenticateRequest, SaslHandshakeRequest};
+use weir_storage::config::LogConfig;
 use weir_wait::{PATIENCE, matching, until};
 
 use super::table::{ListenerKind, TABLE};
-use crate::config::{BrokerConfig, Settings};
+use crate::config::{BrokerConfig, Settings, TopicConfig};
 use crate::process::StartInterrupt;
 use crate::security::{Asker, Authoriser, Operation, Resource, ResourceType};
 use crate::server::Node;
@@ -223,4 +224,20 @@ fn a_client_that_is_denied_an_operation_gets_kafkas_error() {
         assert_eq!(denied, api.authorised().collect(), "cases of {:?}", api.key);
     }
     bench.node.shutdown();
+}
+
+/// While a topic is created or deleted, the table can have a partition that the request's image lacks. Here it gets one
+/// from the image of another node.
+#[test]
+fn a_write_by_id_is_refused_while_the_topic_has_no_name_for_the_acls() {
+    let (mut bench, mut other) = (Bench::start(), Bench::start());
+    bench.log_in("alice");
+    other.log_in("alice");
+    let ResponseKind::CreateTopics(created) = other.ask_until_done(&cases::creation()) else { panic!() };
+    let image = other.node.broker().image();
+    let delta = MetadataDelta::between(&MetadataImage::default(), &image);
+    bench.node.broker().partitions.apply(&delta, &image, |_| TopicConfig::of_log(LogConfig::default(), 1));
+    bench.check(&cases::write_to_unknown_id(created.topics[0].topic_id));
+    bench.node.shutdown();
+    other.node.shutdown();
 }

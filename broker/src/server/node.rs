@@ -121,6 +121,12 @@ impl Node {
         }
     }
 
+    #[cfg(test)]
+    pub(crate) fn broker(&self) -> &crate::broker::Broker {
+        let Self::Broker(server) = self else { panic!("the node is a controller alone") };
+        &server.broker
+    }
+
     /// Stops the node in an orderly way.
     pub fn shutdown(self) {
         match self {

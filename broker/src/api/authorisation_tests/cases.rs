@@ -31,6 +31,7 @@ pub(super) const GROUP_DENIED: Answer = Error(30);
 pub(super) const CLUSTER_DENIED: Answer = Error(31);
 const TRANSACTIONAL_ID_DENIED: Answer = Error(53);
 const UNKNOWN_TOPIC: Answer = Error(3);
+const UNKNOWN_TOPIC_ID: Answer = Error(100);
 
 pub(super) fn topic() -> TopicName {
     TopicName(StrBytes::from_static_str(TOPIC))
@@ -85,6 +86,10 @@ fn offset_commit(topic: OffsetCommitRequestTopic) -> OffsetCommitRequest {
     let partition = OffsetCommitRequestPartition::default().with_committed_offset(1);
     let request = OffsetCommitRequest::default().with_group_id(group());
     request.with_topics(vec![topic.with_partitions(vec![partition])])
+}
+
+pub(super) fn write_to_unknown_id(id: Uuid) -> Case {
+    case(13..=13, produce(TopicProduceData::default().with_topic_id(id)), &[], UNKNOWN_TOPIC_ID)
 }
 
 fn produce(topic: TopicProduceData) -> ProduceRequest {
