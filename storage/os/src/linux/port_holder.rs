@@ -6,7 +6,7 @@ use std::path::Path;
 /// `LISTEN` in the `st` column of `/proc/net/tcp`.
 const LISTEN: &str = "0A";
 
-/// "process 1234 (java)"; `None` if no process listens there, or if this user may not see it.
+/// "process 1234 (java)"; `None` if no process listens there.
 pub fn port_holder(port: u16) -> Option<String> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|table| fs::read_to_string(table).unwrap_or_default());
     let inodes = tables.iter().flat_map(|table| listening_inodes(table, port));
@@ -24,7 +24,8 @@ pub fn port_holder(port: u16) -> Option<String> {
             return Some(format!("process {pid} ({})", command.trim_end()));
         }
     }
-    Some("a process of another user".to_owned())
+    // It belongs to another user or container, or has just ended.
+    Some("a process that this user cannot see".to_owned())
 }
 
 fn holds(process: &Path, sockets: &[String]) -> bool {
