@@ -8,9 +8,11 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, UdpSocket};
 use std::ops::Range;
 use std::sync::{LazyLock, Mutex, PoisonError};
+
+use tokio::net::TcpSocket;
 
 /// The ports that are handed out one by one, and the first ports of runs. The suite `released`, which runs beside
 /// others, has fixed ports above them.
@@ -24,22 +26,21 @@ const MAX_CLAIMS: usize = 20;
 
 /// As many different free ports as asked for.
 pub fn free_ports<const N: usize>() -> io::Result<[u16; N]> {
-    hold_ports().map(|(ports, _)| ports)
+    let mut ports = [0; N];
+    for port in &mut ports {
+        let free = (0..ATTEMPTS).find_map(|_| next_single().filter(|port| probe(*port).is_ok()));
+        *port = free.ok_or_else(|| io::Error::other("there is no free port"))?;
+    }
+    Ok(ports)
 }
 
-/// The same as [`free_ports`], with the listeners that hold the ports. A port is free once its listener is dropped;
-/// until then further calls return other ports.
-pub fn hold_ports<const N: usize>() -> io::Result<([u16; N], Vec<TcpListener>)> {
-    let mut listeners = Vec::with_capacity(N);
-    for _ in 0..N {
-        let free = (0..ATTEMPTS).find_map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, next_single()?)).ok());
-        listeners.push(free.ok_or_else(|| io::Error::other("there is no free port"))?);
-    }
-    let mut ports = [0; N];
-    for (port, listener) in ports.iter_mut().zip(&listeners) {
-        *port = listener.local_addr()?.port();
-    }
-    Ok((ports, listeners))
+/// Binds a port as a server would, but does not listen. A child that another thread is starting has a copy of the socket
+/// until its `exec`, and the copy of a listener would keep the node off the port.
+fn probe(port: u16) -> io::Result<TcpSocket> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
+    Ok(socket)
 }
 
 fn next_single() -> Option<u16> {
@@ -77,7 +78,7 @@ impl Claimed {
 pub fn free_run(count: u16) -> io::Result<u16> {
     for _ in 0..ATTEMPTS {
         let first = rand::random_range(FIRST_OF_RUNS);
-        if (first..first + count).all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()) {
+        if (first..first + count).all(|port| probe(port).is_ok()) {
             return Ok(first);
         }
     }
@@ -86,7 +87,17 @@ pub fn free_run(count: u16) -> io::Result<u16> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::TcpListener;
+
     use super::*;
+
+    #[test]
+    fn a_probe_finds_a_listener_and_does_not_keep_one_off_the_port() {
+        let [port] = free_ports().expect("loopback has a free port");
+        let _inherited = probe(port).expect("the port is free");
+        let _node = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).expect("the probe leaves the port");
+        assert!(probe(port).is_err());
+    }
 
     #[test]
     fn processes_that_begin_at_the_same_block_get_different_ports() {

@@ -21,8 +21,7 @@ fn encrypted(dir: &TempDir) -> Vec<NodeOptions> {
 fn encrypted_with(dir: &TempDir, certificates: &Certificates) -> Vec<NodeOptions> {
     let mut nodes = NodeOptions::of(dir.path(), &[Roles::Combined; 3], &[]).unwrap();
     for node in &mut nodes {
-        // The port is free again before the node binds it; another process takes it meanwhile only by chance.
-        let ([replication], _held) = ports::hold_ports().unwrap();
+        let [replication] = ports::free_ports().unwrap();
         let (port, controller) = (node.port, node.controller_port);
         node.settings = vec![
             format!(

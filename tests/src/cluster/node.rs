@@ -101,11 +101,8 @@ impl NodeOptions {
     /// The same as [`Self::of`], each node on its host.
     pub fn on(hosts: &[Host], dir: &Path, roles: &[Roles], settings: &[String]) -> io::Result<Vec<NodeOptions>> {
         let mut nodes = Vec::new();
-        // The ports stay bound until all are chosen, so that no two nodes get the same one.
-        let mut held = Vec::new();
         for (index, (roles, host)) in roles.iter().zip(hosts).enumerate() {
-            let ([port, controller_port, http_port, web_port], listeners) = ports::hold_ports()?;
-            held.push(listeners);
+            let [port, controller_port, http_port, web_port] = ports::free_ports()?;
             let id = i32::try_from(index + 1).map_err(io::Error::other)?;
             nodes.push(NodeOptions {
                 id,

@@ -212,7 +212,7 @@ fn cluster_nodes(dir: &Path, certificates: &Certificates) -> Result<(Vec<NodeOpt
     settings.extend([format!("default.replication.factor={NODES}"), "min.insync.replicas=2".to_owned()]);
     let mut nodes = NodeOptions::combined(dir, NODES, &settings)?;
     let mut ssl_bootstrap = Vec::new();
-    let (ssl_ports, _held) = ports::hold_ports::<NODES>()?;
+    let ssl_ports = ports::free_ports::<NODES>()?;
     for (node, ssl_port) in nodes.iter_mut().zip(ssl_ports) {
         ssl_bootstrap.push(format!("127.0.0.1:{ssl_port}"));
         // Later lines of a properties file win.
