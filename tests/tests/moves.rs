@@ -11,6 +11,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use weir_client::{Address, Admin, Client, ClientConfig, ConfigChange, ConfigResource, CoordinatorKind, Reassignment};
 use weir_protocol::compression::Codec;
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::records::BatchBuilder;
 use weir_tests::cluster::{Cluster, NodeOptions, PartitionState};
@@ -135,6 +136,14 @@ impl Harness {
 
     fn alter(&self, resource: &ConfigResource, changes: &[(String, ConfigChange)]) {
         self.runtime.block_on(self.admin.alter_configs(resource, changes, false)).expect("altered");
+    }
+
+    fn kill_and_await_fencing(&mut self, broker: i32) {
+        self.cluster.node(usize::try_from(broker - 1).expect("an id")).kill().expect("killed");
+        until("the broker is fenced", || {
+            let cluster = self.runtime.block_on(self.admin.describe_cluster());
+            cluster.is_ok_and(|it| it.brokers.iter().any(|it| it.is_fenced && it.broker_id.0 == broker))
+        });
     }
 
     fn partitions(&self, topic: &str) -> Vec<PartitionState> {
@@ -321,6 +330,54 @@ fn an_interrupted_move_says_what_it_leaves_and_one_command_takes_that_away() {
     harness.until_throttles(3 * RATES.len() + REPLICAS.len());
     let told = harness.weir(&["partition", "moves"]);
     assert!(String::from_utf8_lossy(&told.stderr).contains("`weir partition unthrottle`"), "{told:?}");
+}
+
+#[test]
+fn a_broker_that_is_down_loses_its_throttle_like_the_others() {
+    let mut harness = Harness::start();
+    harness.topic("orders", &[&[1, 2]], 3 * MIB as usize);
+    harness.throttle("orders", Some(MIB));
+    harness.until_throttles(3 * RATES.len() + REPLICAS.len());
+    harness.kill_and_await_fencing(3);
+    let freed = harness.weir(&["partition", "unthrottle"]);
+    assert!(String::from_utf8_lossy(&freed.stdout).contains("broker 3 is not throttled any more"), "{freed:?}");
+    harness.cluster.node(2).start(PATIENCE).expect("started");
+    harness.until_throttles(0);
+    // The same holds at the end of a throttled move.
+    let slow = harness.begin(&["partition", "move", "orders-0=1,3", "--throttle", "1024"]);
+    until("the move has begun", || !harness.moves().is_empty());
+    harness.kill_and_await_fencing(3);
+    harness.move_partitions(&[(partition("orders", 0), None)]);
+    slow.wait_with_output().expect("it ends");
+    harness.cluster.node(2).start(PATIENCE).expect("started");
+    harness.until_throttles(0);
+}
+
+#[test]
+fn a_broker_that_is_down_keeps_a_lasting_throttle_through_a_move() {
+    let mut harness = Harness::start();
+    harness.topic("orders", &[&[1, 3]], BATCH_BYTES);
+    harness.throttle("orders", Some(MIB));
+    harness.until_throttles(3 * RATES.len() + REPLICAS.len());
+    harness.kill_and_await_fencing(3);
+    let moved = harness.weir(&["partition", "move", "orders-0=1,2", "--throttle", "2097152"]);
+    assert!(moved.status.success(), "{moved:?}");
+    harness.cluster.node(2).start(PATIENCE).expect("started");
+    harness.until_throttles(3 * RATES.len() + REPLICAS.len());
+}
+
+#[test]
+fn no_other_key_of_a_broker_that_is_down_is_read_or_changed() {
+    let mut harness = Harness::start();
+    harness.kill_and_await_fencing(3);
+    let keys = [RATES[0], "log.cleaner.threads"];
+    let changes = keys.map(|key| (key.to_owned(), ConfigChange::Delete));
+    for count in [0, keys.len()] {
+        let read = harness.runtime.block_on(harness.admin.describe_absent_broker(BrokerId(3), &keys[..count]));
+        assert_eq!(read.expect_err("refused").code(), Some(ErrorCode::InvalidRequest));
+        let changed = harness.runtime.block_on(harness.admin.alter_absent_broker(BrokerId(3), &changes[..count]));
+        assert_eq!(changed.expect_err("refused").code(), Some(ErrorCode::InvalidRequest));
+    }
 }
 
 #[test]

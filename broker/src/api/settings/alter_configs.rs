@@ -11,12 +11,14 @@ use weir_controller::decide::{
     ControllerResponse, IncrementalAlterConfigsRequest as DecideChange, ResourceConfigOperations, ResourceConfigValues,
 };
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
+use weir_controller::moves::RATE_CONFIGS;
 use weir_controller::record::ConfigResourceType;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 use weir_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse as IncrementalResponse;
 use weir_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
+    StrBytes,
 };
 use weir_protocol::ordered::Ordered;
 
@@ -41,7 +43,7 @@ type Outcome = (Named, Result<(), ApiError>);
 pub(in crate::api) fn replace(call: Call<Administration>, request: AlterConfigsRequest) -> Dispatch {
     let mut work = Work::default();
     for asked in &request.resources {
-        work.add(&call, (asked.resource_type, owned(&asked.resource_name)), |resource| {
+        work.add(&call, (asked.resource_type, owned(&asked.resource_name)), false, |resource| {
             for config in asked.configs.iter().filter(|config| config.value.is_some()) {
                 refuse_capitals(&owned(&config.name))?;
             }
@@ -75,7 +77,8 @@ pub(in crate::api) fn replace(call: Call<Administration>, request: AlterConfigsR
 pub(in crate::api) fn change(call: Call<Administration>, request: IncrementalAlterConfigsRequest) -> Dispatch {
     let mut work = Work::default();
     for asked in &request.resources {
-        work.add(&call, (asked.resource_type, owned(&asked.resource_name)), |resource| {
+        let of_any_broker = are_throttle_rates(asked.configs.iter().map(|config| &config.name));
+        work.add(&call, (asked.resource_type, owned(&asked.resource_name)), of_any_broker, |resource| {
             let operations = asked.configs.iter().map(|config| {
                 let operation = operation_type(config.config_operation)?;
                 if operation != ConfigOperationType::Delete {
@@ -233,9 +236,10 @@ impl<T> Work<T> {
         &mut self,
         call: &Call<Administration>,
         named: Named,
+        of_any_broker: bool,
         item: impl FnOnce(ConfigResource) -> Result<T, ApiError>,
     ) {
-        match resource(call, named.0, &named.1).and_then(item) {
+        match resource(call, named.0, &named.1, of_any_broker).and_then(item) {
             Ok(item) => {
                 self.items.push(item);
                 self.outcomes.push((named, None));
@@ -309,7 +313,12 @@ impl<T> Work<T> {
 }
 
 /// The resource that the client names, if the client may change it here.
-fn resource(call: &Call<Administration>, kind: i8, name: &str) -> Result<ConfigResource, ApiError> {
+fn resource(
+    call: &Call<Administration>,
+    kind: i8,
+    name: &str,
+    of_any_broker: bool,
+) -> Result<ConfigResource, ApiError> {
     let resource_type = ConfigResourceType::from_code(kind)
         .ok_or_else(|| ApiError::new(ErrorCode::InvalidRequest, format!("Unknown resource type {kind}")))?;
     if resource_type == ConfigResourceType::Broker && !name.is_empty() {
@@ -319,13 +328,19 @@ fn resource(call: &Call<Administration>, kind: i8, name: &str) -> Result<ConfigR
             return Err(ApiError::new(ErrorCode::InvalidRequest, message));
         }
         // A broker can check only its own settings; a controller accepts those of any broker.
-        if id != Some(call.node.id().get()) && call.listener_kind == ListenerKind::Broker {
+        if id != Some(call.node.id().get()) && !of_any_broker && call.listener_kind == ListenerKind::Broker {
             let message = format!("Unexpected broker id, expected {}, but received {name}", call.node.id());
             return Err(ApiError::new(ErrorCode::InvalidRequest, message));
         }
     }
     call.authorise(Operation::AlterConfigs, guarded_by(resource_type, name))?;
     Ok(ConfigResource::new(resource_type, name))
+}
+
+/// Whether a request names only the rates of a replication throttle. Any broker handles those for another, so that a
+/// broker that is down does not keep its throttle.
+pub(super) fn are_throttle_rates<'a>(mut keys: impl ExactSizeIterator<Item = &'a StrBytes>) -> bool {
+    keys.len() > 0 && keys.all(|key| RATE_CONFIGS.contains(&key.as_str()))
 }
 
 /// The resource on which an operation on these settings must be allowed.

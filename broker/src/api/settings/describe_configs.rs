@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use weir_client::pem::is_key_material;
 use weir_controller::decide::{ApiError, check_topic_name};
 use weir_controller::image::{ConfigResource, MetadataImage};
+use weir_controller::moves::RATE_CONFIGS;
 use weir_controller::record::ConfigResourceType;
 use weir_private::numbers::PROVENANCE_TAG;
 use weir_protocol::error_code::ErrorCode;
@@ -17,12 +18,13 @@ use weir_protocol::messages::describe_configs_response::{
 use weir_protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse, StrBytes};
 use weir_protocol::ordered::Ordered;
 
-use super::alter_configs::guarded_by;
+use super::alter_configs::{are_throttle_rates, guarded_by};
 use crate::api::call::Call;
 use crate::cluster::administration::Administration;
+use crate::config::broker_keys::broker_key;
 use crate::config::client_metrics_keys::CLIENT_METRICS_KEYS;
 use crate::config::definition::{Kind, Update};
-use crate::config::effective::{Effective, Source, client_metrics_value};
+use crate::config::effective::{Effective, Layers, Source, client_metrics_value};
 use crate::net::Dispatch;
 use crate::security::Operation;
 
@@ -85,6 +87,9 @@ fn describe(
         BROKER if name.parse::<i32>().is_err() => {
             Err(ApiError::new(ErrorCode::InvalidRequest, format!("Broker id must be an integer, but it is: {name}")))
         }
+        BROKER if are_throttle_rates(resource.configuration_keys.as_deref().unwrap_or_default().iter()) => {
+            Ok(throttle_rates(call, image, name))
+        }
         BROKER => {
             let own = call.node.id();
             let message = format!("Unexpected broker id, expected {own} or empty string, but received {name}");
@@ -99,6 +104,16 @@ fn describe(
         CLIENT_METRICS => Ok(client_metrics_values(image, name)),
         _ => Err(ErrorCode::InvalidRequest.into()),
     }
+}
+
+/// The rates that were set on another broker while it ran. Its other layers are unknown here.
+fn throttle_rates(call: &Call<Administration>, image: &MetadataImage, broker: &str) -> Vec<Effective> {
+    let Some(set) = image.configs(&ConfigResource::new(ConfigResourceType::Broker, broker)) else { return Vec::new() };
+    let layers = Layers { broker: set, ..Layers::of_settings(&call.node.settings) };
+    let keys = RATE_CONFIGS.into_iter().filter(|key| set.contains_key(*key)).filter_map(broker_key);
+    let mut rates: Vec<_> = keys.map(|key| layers.broker_value(key)).collect();
+    rates.iter_mut().for_each(|rate| rate.synonyms.truncate(1));
+    rates
 }
 
 fn client_metrics_values(image: &MetadataImage, subscription: &str) -> Vec<Effective> {

@@ -522,9 +522,53 @@ impl Admin {
         })
     }
 
+    /// DescribeConfigs of these keys of a broker that is not in service, at another broker. Weir answers this for the
+    /// rates of a replication throttle; Kafka answers INVALID_REQUEST.
+    pub fn describe_absent_broker<'a>(
+        &'a self,
+        broker: BrokerId,
+        names: &'a [&'a str],
+    ) -> BoxFuture<'a, Result<Vec<DescribeConfigsResourceResult>, ClientError>> {
+        Box::pin(async move {
+            let resource = ConfigResource::Broker(broker);
+            let ((kind, name), subject) = (resource.wire(), resource.to_string());
+            let asked = DescribeConfigsResource::default()
+                .with_resource_type(kind)
+                .with_resource_name(name)
+                .with_configuration_keys(Some(names.iter().copied().map(text).collect()));
+            let answer = self.client.ask_any(&DescribeConfigsRequest::default().with_resources(vec![asked])).await?;
+            let Some(first) = answer.results.into_iter().next() else {
+                return Err(self.missing(ApiKey::DescribeConfigs, &subject));
+            };
+            self.check_code(ApiKey::DescribeConfigs, &subject, first.error_code, first.error_message.as_ref())?;
+            Ok(first.configs)
+        })
+    }
+
+    /// IncrementalAlterConfigs of the keys that [`Self::describe_absent_broker`] can read.
+    pub fn alter_absent_broker<'a>(
+        &'a self,
+        broker: BrokerId,
+        changes: &'a [(String, ConfigChange)],
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        Box::pin(async move { self.alter_configs_at(None, &ConfigResource::Broker(broker), changes, false).await })
+    }
+
     /// IncrementalAlterConfigs (KIP-339): these changes to one resource, all or none.
     pub fn alter_configs<'a>(
         &'a self,
+        resource: &'a ConfigResource,
+        changes: &'a [(String, ConfigChange)],
+        validate_only: bool,
+    ) -> BoxFuture<'a, Result<(), ClientError>> {
+        let broker = if let ConfigResource::Broker(id) = resource { Some(*id) } else { None };
+        self.alter_configs_at(broker, resource, changes, validate_only)
+    }
+
+    /// Sends the changes to `broker`, or else to the controller.
+    fn alter_configs_at<'a>(
+        &'a self,
+        broker: Option<BrokerId>,
         resource: &'a ConfigResource,
         changes: &'a [(String, ConfigChange)],
         validate_only: bool,
@@ -545,9 +589,9 @@ impl Admin {
             let code = |response: &weir_protocol::messages::IncrementalAlterConfigsResponse| {
                 retry_code(response.responses.iter().map(|response| response.error_code))
             };
-            let response = match resource {
-                ConfigResource::Broker(id) => self.client.ask_broker(*id, &request).await?,
-                _ => self.client.ask_controller(&request, code).await?,
+            let response = match broker {
+                Some(id) => self.client.ask_broker(id, &request).await?,
+                None => self.client.ask_controller(&request, code).await?,
             };
             let subject = resource.to_string();
             let Some(first) = response.responses.first() else {

@@ -12,9 +12,16 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The brokers in the client's metadata, without those that are out of service. Metadata list a broker for a moment after
 /// its stop. Older clusters do not tell which are out of service.
 pub async fn in_service(admin: &Admin) -> Vec<BrokerId> {
+    serving_and_absent(admin).await.0
+}
+
+/// The brokers of [`in_service`], and the other registered ones.
+pub(super) async fn serving_and_absent(admin: &Admin) -> (Vec<BrokerId>, Vec<BrokerId>) {
     let registered = admin.describe_cluster().await.map(|cluster| cluster.brokers).unwrap_or_default();
     let is_up = |id: &BrokerId| !registered.iter().any(|it| it.is_fenced && it.broker_id.0 == id.get());
-    admin.client().metadata().brokers.keys().copied().filter(is_up).collect()
+    let serving: Vec<_> = admin.client().metadata().brokers.keys().copied().filter(is_up).collect();
+    let absent = registered.iter().map(|it| BrokerId(it.broker_id.0)).filter(|id| !serving.contains(id)).collect();
+    (serving, absent)
 }
 
 /// Whether one of these brokers is no longer in service after `error`; `false` if the cluster does not tell. This looks

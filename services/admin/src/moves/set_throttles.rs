@@ -5,9 +5,11 @@
 
 use weir_client::{Admin, ClientError, ConfigResource};
 use weir_controller::moves::{RATE_CONFIGS, REPLICAS_CONFIGS, Throttle, ThrottledResource};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-use super::departure::in_service;
+use super::departure::serving_and_absent;
 use crate::failure::Failed;
 
 /// `config_source` of a config that is set on its broker at run time (Kafka: `DYNAMIC_BROKER_CONFIG`).
@@ -22,8 +24,13 @@ impl SetThrottles {
     pub(super) async fn find(admin: &Admin) -> Result<Self, Failed> {
         let failed = |error| Failed::new("look for throttles", error);
         let mut found = Self::of_topics(admin).await.map_err(failed)?;
-        let brokers = Vec::from_iter(in_service(admin).await.into_iter().map(ConfigResource::Broker));
-        found.add_rates(admin, &brokers).await.map_err(failed)?;
+        let (serving, absent) = serving_and_absent(admin).await;
+        for id in serving {
+            found.add_rates(admin, id).await.map_err(failed)?;
+        }
+        for id in absent {
+            found.add_rates_of_absent(admin, id).await.map_err(failed)?;
+        }
         Ok(found)
     }
 
@@ -31,8 +38,12 @@ impl SetThrottles {
     pub(super) async fn find_lasting(admin: &Admin) -> Self {
         let mut found = Self::of_topics(admin).await.unwrap_or_default().split().0;
         if !found.0.is_empty() {
-            for id in in_service(admin).await {
-                let _ = found.add_rates(admin, &[ConfigResource::Broker(id)]).await;
+            let (serving, mut absent) = serving_and_absent(admin).await;
+            for id in serving {
+                absent.extend(found.add_rates(admin, id).await.is_err().then_some(id));
+            }
+            for id in absent {
+                let _ = found.add_rates_of_absent(admin, id).await;
             }
         }
         found
@@ -48,14 +59,26 @@ impl SetThrottles {
         Ok(Self(found))
     }
 
-    async fn add_rates(&mut self, admin: &Admin, brokers: &[ConfigResource]) -> Result<(), ClientError> {
-        for (resource, configs) in admin.describe_configs(brokers).await? {
-            let ConfigResource::Broker(id) = resource else { continue };
-            let own = configs?.into_iter().filter(|it| it.config_source == BROKER_CONFIG_SOURCE);
-            let rates = own.filter(|it| RATE_CONFIGS.contains(&&*it.name));
-            self.0.extend(rates.map(|it| (ThrottledResource::Broker(id), it)));
+    async fn add_rates(&mut self, admin: &Admin, broker: BrokerId) -> Result<(), ClientError> {
+        for (_, configs) in admin.describe_configs(&[ConfigResource::Broker(broker)]).await? {
+            self.keep_rates(broker, configs?);
         }
         Ok(())
+    }
+
+    async fn add_rates_of_absent(&mut self, admin: &Admin, broker: BrokerId) -> Result<(), ClientError> {
+        match admin.describe_absent_broker(broker, &RATE_CONFIGS).await {
+            // Kafka and earlier releases do not tell.
+            Err(error) if error.code() == Some(ErrorCode::InvalidRequest) => {}
+            configs => self.keep_rates(broker, configs?),
+        }
+        Ok(())
+    }
+
+    fn keep_rates(&mut self, broker: BrokerId, configs: Vec<DescribeConfigsResourceResult>) {
+        let own = configs.into_iter().filter(|it| it.config_source == BROKER_CONFIG_SOURCE);
+        let rates = own.filter(|it| RATE_CONFIGS.contains(&&*it.name));
+        self.0.extend(rates.map(|it| (ThrottledResource::Broker(broker), it)));
     }
 
     /// The lasting throttles, and those of moves. The rates are lasting if any topic has `*`.

@@ -1,9 +1,9 @@
 //! Sets, finds and removes throttles of moves over the Kafka protocol.
 
-use weir_client::{Admin, ConfigChange, ConfigResource};
+use weir_client::{Admin, ClientError, ConfigChange, ConfigResource};
 use weir_controller::moves::{Throttle, ThrottleChange, ThrottledResource};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::TopicPartition;
+use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use super::departure::any_has_left;
 use super::set_throttles::SetThrottles;
@@ -26,7 +26,9 @@ pub async fn find_set(admin: &Admin) -> Result<Throttle, Failed> {
 /// Sets a throttle, up to the first failure.
 pub(super) async fn set(admin: &Admin, changes: &[ThrottleChange], lasting: &SetThrottles) -> Result<(), Failed> {
     for change in changes {
-        alter(admin, change, lasting, "throttle").await?;
+        // A broker that is not in service replicates nothing, so it needs no throttle.
+        let altered = alter(admin, &change.resource, &values(change, lasting)).await;
+        altered.map_err(|error| Failed::new(format!("throttle the replicas of {}", change.resource), error))?;
     }
     Ok(())
 }
@@ -40,7 +42,9 @@ pub async fn remove(admin: &Admin, throttle: &Throttle) -> Vec<Failed> {
 async fn revert(admin: &Admin, throttle: &Throttle, lasting: &SetThrottles) -> Vec<Failed> {
     let mut failures = Vec::new();
     for change in throttle.remove() {
-        failures.extend(alter(admin, &change, lasting, "free").await.err());
+        let freed = free(admin, &change.resource, &values(&change, lasting)).await;
+        failures
+            .extend(freed.err().map(|error| Failed::new(format!("free the replicas of {}", change.resource), error)));
     }
     failures
 }
@@ -92,29 +96,55 @@ fn is_topic(resource: &ThrottledResource) -> bool {
     matches!(resource, ThrottledResource::Topic(_))
 }
 
-async fn alter(admin: &Admin, change: &ThrottleChange, lasting: &SetThrottles, doing: &str) -> Result<(), Failed> {
-    let resource = match &change.resource {
-        // A broker that is not in service replicates nothing, so its throttle can stay. No request would reach it.
-        // Serverless mode removes the throttle of a broker that it removes.
-        ThrottledResource::Broker(id) if !admin.client().metadata().brokers.contains_key(id) => return Ok(()),
-        ThrottledResource::Broker(id) => ConfigResource::Broker(*id),
-        ThrottledResource::Topic(name) => ConfigResource::Topic(name.to_string()),
-    };
-    let changes = Vec::from_iter(change.configs.iter().filter_map(|(key, new)| {
+/// The changes of the configs, with the `lasting` values in place of deletions.
+fn values(change: &ThrottleChange, lasting: &SetThrottles) -> Vec<(String, ConfigChange)> {
+    Vec::from_iter(change.configs.iter().filter_map(|(key, new)| {
         let value = match lasting.value(&change.resource, key) {
             // The topic's `*` covers the moving replicas too.
             Some(_) if is_topic(&change.resource) => return None,
             lasting => new.as_deref().or(lasting),
         };
         Some(((*key).to_owned(), value.map_or(ConfigChange::Delete, |it| ConfigChange::Set(it.to_owned()))))
-    }));
-    if changes.is_empty() {
-        return Ok(());
+    }))
+}
+
+/// Also reaches a broker that is not in service. It would otherwise return with its rates, and slow down every later move
+/// of the balancer or of serverless mode.
+async fn free(
+    admin: &Admin,
+    resource: &ThrottledResource,
+    changes: &[(String, ConfigChange)],
+) -> Result<(), ClientError> {
+    let Some(absent) = alter(admin, resource, changes).await? else { return Ok(()) };
+    match admin.alter_absent_broker(absent, changes).await {
+        // Kafka and earlier releases do not offer this. Serverless mode frees a broker before it unregisters it.
+        Err(error) if matches!(error.code(), Some(ErrorCode::InvalidRequest | ErrorCode::BrokerIdNotRegistered)) => {
+            Ok(())
+        }
+        freed => freed,
     }
-    let Err(error) = admin.alter_configs(&resource, &changes, false).await else { return Ok(()) };
-    let is_gone = match &change.resource {
-        ThrottledResource::Broker(id) => any_has_left(admin, &error, &[*id]).await,
-        ThrottledResource::Topic(_) => error.code() == Some(ErrorCode::UnknownTopicOrPartition),
-    };
-    if is_gone { Ok(()) } else { Err(Failed::new(format!("{doing} the replicas of {resource}"), error)) }
+}
+
+/// Makes the changes, unless the topic is deleted or the broker is not in service. Returns such a broker.
+async fn alter(
+    admin: &Admin,
+    resource: &ThrottledResource,
+    changes: &[(String, ConfigChange)],
+) -> Result<Option<BrokerId>, ClientError> {
+    match resource {
+        _ if changes.is_empty() => Ok(None),
+        ThrottledResource::Broker(id) if !admin.client().metadata().brokers.contains_key(id) => Ok(Some(*id)),
+        ThrottledResource::Broker(id) => {
+            match admin.alter_configs(&ConfigResource::Broker(*id), changes, false).await {
+                Err(error) if any_has_left(admin, &error, &[*id]).await => Ok(Some(*id)),
+                altered => altered.map(|()| None),
+            }
+        }
+        ThrottledResource::Topic(name) => {
+            match admin.alter_configs(&ConfigResource::Topic(name.to_string()), changes, false).await {
+                Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
+                altered => altered.map(|()| None),
+            }
+        }
+    }
 }
