@@ -364,6 +364,9 @@ fn a_broker_that_is_down_keeps_a_lasting_throttle_through_a_move() {
     assert!(moved.status.success(), "{moved:?}");
     harness.cluster.node(2).start(PATIENCE).expect("started");
     harness.until_throttles(3 * RATES.len() + REPLICAS.len());
+    let rates = harness.runtime.block_on(harness.admin.describe_absent_broker(BrokerId(3), &RATES)).expect("an answer");
+    let values: Vec<_> = rates.iter().map(|it| it.value.as_deref()).collect();
+    assert_eq!(values, [Some("1048576"); 2]);
 }
 
 #[test]

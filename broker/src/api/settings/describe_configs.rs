@@ -87,7 +87,10 @@ fn describe(
         BROKER if name.parse::<i32>().is_err() => {
             Err(ApiError::new(ErrorCode::InvalidRequest, format!("Broker id must be an integer, but it is: {name}")))
         }
-        BROKER if are_throttle_rates(resource.configuration_keys.as_deref().unwrap_or_default().iter()) => {
+        BROKER
+            if are_throttle_rates(resource.configuration_keys.as_deref().unwrap_or_default().iter())
+                && name.parse().is_ok_and(|id| image.broker(BrokerId(id)).is_some()) =>
+        {
             Ok(throttle_rates(call, image, name))
         }
         BROKER => {

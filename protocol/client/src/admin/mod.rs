@@ -536,7 +536,8 @@ impl Admin {
                 .with_resource_type(kind)
                 .with_resource_name(name)
                 .with_configuration_keys(Some(names.iter().copied().map(text).collect()));
-            let answer = self.client.ask_any(&DescribeConfigsRequest::default().with_resources(vec![asked])).await?;
+            let request = DescribeConfigsRequest::default().with_resources(vec![asked]);
+            let answer = self.client.retry(|_| self.client.ask_any(&request)).await?;
             let Some(first) = answer.results.into_iter().next() else {
                 return Err(self.missing(ApiKey::DescribeConfigs, &subject));
             };

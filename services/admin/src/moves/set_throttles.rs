@@ -18,7 +18,11 @@ const ALL_REPLICAS: &str = "*";
 
 /// Configs of throttles on topics and single brokers.
 #[derive(Debug, Default)]
-pub(super) struct SetThrottles(Vec<(ThrottledResource, DescribeConfigsResourceResult)>);
+pub(super) struct SetThrottles {
+    configs: Vec<(ThrottledResource, DescribeConfigsResourceResult)>,
+    /// The brokers whose rates were read.
+    known: Vec<BrokerId>,
+}
 
 impl SetThrottles {
     pub(super) async fn find(admin: &Admin) -> Result<Self, Failed> {
@@ -37,7 +41,7 @@ impl SetThrottles {
     /// Leaves out what cannot be read. A broker that does not answer must not prevent moves, which may be meant to replace it.
     pub(super) async fn find_lasting(admin: &Admin) -> Self {
         let mut found = Self::of_topics(admin).await.unwrap_or_default().split().0;
-        if !found.0.is_empty() {
+        if !found.configs.is_empty() {
             let (serving, mut absent) = serving_and_absent(admin).await;
             for id in serving {
                 absent.extend(found.add_rates(admin, id).await.is_err().then_some(id));
@@ -56,7 +60,7 @@ impl SetThrottles {
         for (topic, configs) in admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await? {
             found.extend(configs.into_iter().map(|it| (ThrottledResource::Topic(topic.as_str().into()), it)));
         }
-        Ok(Self(found))
+        Ok(Self { configs: found, known: Vec::new() })
     }
 
     async fn add_rates(&mut self, admin: &Admin, broker: BrokerId) -> Result<(), ClientError> {
@@ -76,28 +80,34 @@ impl SetThrottles {
     }
 
     fn keep_rates(&mut self, broker: BrokerId, configs: Vec<DescribeConfigsResourceResult>) {
+        self.known.push(broker);
         let own = configs.into_iter().filter(|it| it.config_source == BROKER_CONFIG_SOURCE);
         let rates = own.filter(|it| RATE_CONFIGS.contains(&&*it.name));
-        self.0.extend(rates.map(|it| (ThrottledResource::Broker(broker), it)));
+        self.configs.extend(rates.map(|it| (ThrottledResource::Broker(broker), it)));
     }
 
     /// The lasting throttles, and those of moves. The rates are lasting if any topic has `*`.
     pub(super) fn split(self) -> (Self, Self) {
         let is_of_all = |config: &DescribeConfigsResourceResult| config.value.as_deref() == Some(ALL_REPLICAS);
-        let has_lasting = self.0.iter().any(|(_, config)| is_of_all(config));
-        let (lasting, of_moves) = self.0.into_iter().partition(|(resource, config)| match resource {
+        let has_lasting = self.configs.iter().any(|(_, config)| is_of_all(config));
+        let (lasting, of_moves) = self.configs.into_iter().partition(|(resource, config)| match resource {
             ThrottledResource::Topic(_) => is_of_all(config),
             ThrottledResource::Broker(_) => has_lasting,
         });
-        (Self(lasting), Self(of_moves))
+        (Self { configs: lasting, known: self.known.clone() }, Self { configs: of_moves, known: self.known })
+    }
+
+    /// Whether these lasting throttles may include rates of this broker that could not be read.
+    pub(super) fn may_lack(&self, broker: BrokerId) -> bool {
+        !self.configs.is_empty() && !self.known.contains(&broker)
     }
 
     pub(super) fn value(&self, resource: &ThrottledResource, key: &str) -> Option<&str> {
-        self.0.iter().find(|(owner, config)| owner == resource && *config.name == *key)?.1.value.as_deref()
+        self.configs.iter().find(|(owner, config)| owner == resource && *config.name == *key)?.1.value.as_deref()
     }
 
     /// Their topics and brokers.
     pub(super) fn throttle(&self) -> Throttle {
-        self.0.iter().map(|(resource, _)| resource.clone()).collect()
+        self.configs.iter().map(|(resource, _)| resource.clone()).collect()
     }
 }

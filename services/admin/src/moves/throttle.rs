@@ -10,6 +10,15 @@ use super::set_throttles::SetThrottles;
 use crate::failure::Failed;
 use crate::text::quantity;
 
+/// How the caller knows that the brokers of a throttle have rates.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rates {
+    /// It has just read them, and will report their removal.
+    Seen,
+    /// They belong to its moves. A broker that was down may never have got them.
+    Assumed,
+}
+
 /// Reads a rate in bytes per second. Zero would stop the moves.
 pub fn parse_rate(text: &str) -> Result<u64, String> {
     match quantity::size_bytes(text)? {
@@ -35,14 +44,14 @@ pub(super) async fn set(admin: &Admin, changes: &[ThrottleChange], lasting: &Set
 
 /// Removes a throttle wherever that is possible, even a lasting one. Returns the failures.
 pub async fn remove(admin: &Admin, throttle: &Throttle) -> Vec<Failed> {
-    revert(admin, throttle, &SetThrottles::default()).await
+    revert(admin, throttle, &SetThrottles::default(), Rates::Seen).await
 }
 
 /// Leaves only the `lasting` values on the resources of a throttle. Returns the failures.
-async fn revert(admin: &Admin, throttle: &Throttle, lasting: &SetThrottles) -> Vec<Failed> {
+async fn revert(admin: &Admin, throttle: &Throttle, lasting: &SetThrottles, rates: Rates) -> Vec<Failed> {
     let mut failures = Vec::new();
     for change in throttle.remove() {
-        let freed = free(admin, &change.resource, &values(&change, lasting)).await;
+        let freed = free(admin, &change, lasting, rates).await;
         failures
             .extend(freed.err().map(|error| Failed::new(format!("free the replicas of {}", change.resource), error)));
     }
@@ -57,7 +66,7 @@ pub(super) async fn release(admin: &Admin, own: &Throttle, lasting: &SetThrottle
         return Vec::new();
     }
     let (topics, mut brokers): (Vec<_>, Vec<_>) = own.resources().partition(is_topic);
-    let mut failures = revert(admin, &topics.iter().cloned().collect(), lasting).await;
+    let mut failures = revert(admin, &topics.iter().cloned().collect(), lasting, Rates::Assumed).await;
     // If the cluster does not tell of other runs, this one removes its own rates.
     if let (Ok(set), Ok(moves)) = tokio::join!(SetThrottles::find(admin), admin.list_reassignments()) {
         let (_, of_moves) = set.split();
@@ -71,7 +80,7 @@ pub(super) async fn release(admin: &Admin, own: &Throttle, lasting: &SetThrottle
             brokers.extend(rates);
         }
     }
-    failures.extend(revert(admin, &brokers.into_iter().collect(), lasting).await);
+    failures.extend(revert(admin, &brokers.into_iter().collect(), lasting, Rates::Assumed).await);
     failures
 }
 
@@ -89,7 +98,7 @@ pub async fn remove_unused(admin: &Admin, ended: &[TopicPartition]) -> Result<bo
     if !unused.resources().any(|it| is_topic(&it)) {
         return Ok(false);
     }
-    revert(admin, &unused, &lasting).await.into_iter().next().map_or(Ok(true), Err)
+    revert(admin, &unused, &lasting, Rates::Seen).await.into_iter().next().map_or(Ok(true), Err)
 }
 
 fn is_topic(resource: &ThrottledResource) -> bool {
@@ -108,19 +117,15 @@ fn values(change: &ThrottleChange, lasting: &SetThrottles) -> Vec<(String, Confi
     }))
 }
 
-/// Also reaches a broker that is not in service. It would otherwise return with its rates, and slow down every later move
-/// of the balancer or of serverless mode.
-async fn free(
-    admin: &Admin,
-    resource: &ThrottledResource,
-    changes: &[(String, ConfigChange)],
-) -> Result<(), ClientError> {
-    let Some(absent) = alter(admin, resource, changes).await? else { return Ok(()) };
-    match admin.alter_absent_broker(absent, changes).await {
-        // Kafka and earlier releases do not offer this. Serverless mode frees a broker before it unregisters it.
-        Err(error) if matches!(error.code(), Some(ErrorCode::InvalidRequest | ErrorCode::BrokerIdNotRegistered)) => {
-            Ok(())
-        }
+/// Also reaches a broker that is not in service. It would otherwise return with its rates, and slow down later moves.
+async fn free(admin: &Admin, change: &ThrottleChange, lasting: &SetThrottles, rates: Rates) -> Result<(), ClientError> {
+    let changes = values(change, lasting);
+    let absent = alter(admin, &change.resource, &changes).await?;
+    let Some(absent) = absent.filter(|id| !lasting.may_lack(*id)) else { return Ok(()) };
+    match admin.alter_absent_broker(absent, &changes).await {
+        Err(error) if error.code() == Some(ErrorCode::BrokerIdNotRegistered) => Ok(()),
+        // Kafka and earlier releases do not offer this.
+        Err(error) if error.code() == Some(ErrorCode::InvalidRequest) && rates == Rates::Assumed => Ok(()),
         freed => freed,
     }
 }
