@@ -235,6 +235,13 @@ impl Layers<'_> {
     }
 }
 
+/// The value that was set on another broker while it ran. Its other layers are unknown here.
+pub fn other_broker_value(broker: &ResourceConfigs, name: &str) -> Option<Effective> {
+    let (definition, value) = (broker_key(name)?, broker.get(name)?.trim());
+    let synonyms = vec![entry(definition.name, value, Source::DynamicBroker)];
+    Some(Effective::of(Cow::Borrowed(definition.name), definition, Some(value.to_owned()), synonyms))
+}
+
 /// A client metrics key's value: there is no layer below the subscription (KIP-714).
 pub fn client_metrics_value(subscription: &ResourceConfigs, definition: &'static Definition) -> Effective {
     let set = subscription.get(definition.name);

@@ -21,10 +21,9 @@ use weir_protocol::ordered::Ordered;
 use super::alter_configs::{are_throttle_rates, guarded_by};
 use crate::api::call::Call;
 use crate::cluster::administration::Administration;
-use crate::config::broker_keys::broker_key;
 use crate::config::client_metrics_keys::CLIENT_METRICS_KEYS;
 use crate::config::definition::{Kind, Update};
-use crate::config::effective::{Effective, Layers, Source, client_metrics_value};
+use crate::config::effective::{Effective, Source, client_metrics_value, other_broker_value};
 use crate::net::Dispatch;
 use crate::security::Operation;
 
@@ -91,7 +90,7 @@ fn describe(
             if are_throttle_rates(resource.configuration_keys.as_deref().unwrap_or_default().iter())
                 && name.parse().is_ok_and(|id| image.broker(BrokerId(id)).is_some()) =>
         {
-            Ok(throttle_rates(call, image, name))
+            Ok(throttle_rates(image, name))
         }
         BROKER => {
             let own = call.node.id();
@@ -109,14 +108,9 @@ fn describe(
     }
 }
 
-/// The rates that were set on another broker while it ran. Its other layers are unknown here.
-fn throttle_rates(call: &Call<Administration>, image: &MetadataImage, broker: &str) -> Vec<Effective> {
-    let Some(set) = image.configs(&ConfigResource::new(ConfigResourceType::Broker, broker)) else { return Vec::new() };
-    let layers = Layers { broker: set, ..Layers::of_settings(&call.node.settings) };
-    let keys = RATE_CONFIGS.into_iter().filter(|key| set.contains_key(*key)).filter_map(broker_key);
-    let mut rates: Vec<_> = keys.map(|key| layers.broker_value(key)).collect();
-    rates.iter_mut().for_each(|rate| rate.synonyms.truncate(1));
-    rates
+fn throttle_rates(image: &MetadataImage, broker: &str) -> Vec<Effective> {
+    let set = image.configs(&ConfigResource::new(ConfigResourceType::Broker, broker));
+    RATE_CONFIGS.into_iter().filter_map(|name| other_broker_value(set?, name)).collect()
 }
 
 fn client_metrics_values(image: &MetadataImage, subscription: &str) -> Vec<Effective> {

@@ -135,6 +135,16 @@ impl ConfigResource {
             Self::ClientMetrics(name) => (CLIENT_METRICS_RESOURCE, text(name)),
         }
     }
+
+    /// The entry of a DescribeConfigs request for these config names, or else for all.
+    fn asking_for(&self, names: Option<&[&str]>) -> DescribeConfigsResource {
+        let (kind, name) = self.wire();
+        let names = names.map(|names| names.iter().copied().map(text).collect());
+        DescribeConfigsResource::default()
+            .with_resource_type(kind)
+            .with_resource_name(name)
+            .with_configuration_keys(names)
+    }
 }
 
 impl fmt::Display for ConfigResource {
@@ -409,24 +419,25 @@ impl Admin {
         Box::pin(async move {
             let mut results = Vec::new();
             for resource in resources {
-                let (kind, name) = resource.wire();
-                let asked = DescribeConfigsResource::default()
-                    .with_resource_type(kind)
-                    .with_resource_name(name)
-                    .with_configuration_keys(None);
-                let request = DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_synonyms(true);
+                let asked = vec![resource.asking_for(None)];
+                let request = DescribeConfigsRequest::default().with_resources(asked).with_include_synonyms(true);
                 let answer = self.ask_configs(resource, &request).await?;
-                let Some(first) = answer.results.into_iter().next() else {
-                    results.push((resource.clone(), Err(self.missing(ApiKey::DescribeConfigs, &resource.to_string()))));
-                    continue;
-                };
-                let subject = resource.to_string();
-                let checked =
-                    self.check_code(ApiKey::DescribeConfigs, &subject, first.error_code, first.error_message.as_ref());
-                results.push((resource.clone(), checked.map(|()| first.configs)));
+                results.push((resource.clone(), self.configs_in(answer, resource)));
             }
             Ok(results)
         })
+    }
+
+    /// The configs in the answer to a request for one resource.
+    fn configs_in(
+        &self,
+        answer: DescribeConfigsResponse,
+        resource: &ConfigResource,
+    ) -> Result<Vec<DescribeConfigsResourceResult>, ClientError> {
+        let subject = resource.to_string();
+        let first = answer.results.into_iter().next().ok_or_else(|| self.missing(ApiKey::DescribeConfigs, &subject))?;
+        self.check_code(ApiKey::DescribeConfigs, &subject, first.error_code, first.error_message.as_ref())?;
+        Ok(first.configs)
     }
 
     /// ListConfigResources (KIP-1142): the groups and the subscriptions to client metrics that have configs.
@@ -452,13 +463,8 @@ impl Admin {
         config: &'a str,
     ) -> BoxFuture<'a, Result<Option<String>, ClientError>> {
         Box::pin(async move {
-            let (kind, name) = resource.wire();
-            let asked = DescribeConfigsResource::default()
-                .with_resource_type(kind)
-                .with_resource_name(name)
-                .with_configuration_keys(Some(vec![text(config)]));
-            let request =
-                DescribeConfigsRequest::default().with_resources(vec![asked]).with_include_documentation(true);
+            let asked = vec![resource.asking_for(Some(&[config]))];
+            let request = DescribeConfigsRequest::default().with_resources(asked).with_include_documentation(true);
             let answer = self.ask_configs(resource, &request).await?;
             let mut configs = answer.results.into_iter().flat_map(|result| result.configs);
             Ok(configs.find_map(|found| found.documentation).map(|documentation| documentation.to_string()))
@@ -505,14 +511,7 @@ impl Admin {
         Box::pin(async move {
             let mut values = BTreeMap::new();
             for topics in topics.chunks(RESOURCES_PER_REQUEST) {
-                let resource = |topic: &&str| {
-                    let (kind, name) = ConfigResource::Topic((*topic).to_owned()).wire();
-                    let names = names.iter().copied().map(text).collect();
-                    DescribeConfigsResource::default()
-                        .with_resource_type(kind)
-                        .with_resource_name(name)
-                        .with_configuration_keys(Some(names))
-                };
+                let resource = |topic: &&str| ConfigResource::Topic((*topic).to_owned()).asking_for(Some(names));
                 let request = DescribeConfigsRequest::default().with_resources(topics.iter().map(resource).collect());
                 let response = self.client.ask_any(&request).await?;
                 // A topic that has been deleted in the meantime has no configs.
@@ -531,18 +530,9 @@ impl Admin {
     ) -> BoxFuture<'a, Result<Vec<DescribeConfigsResourceResult>, ClientError>> {
         Box::pin(async move {
             let resource = ConfigResource::Broker(broker);
-            let ((kind, name), subject) = (resource.wire(), resource.to_string());
-            let asked = DescribeConfigsResource::default()
-                .with_resource_type(kind)
-                .with_resource_name(name)
-                .with_configuration_keys(Some(names.iter().copied().map(text).collect()));
-            let request = DescribeConfigsRequest::default().with_resources(vec![asked]);
+            let request = DescribeConfigsRequest::default().with_resources(vec![resource.asking_for(Some(names))]);
             let answer = self.client.retry(|_| self.client.ask_any(&request)).await?;
-            let Some(first) = answer.results.into_iter().next() else {
-                return Err(self.missing(ApiKey::DescribeConfigs, &subject));
-            };
-            self.check_code(ApiKey::DescribeConfigs, &subject, first.error_code, first.error_message.as_ref())?;
-            Ok(first.configs)
+            self.configs_in(answer, &resource)
         })
     }
 
