@@ -22,6 +22,8 @@ pub(super) struct SetThrottles {
     configs: Vec<(ThrottledResource, DescribeConfigsResourceResult)>,
     /// The brokers whose rates were read.
     known: Vec<BrokerId>,
+    /// The brokers that are down, and whose rates the cluster does not tell.
+    pub(super) unread: Vec<BrokerId>,
 }
 
 impl SetThrottles {
@@ -60,7 +62,7 @@ impl SetThrottles {
         for (topic, configs) in admin.values_set_on_topics(&names, &REPLICAS_CONFIGS).await? {
             found.extend(configs.into_iter().map(|it| (ThrottledResource::Topic(topic.as_str().into()), it)));
         }
-        Ok(Self { configs: found, known: Vec::new() })
+        Ok(Self { configs: found, ..Self::default() })
     }
 
     async fn add_rates(&mut self, admin: &Admin, broker: BrokerId) -> Result<(), ClientError> {
@@ -73,7 +75,7 @@ impl SetThrottles {
     async fn add_rates_of_absent(&mut self, admin: &Admin, broker: BrokerId) -> Result<(), ClientError> {
         match admin.describe_absent_broker(broker, &RATE_CONFIGS).await {
             // Kafka and earlier releases do not tell.
-            Err(error) if error.code() == Some(ErrorCode::InvalidRequest) => {}
+            Err(error) if error.code() == Some(ErrorCode::InvalidRequest) => self.unread.push(broker),
             configs => self.keep_rates(broker, configs?),
         }
         Ok(())
@@ -94,7 +96,8 @@ impl SetThrottles {
             ThrottledResource::Topic(_) => is_of_all(config),
             ThrottledResource::Broker(_) => has_lasting,
         });
-        (Self { configs: lasting, known: self.known.clone() }, Self { configs: of_moves, known: self.known })
+        let with = |configs| Self { configs, known: self.known.clone(), unread: self.unread.clone() };
+        (with(lasting), with(of_moves))
     }
 
     /// Whether these lasting throttles may include rates of this broker that could not be read.

@@ -19,6 +19,24 @@ enum Rates {
     Assumed,
 }
 
+/// The result of a search for throttles.
+pub struct Found {
+    /// The topics and brokers that have one.
+    pub throttle: Throttle,
+    unread: Vec<BrokerId>,
+}
+
+impl Found {
+    fn of(set: SetThrottles) -> Self {
+        Self { throttle: set.throttle(), unread: set.unread }
+    }
+
+    /// Why the search may have missed a throttle, for each broker that it could not read.
+    pub fn gaps(&self) -> impl Iterator<Item = String> {
+        self.unread.iter().map(|id| format!("broker {id} is down, and this cluster cannot show or remove its throttle"))
+    }
+}
+
 /// Reads a rate in bytes per second. Zero would stop the moves.
 pub fn parse_rate(text: &str) -> Result<u64, String> {
     match quantity::size_bytes(text)? {
@@ -28,8 +46,8 @@ pub fn parse_rate(text: &str) -> Result<u64, String> {
 }
 
 /// Finds the throttles that are set now, such as one that an interrupted command has left.
-pub async fn find_set(admin: &Admin) -> Result<Throttle, Failed> {
-    Ok(SetThrottles::find(admin).await?.throttle())
+pub async fn find_set(admin: &Admin) -> Result<Found, Failed> {
+    SetThrottles::find(admin).await.map(Found::of)
 }
 
 /// Sets a throttle, up to the first failure.
@@ -84,21 +102,22 @@ pub(super) async fn release(admin: &Admin, own: &Throttle, lasting: &SetThrottle
     failures
 }
 
-/// Removes the throttle of moves if none is left, as Kafka's tool does after a cancellation. Returns whether there was one.
+/// Removes the throttle of moves if none is left, as Kafka's tool does after a cancellation. Returns it if there was one.
 ///
 /// The broker that is asked may still list the moves that have just `ended`.
-pub async fn remove_unused(admin: &Admin, ended: &[TopicPartition]) -> Result<bool, Failed> {
+pub async fn remove_unused(admin: &Admin, ended: &[TopicPartition]) -> Result<Option<Found>, Failed> {
     let moves = admin.list_reassignments().await.map_err(|error| Failed::new("list the moves", error))?;
     if !moves.iter().all(|it| ended.contains(&it.partition)) {
-        return Ok(false);
+        return Ok(None);
     }
     let (lasting, of_moves) = SetThrottles::find(admin).await?.split();
-    let unused = of_moves.throttle();
+    let unused = Found::of(of_moves);
     // Rates without any list of replicas are an operator's limit for the balancer.
-    if !unused.resources().any(|it| is_topic(&it)) {
-        return Ok(false);
+    if !unused.throttle.resources().any(|it| is_topic(&it)) {
+        return Ok(None);
     }
-    revert(admin, &unused, &lasting, Rates::Seen).await.into_iter().next().map_or(Ok(true), Err)
+    let failures = revert(admin, &unused.throttle, &lasting, Rates::Seen).await;
+    failures.into_iter().next().map_or(Ok(Some(unused)), Err)
 }
 
 fn is_topic(resource: &ThrottledResource) -> bool {

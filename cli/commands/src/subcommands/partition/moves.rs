@@ -35,7 +35,7 @@ pub(super) async fn show(admin: &Admin, format: Format) -> Result<(), CommandErr
         Format::Json => output::print_json(&rows)?,
         Format::Table => output::print(&tables(&rows))?,
     }
-    if moves.is_empty() && !throttle::find_set(admin).await?.is_empty() {
+    if moves.is_empty() && !throttle::find_set(admin).await?.throttle.is_empty() {
         output::remark("replication is throttled, and nothing moves: `weir partition unthrottle` removes the throttle");
     }
     Ok(())

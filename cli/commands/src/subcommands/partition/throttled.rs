@@ -55,15 +55,23 @@ pub(super) async fn carry_out(
 /// Removes every throttle.
 pub(super) async fn clear(admin: &Admin, format: Format) -> Result<(), CommandError> {
     let left = throttle::find_set(admin).await?;
-    CommandError::all_of(throttle::remove(admin, &left).await)?;
-    let freed: Vec<String> = left.resources().map(|it| it.to_string()).collect();
+    warn_of_gaps(&left);
+    CommandError::all_of(throttle::remove(admin, &left.throttle).await)?;
+    let freed: Vec<String> = left.throttle.resources().map(|it| it.to_string()).collect();
     tell(&freed, Vec::new(), format, "is not throttled any more")
 }
 
 /// Removes the throttles of moves once none are left, as Kafka's tool does after it has called moves off.
 pub(super) async fn clear_if_nothing_moves(admin: &Admin, ended: &[TopicPartition]) -> Result<(), CommandError> {
-    if throttle::remove_unused(admin, ended).await? {
+    if let Some(removed) = throttle::remove_unused(admin, ended).await? {
         output::remark("nothing moves any more, and the throttle was removed");
+        warn_of_gaps(&removed);
     }
     Ok(())
+}
+
+fn warn_of_gaps(found: &throttle::Found) {
+    for gap in found.gaps() {
+        output::remark(&format!("warning: {gap}: run `weir partition unthrottle` when it is back"));
+    }
 }

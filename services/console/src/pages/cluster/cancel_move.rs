@@ -33,10 +33,14 @@ async fn cancel(visit: &Visit, partition: TopicPartition) -> Result<Reply, Probl
     for (_, done) in moves::cancel(&admin, vec![partition.clone()], |remark| visit.note_gap(remark.to_owned())).await? {
         done?;
     }
-    let Err(failed) = throttle::remove_unused(&admin, &[partition]).await else {
-        return Ok(visit.link("moves").into());
+    let causes = match throttle::remove_unused(&admin, &[partition]).await {
+        Ok(removed) => removed.iter().flat_map(throttle::Found::gaps).collect(),
+        Err(failed) => vec![failed.to_string()],
     };
-    let finding = format!("A throttle may be left: {failed}.");
+    if causes.is_empty() {
+        return Ok(visit.link("moves").into());
+    }
+    let finding = format!("A throttle may be left: {}.", causes.join("; "));
     let notice = parts::notice(Tone::Warning, &finding, Command::new("partition unthrottle"));
     Ok(Page::new("The move is cancelled").below("Moves", visit.link("moves")).content(notice).into())
 }

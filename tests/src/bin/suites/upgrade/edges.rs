@@ -7,6 +7,7 @@ use std::{fs, io};
 use weir_tests::cluster::Cluster;
 use weir_tests::load::AnyError;
 use weir_tests::verdict::Verdict;
+use weir_tests::weir;
 use weir_tests::wire::Wire;
 use weir_wait::{PATIENCE, try_until};
 
@@ -91,6 +92,28 @@ pub(crate) fn formed_mixed(release: Release<'_>, dir: &Path, verdict: &mut Verdi
     create_topic(&mut cluster, "afterwards")?;
     GROUP_VERSION.wait_for(&cluster, 1)?;
     verdict.check("no node panics at a finalized feature", &cluster.complaints(&["panicked"])?);
+    Ok(())
+}
+
+/// The released version cannot remove the throttle of a broker that is down, and this version's command must say so.
+pub(crate) fn throttle(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let mut cluster = nodes::form(dir, &[release.version(); 3], &[])?;
+    // With a topic, a restart waits until the broker is in service.
+    create_topic(&mut cluster, "throttled")?;
+    let bootstrap = cluster.node(0).options().bootstrap();
+    let run = |line: &str| {
+        let output = weir::command(&bootstrap, line).output()?;
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        if output.status.success() { Ok(said) } else { Err(io::Error::other(said)) }
+    };
+    try_until(PATIENCE, || run("config set broker 3 leader.replication.throttled.rate=1024"))?;
+    cluster.node(2).stop()?;
+    let said = try_until(PATIENCE, || run("partition unthrottle"))?;
+    verdict.holds("unthrottle names a broker that it cannot read", said.contains("broker 3 is down"), || said.clone());
+    nodes::restart(&mut cluster, 2, Version::Current)?;
+    let said = run("partition unthrottle")?;
+    let is_free = said.trim() == "broker 3 is not throttled any more";
+    verdict.holds("unthrottle frees that broker when it is back", is_free, || said.clone());
     Ok(())
 }
 

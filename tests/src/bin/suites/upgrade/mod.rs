@@ -1,7 +1,7 @@
 //! The upgrade suite: nodes of the released version and of this one in one cluster, and on one directory.
 //!
 //! `rolling` upgrades three nodes under load, and takes two of them back first. `edges` covers a single node, features
-//! that an operator holds, and nodes of the released version that come too late.
+//! that an operator holds, nodes of the released version that come too late, and a throttle that it cannot remove.
 //!
 //! `upgrade RELEASED`: RELEASED is the `weir` binary of a released version. `tests/run` builds each, and runs the suite
 //! once for each.
@@ -27,11 +27,12 @@ use nodes::Release;
 /// A scenario takes the release and a directory for its nodes.
 type Scenario = fn(Release<'_>, &Path, &mut Verdict) -> Result<(), AnyError>;
 
-const SCENARIOS: [(&str, Scenario); 4] = [
+const SCENARIOS: [(&str, Scenario); 5] = [
     ("rolling", rolling::run),
     ("single-node", edges::single_node),
     ("held", edges::held),
     ("formed-mixed", edges::formed_mixed),
+    ("throttle", edges::throttle),
 ];
 
 pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
