@@ -8,6 +8,7 @@ use weir_bucket::BucketError;
 use weir_bucket::layout::{Aborted, Manifest, Part};
 use weir_controller::record::BucketPointer;
 use weir_protocol::clock::now_ms;
+use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::lineage::Lineage;
@@ -79,17 +80,22 @@ impl Losses {
         partition: &Arc<Partition>,
         order: Order<'_>,
     ) -> Result<Repaired, RepairError> {
-        let repaired = if !partition.is_tiered() {
-            self.repair_restored(sources, partition, order).await?
-        } else {
-            match self.repair_tiered(sources, partition, order).await {
-                // An upload or another repair has come between. The sources are in memory by now, so the pause is short.
-                Err(RepairError::Rejected(_)) => {
-                    let _paused = self.tiering.pause_uploads().await;
-                    self.until_current(partition).await;
-                    self.repair_tiered(sources, partition, order).await?
-                }
-                outcome => outcome?,
+        let mut attempt = 1;
+        let repaired = loop {
+            // The sources are in memory after the first attempt, so the pause is short.
+            let mut _paused = None;
+            if attempt > 1 {
+                _paused = Some(self.tiering.pause_uploads().await);
+                self.until_current(partition).await;
+            }
+            let outcome = if partition.is_tiered() {
+                self.repair_tiered(sources, partition, order).await
+            } else {
+                self.repair_restored(sources, partition, order).await
+            };
+            match outcome {
+                Err(RepairError::Rejected(error)) if attempt < attempts_for(error.code) => attempt += 1,
+                outcome => break outcome?,
             }
         };
         let name = |losses| named(&partition.topic().name, partition.index(), Offset(0), losses);
@@ -246,6 +252,12 @@ impl Losses {
             tokio::time::sleep(LOOK_INTERVAL).await;
         }
     }
+}
+
+/// The attempts that a repair gets if the controller rejects it with `code`. The pause of uploads stops neither other
+/// repairs nor other brokers, so the pointer can move several times.
+fn attempts_for(code: ErrorCode) -> u32 {
+    if code == ErrorCode::InvalidUpdateVersion { 5 } else { 2 }
 }
 
 /// The aborted transactions that were open at the end of a restore's hole. The former cluster may have committed them later, so
