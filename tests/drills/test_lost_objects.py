@@ -258,10 +258,15 @@ def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
     site.bucket.until_backups()
 
     # Each time, the leader is asked again before it may have learned of the follower's repair.
+    reports = []
     for _ in range(15):
-        lose(site.bucket, b"first-0")
+        assert lose(site.bucket, b"first-0")
         outcome = cluster.json("topic", "skip-lost", "orders")
-        assert (ranges(outcome["recovered"]), outcome["skipped"]) == ([("orders", 0, 9)], [])
+        assert (outcome["skipped"], outcome["lost"]) == ([], [])
+        assert holding(site.bucket, b"first-0", "data")
+        reports += ranges(outcome["recovered"])
+    # The leader's routine repair can overtake the command, which then has nothing to report.
+    assert set(reports) == {("orders", 0, 9)}
     assert cluster.read("orders") == written
     cluster.until_health(True)
 
