@@ -106,6 +106,7 @@ pub(crate) use cut_back::Kept;
 pub(crate) use figures::{Figures, Lag, Requests};
 pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
 pub(crate) use search::Sought;
+pub(crate) use splice::{MAX_SWAPS, is_worth_another_swap};
 pub(crate) use store::{Standing, Store, is_lost, is_of_object};
 pub(crate) use uploader::Paused;
 pub(crate) use whole_log::{FromBucket, LookUp, Position, ReadRequest, WholeLog, WholeRead};

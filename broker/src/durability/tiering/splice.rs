@@ -19,8 +19,8 @@ use super::loader::{Asker, Loader, Miss};
 use super::{OBJECT_BYTES, Tiering, is_lost, new_object_id, pack_manifests};
 use crate::partition::PartitionKey;
 
-/// The most swaps of one pointer.
-const MAX_ATTEMPTS: u32 = 8;
+/// The most swaps of one pointer for one change.
+pub(crate) const MAX_SWAPS: u32 = 8;
 
 /// Delay before the second swap, in which this broker learns the new pointer. It grows with each attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -95,7 +95,7 @@ impl Tiering {
             Err(error) => return vec![Err(error); count],
         };
         let mut open: Vec<_> = (0..count).collect();
-        for attempt in 0..MAX_ATTEMPTS {
+        for attempt in 0..MAX_SWAPS {
             if open.is_empty() {
                 break;
             }
@@ -169,8 +169,7 @@ impl Tiering {
         }
         let mut again = Vec::new();
         for ((number, swap), outcome) in swaps.into_iter().zip(self.move_pointers(moves).await) {
-            let may_pass = [ErrorCode::InvalidUpdateVersion, ErrorCode::RequestTimedOut];
-            again.extend(outcome.as_ref().is_err_and(|error| may_pass.contains(&error.code)).then_some(number));
+            again.extend(outcome.as_ref().is_err_and(is_worth_another_swap).then_some(number));
             all[number].outcome = outcome.map(|()| swap.after).map_err(SpliceError::Controller);
         }
         Ok(again)
@@ -184,6 +183,11 @@ impl Tiering {
         });
         stream::iter(prepared.collect::<Vec<_>>()).buffered(PARALLEL_MANIFESTS).collect().await
     }
+}
+
+/// Whether a swap that has failed may succeed from the current pointer: that had moved, or the controller did not answer.
+pub(crate) fn is_worth_another_swap(error: &ApiError) -> bool {
+    matches!(error.code, ErrorCode::InvalidUpdateVersion | ErrorCode::RequestTimedOut)
 }
 
 enum Prepared {

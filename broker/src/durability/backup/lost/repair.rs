@@ -8,7 +8,6 @@ use weir_bucket::BucketError;
 use weir_bucket::layout::{Aborted, Manifest, Part};
 use weir_controller::record::BucketPointer;
 use weir_protocol::clock::now_ms;
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::lineage::Lineage;
@@ -20,7 +19,7 @@ use super::salvage::Salvage;
 use super::sources::Sources;
 use super::survey::{Survey, Surveyed, manifest_of};
 use super::{Losses, RepairError};
-use crate::durability::tiering::new_object_id;
+use crate::durability::tiering::{MAX_SWAPS, is_worth_another_swap, new_object_id};
 use crate::partition::Partition;
 
 /// Pages up to this level are opened without a suspicion: those of the newest 4,000 parts or so.
@@ -82,19 +81,22 @@ impl Losses {
     ) -> Result<Repaired, RepairError> {
         let mut attempt = 1;
         let repaired = loop {
-            // The sources are in memory after the first attempt, so the pause is short.
-            let mut _paused = None;
+            let is_tiered = partition.is_tiered();
+            // The sources are in memory after the first attempt, so the pause is short. It stops neither other repairs nor
+            // other brokers, so the pointer may move again.
+            let _paused = if is_tiered && attempt > 1 { Some(self.tiering.pause_uploads().await) } else { None };
             if attempt > 1 {
-                _paused = Some(self.tiering.pause_uploads().await);
                 self.until_current(partition).await;
             }
-            let outcome = if partition.is_tiered() {
+            let outcome = if is_tiered {
                 self.repair_tiered(sources, partition, order).await
             } else {
                 self.repair_restored(sources, partition, order).await
             };
             match outcome {
-                Err(RepairError::Rejected(error)) if attempt < attempts_for(error.code) => attempt += 1,
+                Err(RepairError::Rejected(error)) if attempt < MAX_SWAPS && is_worth_another_swap(&error) => {
+                    attempt += 1
+                }
                 outcome => break outcome?,
             }
         };
@@ -252,12 +254,6 @@ impl Losses {
             tokio::time::sleep(LOOK_INTERVAL).await;
         }
     }
-}
-
-/// The attempts that a repair gets if the controller rejects it with `code`. The pause of uploads stops neither other
-/// repairs nor other brokers, so the pointer can move several times.
-fn attempts_for(code: ErrorCode) -> u32 {
-    if code == ErrorCode::InvalidUpdateVersion { 5 } else { 2 }
 }
 
 /// The aborted transactions that were open at the end of a restore's hole. The former cluster may have committed them later, so
