@@ -246,7 +246,8 @@ def sweep_numbers(bucket):
 
 def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
     cluster = site.start(nodes=3, settings={"bucket.rewrite.max.bytes.per.second": 0, "bucket.sweep.interval.ms": 600_000})
-    cluster.create("orders", {**TIERED, "local.retention.ms": 3_600_000})
+    # The leader would otherwise find the records in a backup that has come before their upload.
+    cluster.create("orders", {**TIERED, "local.retention.ms": 3_600_000, "backup.enable": "false"})
     written = upload(cluster, "orders", "first", "second", off_disk=False)
     [follower] = cluster.partitions("orders")[0]["replicas"][:1]
     for replicas in ((follower,), (follower % 3 + 1, follower)):
@@ -256,17 +257,15 @@ def test_skip_lost_first_takes_what_a_follower_has_on_disk(site):
     eventually(lambda: cluster.attempt("partition", "elect", "orders-0") and cluster.partitions("orders")[0]["leader"] != follower)
     cluster.settle()
     site.bucket.until_backups()
+    assert b"first-0" not in cluster.nodes[follower % 3 + 1].segments("orders")
+    assert not site.bucket.holds(b"first-0", "backups/copies")
 
     # Each time, the leader is asked again before it may have learned of the follower's repair.
-    reports = []
     for _ in range(15):
         assert lose(site.bucket, b"first-0")
         outcome = cluster.json("topic", "skip-lost", "orders")
-        assert (outcome["skipped"], outcome["lost"]) == ([], [])
+        assert (ranges(outcome["recovered"]), outcome["skipped"], outcome["lost"]) == ([("orders", 0, 9)], [], [])
         assert holding(site.bucket, b"first-0", "data")
-        reports += ranges(outcome["recovered"])
-    # The leader's routine repair can overtake the command, which then has nothing to report.
-    assert set(reports) == {("orders", 0, 9)}
     assert cluster.read("orders") == written
     cluster.until_health(True)
 
