@@ -243,6 +243,12 @@ install_drills() { from_pip tests/drills drills; }
 part relay python3 "pytest and a client, for the relay (pip)"
 install_relay() { from_pip tests/relay relay; }
 
+part maintenance "java javac mvn go" "the writers of the suite maintenance (Maven, Go modules)"
+install_maintenance() {
+  install_java && compile_java java .maintenance tests/maintenance/writers/*.java &&
+    go build -C tests/clients/go -buildvcs=false -o "$cache/go/" ./maintenance
+}
+
 part examples "python3 java javac mvn go node npm" "the clients of docs/examples, and Spring Kafka (Maven, pip, npm, Go modules)"
 install_examples() {
   from_pip docs/examples/python examples-python && from_npm docs/examples/javascript examples-node &&

@@ -162,6 +162,9 @@ run_relayed() {
 suite relay run_relay "relay java"
 run_relay() { run_pytest relay relay "${2:-}" -p xdist.plugin -n 2 --dist loadfile; }
 
+suite maintenance run_maintenance "maintenance relay python node"
+run_maintenance() { PYTHONPATH="tests:$cache/relay" counted maintenance python3 tests/maintenance/suite.py "${@:2}"; }
+
 suite soak run_soak deliveries
 # run_soak NAME [MINUTES]
 run_soak() {
