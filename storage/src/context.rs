@@ -15,7 +15,7 @@
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering, fence};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering, fence};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -53,6 +53,9 @@ pub trait ContextWatcher: Send + Sync + std::fmt::Debug {
 
     /// The logs have appended as many bytes as [`StorageContext::set_budget`] allowed.
     fn on_budget_spent(&self);
+
+    /// An append waits, because the logs have as many unflushed bytes as they may have.
+    fn on_unflushed_limit(&self);
 
     /// The directory went offline for good, for this reason.
     fn on_offline(&self, reason: &str);
@@ -99,6 +102,9 @@ pub struct StorageContext {
     compacted_segment_bytes: AtomicU32,
     /// Bytes that may still be appended before the watcher is called.
     budget: AtomicI64,
+    /// Bytes of all logs that are not fsynced yet.
+    unflushed_bytes: AtomicU64,
+    max_unflushed_bytes: AtomicU64,
     /// A log has changed something since the last `take_activity`.
     active: AtomicBool,
     watcher: OnceLock<Box<dyn ContextWatcher>>,
@@ -135,6 +141,8 @@ impl StorageContext {
             syncs: SyncsUnderWay::default(),
             compacted_segment_bytes: AtomicU32::new(u32::MAX),
             budget: AtomicI64::new(i64::MAX),
+            unflushed_bytes: AtomicU64::new(0),
+            max_unflushed_bytes: AtomicU64::new(u64::MAX),
             active: AtomicBool::new(false),
             watcher: OnceLock::new(),
             suspicions: Hook(OnceLock::new()),
@@ -359,6 +367,34 @@ impl StorageContext {
         self.budget.store(i64::try_from(bytes).unwrap_or(i64::MAX), Ordering::Relaxed);
     }
 
+    /// Whether producers and followers must wait before they append, because the disk is behind. If so, the flusher is
+    /// asked to catch up.
+    #[inline]
+    pub fn is_at_unflushed_limit(&self) -> bool {
+        let is_at_limit = self.has_max_unflushed_bytes();
+        if is_at_limit && let Some(watcher) = self.watcher.get() {
+            watcher.on_unflushed_limit();
+        }
+        is_at_limit
+    }
+
+    /// [`Self::is_at_unflushed_limit`] without the request to the flusher.
+    #[inline]
+    pub(crate) fn has_max_unflushed_bytes(&self) -> bool {
+        self.unflushed_bytes.load(Ordering::Relaxed) >= self.max_unflushed_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Sets the number of unflushed bytes at which appends wait.
+    pub(crate) fn set_max_unflushed_bytes(&self, bytes: u64) {
+        self.max_unflushed_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Notes that the unflushed bytes of one log have changed.
+    #[inline]
+    pub(crate) fn on_unflushed_bytes(&self, before: u64, now: u64) {
+        self.unflushed_bytes.fetch_add(now.wrapping_sub(before), Ordering::Relaxed);
+    }
+
     /// Whether a log has changed anything since the last [`Self::take_activity`].
     pub fn is_active(&self) -> bool {
         self.active.load(Ordering::Relaxed)
@@ -456,6 +492,8 @@ mod tests {
         fn on_offline(&self, _: &str) {}
 
         fn on_out_of_room(&self) {}
+
+        fn on_unflushed_limit(&self) {}
 
         fn on_budget_spent(&self) {
             self.0[1].fetch_add(1, Ordering::Relaxed);

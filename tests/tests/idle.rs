@@ -13,9 +13,10 @@ use weir_tests::wire::{NewTopic, Wire};
 use weir_wait::{PATIENCE, matching, until};
 
 /// The threads of a node without settings, besides the main thread and one network thread for each processor.
-const AT_START: [&str; 8] = [
+const AT_START: [&str; 9] = [
     "controller",
     "metadata-flush",
+    "weir-commit-0",
     "weir-files",
     "weir-flush-0",
     "weir-housekeep",

@@ -98,11 +98,7 @@ impl CoordinatorLog for PartitionLog {
     }
 
     fn is_replicated(&self, partition: PartitionIndex, leader_epoch: LeaderEpoch, end: Offset) -> bool {
-        // The high watermark is read first: only this leadership moves it while it lasts.
-        self.partition(partition).is_ok_and(|partition| {
-            partition.opened_log().is_some_and(|log| log.high_watermark() >= end)
-                && partition.check_leadership(leader_epoch).is_ok()
-        })
+        self.partition(partition).is_ok_and(|partition| partition.has_committed(end, leader_epoch))
     }
 
     fn on_replicated(

@@ -1,8 +1,8 @@
 //! Appending to a partition that this broker leads.
 //!
 //! A replica is in sync once it has stored the records as the topic asks. Where the topic asks for a flush
-//! (`flush.messages`), the high watermark follows the flush, so that no consumer sees a record that a power cut can
-//! still take.
+//! (`flush.messages`), or the only in-sync replica gets a write with `acks=all`, the high watermark follows the flush, so
+//! that consumers do not see a record that a power cut can still take.
 
 use std::io;
 use std::sync::Arc;
@@ -165,7 +165,8 @@ impl Partition {
         if let Some(state) = held.leader_state() {
             return self.append_with_followers(log, state, acks_all, append);
         }
-        let info = append(log)?;
+        let mut info = append(log)?;
+        self.flush_unreplicated(log, &mut info, acks_all);
         // A repeated batch adds nothing, and records appended after its first attempt may not be flushed yet.
         if !info.needs_fsync && !info.duplicate {
             log.set_high_watermark(log.log_end_offset());
@@ -191,13 +192,17 @@ impl Partition {
                 return Err(PartitionError::new(ErrorCode::NotEnoughReplicas, message));
             }
         }
-        let info = append(log)?;
-        if info.duplicate {
-            return Ok(info);
-        }
+        let mut info = append(log)?;
         let high_watermark = {
             let mut state = state.lock();
-            let stored_end = if info.needs_fsync { log.recovery_point() } else { log.log_end_offset() };
+            // Asked after the append: an ISR that shrinks later finds these records in the log, and flushes them.
+            if state.is_alone() {
+                self.flush_unreplicated(log, &mut info, acks_all);
+            }
+            if info.duplicate {
+                return Ok(info);
+            }
+            let stored_end = if info.needs_fsync { log.flushed_offset() } else { log.log_end_offset() };
             self.report_log_end(&mut state, log, stored_end, self.local.now_ms());
             state.high_watermark()
         };
@@ -227,15 +232,17 @@ impl Partition {
         let Some(held) = self.hold_opened() else { return };
         let log = held.log();
         let high_watermark = match held.tenure().role() {
-            Role::Sole => Some(log.recovery_point()),
+            Role::Sole => Some(log.flushed_offset()),
             Role::Leader => held.tenure().known_leader_state().map(|state| {
                 let mut state = state.lock();
-                self.report_log_end(&mut state, log, log.recovery_point(), self.local.now_ms());
+                self.report_log_end(&mut state, log, log.flushed_offset(), self.local.now_ms());
                 state.high_watermark()
             }),
             Role::Idle | Role::Follower => None,
         };
         self.advance_high_watermark(log, high_watermark);
+        // A write with acks=1 may have moved the high watermark past a write that waits for this flush.
+        self.local.committed().notify(&self.key());
     }
 
     /// Tells the leader state where the log ends now, and up to `stored_end` how much of it counts as stored.
@@ -258,9 +265,10 @@ impl Partition {
         self.local.committed().notify(&self.key());
     }
 
-    /// The high watermark of a partition with one replica.
-    pub(super) fn sole_high_watermark(log: &Log) -> Offset {
-        if log.config().flush_messages == 1 { log.recovery_point() } else { log.log_end_offset() }
+    /// The least high watermark of a partition with one replica. Appends that wait for no flush move it further.
+    pub(super) fn sole_high_watermark(&self, log: &Log) -> Offset {
+        let follows_flush = self.local.flushes_unreplicated || log.config().flush_messages == 1;
+        if follows_flush { log.flushed_offset() } else { log.log_end_offset() }
     }
 }
 

@@ -247,7 +247,7 @@ impl Partition {
         let (log_end, first_own_epoch) = (log.log_end_offset(), log.config().first_own_epoch);
         let first_own = log.newest_epochs(usize::MAX)?.into_iter().find(|entry| entry.epoch >= first_own_epoch);
         drop((following, held));
-        if log.config().flush_messages == 1 && log.recovery_point() < log_end {
+        if log.flushed_offset() < log_end {
             self.flush_then(log_end, |_| {});
         }
         Ok(Sealed { copied_end: first_own.map_or(log_end, |entry| entry.start_offset), log_end })

@@ -25,7 +25,7 @@ impl Partition {
     /// Applies the controller's answer to the proposal that the leader of `leader_epoch` made at partition epoch
     /// `asked`.
     pub(crate) fn on_isr_answer(
-        &self,
+        self: &Arc<Self>,
         leader_epoch: LeaderEpoch,
         asked: PartitionEpoch,
         answer: Result<&AlteredPartition, ErrorCode>,
@@ -41,6 +41,8 @@ impl Partition {
         self.advance_high_watermark(held.log(), Some(high_watermark));
         // A roll call may wait for a follower that the controller has not admitted.
         self.local.committed().notify(&self.key());
+        drop(held);
+        self.flush_if_alone();
         outcome
     }
 

@@ -34,6 +34,8 @@ pub struct LocalBroker {
     pub(super) logs: Arc<LogManager>,
     /// `replica.lag.time.max.ms`.
     pub(super) max_lag_ms: i64,
+    /// `log.flush.unreplicated.enable`.
+    pub(super) flushes_unreplicated: bool,
     throttles: Throttles,
     /// Start of the monotonic clock that replication uses.
     started: Instant,
@@ -67,6 +69,7 @@ impl LocalBroker {
             epoch: AtomicI64::new(BrokerEpoch::NONE.get()),
             logs,
             max_lag_ms,
+            flushes_unreplicated: false,
             throttles,
             started: Instant::now(),
             committed: Arc::default(),
@@ -83,6 +86,17 @@ impl LocalBroker {
             bucket_start_news: Notify::new(),
             presence: OnceLock::new(),
         }
+    }
+
+    /// Sets whether the only in-sync replica of a partition flushes its records.
+    pub fn flushing_unreplicated(self, flushes_unreplicated: bool) -> Self {
+        Self { flushes_unreplicated, ..self }
+    }
+
+    /// Whether appends to some log directory must wait for a flush: see [`LogManager::is_at_unflushed_limit`].
+    #[inline]
+    pub(crate) fn is_at_unflushed_limit(&self) -> bool {
+        self.logs.is_at_unflushed_limit()
     }
 
     /// `node.id`.

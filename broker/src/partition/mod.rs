@@ -15,8 +15,9 @@
 //!    batch in place, and makes one write to the page cache. It compresses again only if the topic asks for another
 //!    codec.
 //! 4. `append.rs` moves the high watermark as far as the ISR allows, and wakes the fetches that wait in `purgatory.rs`.
-//! 5. For acks=all, the answer waits until the high watermark has passed the records. If the topic asks for a flush, it
-//!    waits for that too, also for acks=1. `net/answers.rs` sends answers in the order of their requests.
+//! 5. For acks=all, the answer waits until the high watermark has passed the records. On the only in-sync replica it
+//!    waits for a flush too (`acknowledge.rs`), and so does every answer if the topic asks for one. `net/answers.rs` sends
+//!    answers in the order of their requests.
 //!
 //! # Fetch
 //!
@@ -316,7 +317,7 @@ impl Partition {
         let directory = self.directory().or(wanted);
         let log = self.local.logs.create(&topic_partition, self.topic.id, config, directory)?;
         if self.is_sole_replica() {
-            log.set_high_watermark(Self::sole_high_watermark(&log));
+            log.set_high_watermark(self.sole_high_watermark(&log));
             if log.high_watermark() < log.log_end_offset() {
                 self.flush_after_kill(&log)?;
             }
@@ -324,8 +325,8 @@ impl Partition {
         Ok(log)
     }
 
-    /// Flushes the records that a killed process left unflushed; they count as committed after that. The start flushes
-    /// all logs, but this one was asked for earlier. Waits a little, so that readers see what they saw before the kill;
+    /// Flushes the records that a killed process left unflushed; they count as committed after that. The start has
+    /// asked for that too, but its flush may not have ended. Waits a little, so that readers see what they saw before the kill;
     /// on a slow or full disk they see it later.
     fn flush_after_kill(&self, log: &Arc<Log>) -> Result<(), PartitionError> {
         let (found, end, generation) = (Arc::clone(log), log.log_end_offset(), log.generation());
@@ -427,7 +428,8 @@ impl Partition {
     /// no longer leads in that epoch: other records may lie at those offsets by then.
     pub fn is_committed(&self, required: Offset, leader_epoch: LeaderEpoch) -> Result<bool, PartitionError> {
         // The high watermark is read first: only this leadership moves it while it lasts.
-        let high_watermark = self.log()?.high_watermark();
+        let log = self.log()?;
+        let high_watermark = log.high_watermark();
         self.replica.with_tenure(|tenure| {
             if tenure.check_leadership(LeaderEpoch::NONE)? != leader_epoch {
                 return Err(ErrorCode::NotLeaderOrFollower.into());
@@ -437,7 +439,7 @@ impl Partition {
             }
             match tenure.known_leader_state() {
                 Some(state) if state.lock().is_under_min_isr() => Err(ErrorCode::NotEnoughReplicasAfterAppend.into()),
-                _ => Ok(true),
+                _ => Ok(!self.lacks_flush(tenure, &log, required)),
             }
         })
     }

@@ -7,7 +7,9 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use weir_protocol::records::batch::BatchHeader;
 
+use super::acknowledge::is_alone;
 use super::read::header_at;
+use super::tenure::Tenure;
 use super::{Partition, PartitionError};
 
 impl Partition {
@@ -69,7 +71,9 @@ impl Partition {
         required: (Offset, LeaderEpoch),
         deadline: Instant,
     ) -> Result<(), PartitionError> {
-        if self.replica.with_tenure(|it| it.known_leader_state().is_some_and(|state| state.lock().is_under_min_isr())) {
+        let is_under_min_isr =
+            |it: &Tenure| it.known_leader_state().is_some_and(|state| state.lock().is_under_min_isr());
+        if self.replica.with_tenure(|it| is_alone(it) || is_under_min_isr(it)) {
             return Ok(());
         }
         match self.replicated(required, None, deadline).await {

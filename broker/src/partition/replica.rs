@@ -128,7 +128,7 @@ impl Held<'_> {
             let is_flushed = log.config().flush_messages == 1;
             let at_election = LogAtElection {
                 log_end,
-                stored_end: if is_flushed { log.recovery_point().min(log_end) } else { log_end },
+                stored_end: if is_flushed { log.flushed_offset().min(log_end) } else { log_end },
                 high_watermark: log.high_watermark(),
             };
             LeaderState::new(

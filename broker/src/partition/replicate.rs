@@ -62,7 +62,7 @@ impl Partition {
             let candidate = Candidate::of(image, held.tenure().registration(), fetch.broker);
             // The follower can fetch records before the appending thread has reported them to the state, and no one
             // reports the flush with which a start ends.
-            self.report_log_end(&mut state, log, log.recovery_point(), now_ms);
+            self.report_log_end(&mut state, log, log.flushed_offset(), now_ms);
             let must_begin_again = skips_records && (self.is_copy() || !state.vouches_for(fetch));
             let outcome = state.on_fetch(now_ms, fetch, log.log_start_offset(), common, must_begin_again, candidate);
             if outcome.as_ref().is_ok_and(|effects| effects.diverging.is_none()) {

@@ -61,12 +61,14 @@ impl Partition {
     }
 
     /// Opens the log, and creates the leader state if the role needs it.
-    pub(crate) fn open(&self) -> Result<(), PartitionError> {
+    pub(crate) fn open(self: &Arc<Self>) -> Result<(), PartitionError> {
         let held = self.hold()?;
         if let Some(state) = held.leader_state() {
             let high_watermark = state.lock().high_watermark();
             self.advance_high_watermark(held.log(), Some(high_watermark));
         }
+        drop(held);
+        self.flush_if_alone();
         Ok(())
     }
 
@@ -83,10 +85,11 @@ impl Partition {
                 has_called_roll = state.roll_call() != RollCall::NONE;
                 Some(state.high_watermark())
             }
-            None => (held.tenure().role() == Role::Sole).then(|| Self::sole_high_watermark(held.log())),
+            None => (held.tenure().role() == Role::Sole).then(|| self.sole_high_watermark(held.log())),
         };
         self.advance_high_watermark(held.log(), high_watermark);
         drop(held);
+        self.flush_if_alone();
         if has_called_roll {
             // The follower that it waits for may have left the ISR.
             self.local.committed().notify(&self.key());

@@ -15,7 +15,8 @@
 //! | `weir-life` | registration and heartbeats, unless the node is a cluster by itself |
 //! | `weir-replicas` | roles, in the order of the metadata; the check for followers that lag |
 //! | `weir-fetch-N`, `weir-catchup-N` | fetch from leaders and append; the latter for replicas that are behind |
-//! | `weir-flush-N` | for one log directory: fsyncs, checkpoints, free space |
+//! | `weir-commit-N` | for one log directory: the fsyncs that acknowledgements wait for |
+//! | `weir-flush-N` | for one log directory: other fsyncs, checkpoints, free space |
 //! | `weir-clean-N` | compaction |
 //! | `weir-housekeep` | retention, delayed deletion, `flush.ms`, expiry of producers |
 //! | `weir-encrypt`, `weir-key`, `weir-list` | encrypt plain segments; wait for the key command, and wrap the bucket's keys; count the plain objects in the bucket |

@@ -40,6 +40,8 @@ const FLUSH_PATIENCE: Duration = Duration::from_secs(1);
 struct Unfinished {
     /// Logs to flush before the next fetch, with the offset to flush up to.
     flushes: Vec<(Arc<Partition>, Offset)>,
+    /// A log whose directory is at its limit of unflushed bytes. The logs of a fetcher share their directory.
+    at_limit: Option<Arc<Partition>>,
     /// Logs that the leader's log does not continue.
     out_of_range: Vec<PartitionKey>,
 }
@@ -56,6 +58,9 @@ impl Fetcher {
             }
         }
         self.flush(unfinished.flushes).await;
+        if let Some(partition) = unfinished.at_limit {
+            partition.until_below_unflushed_limit().await;
+        }
         if !unfinished.out_of_range.is_empty()
             && let Err(error) = self.restart(&unfinished.out_of_range).await
         {
@@ -93,6 +98,9 @@ impl Fetcher {
                 }
                 followed.request_lane_change(self.lane, &self.shared.tasks);
                 unfinished.flushes.extend(flush_to.map(|up_to| (followed.partition.clone(), up_to)));
+                if bytes > 0 && log.context().is_at_unflushed_limit() {
+                    unfinished.at_limit = Some(followed.partition.clone());
+                }
             }
             Ok(Done::Truncated) => {
                 self.shared.metrics.truncations.fetch_add(1, Ordering::Relaxed);

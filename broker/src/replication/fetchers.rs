@@ -1,9 +1,10 @@
 //! Assigns partitions to fetchers, and fetchers to threads.
 //!
 //! A fetcher is a task with one connection and one fetch session. There is one for each combination of leader, log
-//! directory, thread (up to `num.replica.fetchers`) and lane. Each directory has `num.replica.fetchers` threads for
-//! each lane, with a runtime of their own, started with their first fetcher. So a disk that does not answer holds up
-//! only the replicas on it, and replicas that catch up do not delay those that are in sync.
+//! directory, thread (up to `num.replica.fetchers`) and lane, and a second one for topics with `flush.messages=1`. Each
+//! directory has `num.replica.fetchers` threads for each lane, with a runtime of their own, started with their first
+//! fetcher. So a disk that does not answer holds up only the replicas on it, and replicas that catch up do not delay
+//! those that are in sync.
 
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
@@ -31,8 +32,14 @@ const STACK_BYTES: usize = 1024 * 1024;
 /// lane.
 type ThreadId = (Option<Uuid>, usize, Lane);
 
-/// The leader that a fetcher fetches from, and the fetcher's thread.
-type FetcherId = (BrokerId, ThreadId);
+/// The partitions that share a fetcher.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct FetcherId {
+    leader: BrokerId,
+    thread: ThreadId,
+    /// Whether their topics have every record flushed. The next fetch waits for that, which must not delay other topics.
+    flushes: bool,
+}
 
 /// State that all fetchers share.
 #[derive(Clone)]
@@ -86,10 +93,11 @@ impl Fetchers {
         }
     }
 
-    /// Moves a partition to or from the relay's lane, if `replication.path` has changed.
+    /// Moves a partition to or from the relay's lane, if `replication.path` has changed, and to another fetcher if
+    /// `flush.messages` has.
     pub(super) fn on_settings(&mut self, partition: &Arc<Partition>) {
-        if let Some(&((leader, (_, _, lane)), _)) = self.assigned.get(&partition.key())
-            && self.by_path(lane, partition, leader) != lane
+        if let Some(&(FetcherId { leader, thread: (_, _, lane), flushes }, _)) = self.assigned.get(&partition.key())
+            && (self.by_path(lane, partition, leader) != lane || flushes != flushes_every_record(partition))
         {
             self.change_lane(partition, lane);
         }
@@ -103,7 +111,8 @@ impl Fetchers {
         let key = partition.key();
         let lane = self.by_path(lane, partition, registration.leader);
         let index = self.hasher.hash_one(key) as usize % self.shared.settings.fetchers;
-        let fetcher = (registration.leader, (partition.log_directory(), index, lane));
+        let thread = (partition.log_directory(), index, lane);
+        let fetcher = FetcherId { leader: registration.leader, thread, flushes: flushes_every_record(partition) };
         if self.assigned.get(&key).is_some_and(|(before, _)| *before != fetcher) {
             self.unfollow(&key);
         }
@@ -160,7 +169,7 @@ impl Fetchers {
     }
 
     fn sender(&mut self, id: FetcherId) -> std::io::Result<&mpsc::UnboundedSender<Command>> {
-        let (leader, thread @ (_, _, lane)) = id;
+        let FetcherId { leader, thread: thread @ (_, _, lane), .. } = id;
         if !self.fetchers.contains_key(&id) {
             let count = self.threads.len();
             let thread = match self.threads.entry(thread) {
@@ -174,6 +183,10 @@ impl Fetchers {
         }
         Ok(&self.fetchers[&id])
     }
+}
+
+fn flushes_every_record(partition: &Partition) -> bool {
+    partition.topic().config.load().log.flush_messages == 1
 }
 
 impl FetchThread {

@@ -265,7 +265,7 @@ impl Followed {
 /// Whether a fetch at the end of this log would confirm records that must be on disk and are not flushed yet: all, if
 /// the topic wants that, and those that a move has copied.
 fn owes_flush(log: &Log, copied_to: Offset) -> bool {
-    let flushed_to = log.recovery_point();
+    let flushed_to = log.flushed_offset();
     flushed_to < log.log_end_offset() && (flushed_to < copied_to || log.config().flush_messages == 1)
 }
 

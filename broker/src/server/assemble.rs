@@ -255,6 +255,7 @@ fn local_broker(config: &BrokerConfig, replication: &ReplicaSettings, logs: &Arc
     let throttles =
         Throttles::new(burst_seconds.saturating_mul(1_000)).for_moves(config.settings.flag(serverless::ENABLE));
     LocalBroker::new(config.node_id, logs.clone(), replication.max_lag_ms, throttles)
+        .flushing_unreplicated(config.settings.flag(key!("log.flush.unreplicated.enable")))
 }
 
 /// The listener on which other brokers are dialled.

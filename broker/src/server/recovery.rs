@@ -6,10 +6,12 @@ use std::sync::{Arc, mpsc};
 use ahash::AHashMap;
 use parking_lot::Mutex;
 use weir_protocol::ids::{TopicId, TopicPartition};
+use weir_storage::log::Log;
 use weir_storage::manager::Assignment;
 
 use crate::broker::Broker;
 use crate::config::in_metadata::topic_config;
+use crate::config::key;
 use crate::observe::lost_logs;
 use crate::partition::decide::is_outdated;
 use crate::replication::files::{self, FileTask};
@@ -69,7 +71,17 @@ fn load(broker: &Broker) {
     let directory_of =
         |name: &TopicPartition| image.partition_by_name(&name.topic, name.partition)?.directory_of(broker.id());
     lost_logs::report(broker, &image);
-    let summary = broker.logs.load_registered(&assign, &directory_of, &|_| {});
+    // A partition with one replica is served once the records that a killed process left are flushed. Asked for here, many
+    // logs share a flush.
+    let flushes_unreplicated = broker.settings().flag(key!("log.flush.unreplicated.enable"));
+    let flush_if_sole = |log: &Arc<Log>| {
+        let name = log.topic_partition();
+        let is_sole = || image.partition_by_name(&name.topic, name.partition).is_some_and(|it| it.replicas.len() == 1);
+        if flushes_unreplicated && log.unflushed_bytes() > 0 && is_sole() {
+            broker.logs.commit_flush(log, log.log_end_offset(), |_| {});
+        }
+    };
+    let summary = broker.logs.load_registered(&assign, &directory_of, &flush_if_sole);
     broker.set_loaded();
     broker.logs.acknowledge_last_stop();
     broker.moves.resume(broker.partitions.all().into_iter());

@@ -263,7 +263,7 @@ impl Log {
             }
         }
         state.log_end = extent.last_offset + 1;
-        state.unflushed_bytes += records.len() as u64;
+        state.progress.appended_bytes += records.len() as u64;
         state.bytes_since_snapshot += records.len() as u64;
         let indexed = self.commit_producers(state, pending);
         let log_end = state.log_end;
@@ -363,7 +363,7 @@ impl Log {
             log_start_offset: state.log_start,
             bytes: bytes as u64,
             duplicate: false,
-            needs_fsync: state.log_end - state.recovery_point >= config.flush_messages,
+            needs_fsync: state.log_end - state.flushed_offset >= config.flush_messages,
             record_count: extent.summary.record_count,
             max_timestamp: extent.summary.max_timestamp,
             log_end_offset: state.log_end,
@@ -380,7 +380,7 @@ impl Log {
             bytes: 0,
             duplicate: true,
             // The first attempt may not have been acknowledged, so its records may not be durable yet.
-            needs_fsync: config.flush_messages == 1 && earlier.last_offset >= state.recovery_point,
+            needs_fsync: config.flush_messages == 1 && earlier.last_offset >= state.flushed_offset,
             record_count: 0,
             max_timestamp: earlier.timestamp,
             log_end_offset: state.log_end,

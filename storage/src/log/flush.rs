@@ -5,6 +5,10 @@
 //! epoch checkpoint, if it has changed, is written and fsynced with the mutex held. A file that was deleted meanwhile
 //! needs no fsync. After a truncation or a rename the flush begins another round.
 //!
+//! An acknowledgement needs only the batches and the name of their file ([`Log::flush_records`]): one fsync. A start
+//! rebuilds indexes, producers and leader epochs from the batches beyond the recovery point, which only a complete flush
+//! ([`Log::flush`]) moves.
+//!
 //! Order: first the leader epochs that a recovery needs, then the batches, then the recovery point moves. A failed
 //! fsync takes the directory offline and is never repeated, because the kernel may have dropped the pages. If no file
 //! handle is free, no fsync was tried: the flush fails, and can be repeated.
@@ -18,6 +22,7 @@ use std::sync::atomic::Ordering;
 
 use weir_protocol::ids::Offset;
 
+use super::state::State;
 use super::{Log, StorageError};
 use crate::absent::if_there;
 use crate::checkpoint::Durability;
@@ -30,6 +35,31 @@ use crate::shortage::Shortage;
 /// log that a recovery walks, whatever the size of a segment.
 const SNAPSHOT_EVERY_BYTES: u64 = 64 << 20;
 
+/// The files that a flush makes durable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Depth {
+    /// The batches. The flushed offset moves.
+    Records,
+    /// The batches and all that is derived from them. The recovery point moves too.
+    Complete,
+}
+
+/// Running totals of a log's bytes. Flushes may overlap, so each notes the total that it has reached.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct FlushProgress {
+    pub(super) appended_bytes: u64,
+    /// The bytes below the flushed offset.
+    pub(super) flushed_bytes: u64,
+    /// The bytes below the recovery point.
+    completed_bytes: u64,
+}
+
+impl FlushProgress {
+    pub(super) fn unflushed_bytes(&self) -> u64 {
+        self.appended_bytes - self.flushed_bytes
+    }
+}
+
 /// A log that is durable once its file system has been synced; see [`Log::begin_flush`].
 #[derive(Debug)]
 pub struct PendingFlush(Round);
@@ -37,6 +67,7 @@ pub struct PendingFlush(Round);
 /// The files that one round of a flush syncs, and the state that is durable afterwards.
 #[derive(Debug)]
 pub(super) struct Round {
+    depth: Depth,
     dir: Arc<Path>,
     generation: u32,
     log_end: Offset,
@@ -47,7 +78,25 @@ pub(super) struct Round {
     sync_indexes: bool,
     /// The writes to the active segment's indexes so far. Later ones need another round.
     index_writes: Wrapping<u32>,
-    flushed_bytes: u64,
+    appended_bytes: u64,
+}
+
+impl Round {
+    /// The round that syncs the batches of the active segment, and the name of their file if that is new.
+    fn of_records(state: &State, durability: Durability) -> Self {
+        Self {
+            depth: Depth::Records,
+            dir: Arc::clone(&state.dir),
+            generation: state.generation,
+            log_end: state.log_end,
+            segments: vec![(state.active.segment.clone(), false)],
+            snapshots: Vec::new(),
+            sync_folder: durability == Durability::FileSystemSync || !state.active.folder_synced,
+            sync_indexes: false,
+            index_writes: state.active.index_writes,
+            appended_bytes: state.progress.appended_bytes,
+        }
+    }
 }
 
 /// Reason why a flush does not find a segment's file.
@@ -65,28 +114,60 @@ impl Log {
     /// Makes the records below `up_to` durable, and with them all others that were appended before the call. Returns
     /// the recovery point, which is below `up_to` only if the log ends there.
     pub fn flush(&self, up_to: Offset) -> Result<Offset, StorageError> {
+        self.flush_to_depth(up_to, Depth::Complete)?;
+        Ok(self.recovery_point())
+    }
+
+    /// Like [`Self::flush`], but usually leaves the indexes and the recovery point behind. Returns the flushed offset.
+    pub fn flush_records(&self, up_to: Offset) -> Result<Offset, StorageError> {
+        self.flush_to_depth(up_to, Depth::Records)?;
+        Ok(self.flushed_offset())
+    }
+
+    pub(crate) fn flush_to_depth(&self, up_to: Offset, depth: Depth) -> Result<(), StorageError> {
         // A round is repeated only if a truncation or a rename has interrupted it, so the loop ends when those do. Giving
         // up earlier would report records as flushed that are not.
-        while let Some(round) = self.begin_round(up_to, Durability::OwnFsync)? {
+        while let Some(round) = self.begin_round(up_to, depth, Durability::OwnFsync)? {
             if self.sync(&round)? && self.finish_round(&round)? {
                 break;
             }
         }
-        Ok(self.recovery_point())
+        Ok(())
+    }
+
+    /// Number of bytes beyond the recovery point, which a start after a crash has to read.
+    pub(crate) fn bytes_to_recover(&self) -> u64 {
+        self.lock_as_it_is().map_or(0, |state| state.progress.appended_bytes - state.progress.completed_bytes)
+    }
+
+    /// Notes that a later flush is planned. Returns `false` if one was planned already.
+    #[inline]
+    pub(crate) fn plan_flush(&self) -> bool {
+        // The mutex orders this: a flush that has missed an append has called `forget_planned_flush` before that append.
+        !self.is_flush_planned.load(Ordering::Relaxed) && !self.is_flush_planned.swap(true, Ordering::Relaxed)
+    }
+
+    /// Precedes the planned flush.
+    pub(crate) fn forget_planned_flush(&self) {
+        self.is_flush_planned.store(false, Ordering::Relaxed);
     }
 
     /// First half of a flush of many logs: hands all data of this log to the operating system. The caller then syncs
     /// the whole file system and calls [`Self::finish_flush`]. `None` if there is nothing to sync.
     pub fn begin_flush(&self) -> Result<Option<PendingFlush>, StorageError> {
-        let round = self.begin_round(Offset(i64::MAX), Durability::FileSystemSync)?;
+        self.begin_flush_to_depth(Depth::Complete)
+    }
+
+    pub(crate) fn begin_flush_to_depth(&self, depth: Depth) -> Result<Option<PendingFlush>, StorageError> {
+        let round = self.begin_round(Offset(i64::MAX), depth, Durability::FileSystemSync)?;
         Ok(round.map(PendingFlush))
     }
 
-    /// Second half of a flush: moves the recovery point. The caller has synced the file system since `pending` began.
+    /// Second half of a flush: notes what is durable. The caller has synced the file system since `pending` began.
     /// After a truncation in between, the log is flushed by itself.
     pub fn finish_flush(&self, pending: PendingFlush) -> Result<(), StorageError> {
         if !self.finish_round(&pending.0)? {
-            self.flush(pending.0.log_end)?;
+            self.flush_to_depth(pending.0.log_end, pending.0.depth)?;
         }
         Ok(())
     }
@@ -101,6 +182,7 @@ impl Log {
         self.replacements.fetch_add(1, Ordering::AcqRel);
         std::fs::rename(&state.dir, folder)?;
         (state.closed, state.abandoned, state.torn) = (true, true, None);
+        self.store_offsets(&state);
         state.move_to(folder);
         state.sealed.iter().for_each(|sealed| sealed.segment.close());
         state.active.segment.close();
@@ -152,13 +234,26 @@ impl Log {
     }
 
     /// Collects the files to sync. `None` if the log is durable up to `up_to`.
-    pub(super) fn begin_round(&self, up_to: Offset, durability: Durability) -> Result<Option<Round>, StorageError> {
+    pub(super) fn begin_round(
+        &self,
+        up_to: Offset,
+        depth: Depth,
+        durability: Durability,
+    ) -> Result<Option<Round>, StorageError> {
         let mut state = self.state.lock();
         if state.abandoned {
             return Ok(None);
         }
         self.check_online()?;
         self.mend(&mut state)?;
+        if depth == Depth::Records {
+            if up_to.min(state.log_end) <= state.flushed_offset {
+                return Ok(None);
+            }
+            if self.needs_only_active_segment(&state) {
+                return Ok(Some(Round::of_records(&state, durability)));
+            }
+        }
         let unsynced = state.sealed.iter().any(|sealed| !sealed.synced) || state.recovery_point < state.log_end;
         if !unsynced || up_to <= state.recovery_point {
             return Ok(None);
@@ -187,18 +282,29 @@ impl Log {
         if state.active.size > 0 {
             segments.push((state.active.segment.clone(), false));
         }
+        // A flush of the records has synced the folder before the segment had indexes.
+        let has_new_names = !state.active.folder_synced || from <= state.active.base_offset() || epochs_replaced;
         Ok(Some(Round {
+            depth: Depth::Complete,
             dir,
             generation: state.generation,
             log_end: state.log_end,
             segments,
             snapshots,
-            sync_folder: durability == Durability::FileSystemSync || !state.active.folder_synced || epochs_replaced,
+            sync_folder: durability == Durability::FileSystemSync || has_new_names,
             sync_indexes: durability == Durability::FileSystemSync
                 || state.active.index_writes != state.active.synced_index_writes,
             index_writes: state.active.index_writes,
-            flushed_bytes: state.unflushed_bytes,
+            appended_bytes: state.progress.appended_bytes,
         }))
+    }
+
+    /// Whether the batches of the active segment are all that a start would lack. The first flush after a roll is a complete
+    /// one, because the producer snapshot at the segment's base cannot be rebuilt once retention has deleted the batches before
+    /// it. So is a flush after a truncation, as long as a start would trust the indexes beyond the recovery point.
+    fn needs_only_active_segment(&self, state: &State) -> bool {
+        let base_offset = state.active.base_offset();
+        (base_offset == Offset(0) || base_offset < state.recovery_point) && !self.owes_checkpoint()
     }
 
     /// Syncs each file of the round. Returns `false` if the folder was renamed meanwhile: then another round is needed.
@@ -213,7 +319,13 @@ impl Log {
                 },
                 Err(error) => return Err(self.fail("opening a segment to sync it", error)),
             };
+            let syncing = self.syncing.lock();
+            if self.context.is_offline() {
+                // The fsync before this one may have been told of the failure of these pages.
+                return Err(self.unavailable());
+            }
             self.fsync(|| file.sync_data())?;
+            drop(syncing);
             if *sealed || round.sync_indexes {
                 for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex, SegmentFile::TransactionIndex] {
                     self.sync_if_there(&segment.path(&round.dir, kind), File::sync_data)?;
@@ -283,11 +395,17 @@ impl Log {
                 state.sealed[at].synced |= *sealed;
             } else if segment.base_offset == state.active.base_offset() {
                 state.active.folder_synced |= round.sync_folder;
-                state.active.synced_index_writes = round.index_writes;
+                if round.depth == Depth::Complete {
+                    state.active.synced_index_writes = round.index_writes;
+                }
             }
         }
-        state.recovery_point = state.recovery_point.max(round.log_end);
-        state.unflushed_bytes = state.unflushed_bytes.saturating_sub(round.flushed_bytes);
+        state.flushed_offset = state.flushed_offset.max(round.log_end);
+        state.progress.flushed_bytes = state.progress.flushed_bytes.max(round.appended_bytes);
+        if round.depth == Depth::Complete {
+            state.recovery_point = state.recovery_point.max(round.log_end);
+            state.progress.completed_bytes = state.progress.completed_bytes.max(round.appended_bytes);
+        }
         self.publish_checked(&state);
         Ok(true)
     }
@@ -360,7 +478,7 @@ mod tests {
         }
 
         fn round(&self) -> Round {
-            self.log.begin_round(Offset(i64::MAX), Durability::OwnFsync).unwrap().unwrap()
+            self.log.begin_round(Offset(i64::MAX), Depth::Complete, Durability::OwnFsync).unwrap().unwrap()
         }
     }
 
@@ -470,7 +588,7 @@ mod tests {
         let round = flushed.round();
         flushed.log.abandon_to(&round.dir.with_file_name("deleted")).unwrap();
         assert!(!flushed.log.sync(&round).unwrap(), "another round looks again");
-        assert!(flushed.log.begin_round(Offset(i64::MAX), Durability::OwnFsync).unwrap().is_none());
+        assert!(flushed.log.begin_round(Offset(i64::MAX), Depth::Complete, Durability::OwnFsync).unwrap().is_none());
         assert!(!flushed.log.context().is_offline());
     }
 
@@ -508,6 +626,50 @@ mod tests {
         assert_eq!(syncs(), 0);
         flushed.append(0);
         assert_eq!(syncs(), 1, "the segment that has grown");
+    }
+
+    #[test]
+    fn an_acknowledgement_costs_one_fsync_however_the_indexes_grow() {
+        let flushed = Flushed::new();
+        let log = &flushed.log;
+        log.set_config(Arc::new(LogConfig { index_interval_bytes: 0, ..LogConfig::default() }));
+        let syncs = |epoch| {
+            (0..3).for_each(|_| flushed.append(epoch));
+            let flush = || assert_eq!(log.flush_records(Offset(i64::MAX)).unwrap(), log.log_end_offset());
+            count(Operation::Sync, flush)
+        };
+        assert_eq!(syncs(0), 3, "the batches, and the names of their file and of its folder");
+        assert_eq!([0, 0, 1].map(syncs), [1; 3]);
+        assert_eq!((log.recovery_point(), log.unflushed_bytes()), (Offset(0), 0));
+        assert_eq!(log.bytes_to_recover(), log.size_bytes());
+        log.roll(0).unwrap();
+        assert!(
+            syncs(1) > 3 && log.recovery_point() == log.log_end_offset(),
+            "a new segment begins with a complete flush"
+        );
+        assert_eq!(syncs(1), 1);
+    }
+
+    #[test]
+    fn a_flush_of_the_records_is_complete_while_the_checkpoint_is_above_a_truncation() {
+        let flushed = Flushed::new();
+        let log = &flushed.log;
+        (0..3).for_each(|_| flushed.append(0));
+        log.set_checkpointed_recovery_point(log.flush(Offset(3)).unwrap());
+        log.truncate_to(Offset(1), 0).unwrap();
+        assert_eq!(log.flushed_offset(), Offset(1));
+        flushed.append(1);
+        assert_eq!((log.flush_records(Offset(2)).unwrap(), log.recovery_point()), (Offset(2), Offset(2)));
+    }
+
+    #[test]
+    fn flushes_that_overlap_count_no_byte_twice() {
+        let flushed = Flushed::new();
+        flushed.append(0);
+        let rounds = [flushed.round(), flushed.round()];
+        flushed.append(0);
+        rounds.iter().for_each(|round| assert!(flushed.log.finish_round(round).unwrap()));
+        assert_eq!(flushed.log.unflushed_bytes(), flushed.log.size_bytes() / 2);
     }
 
     #[test]

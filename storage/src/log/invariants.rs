@@ -12,10 +12,15 @@ use super::state::State;
 impl State {
     /// Asserts `log start <= high watermark <= log end`, and that no more is flushed than was written.
     pub(super) fn assert_offsets_in_order(&self) {
-        let Self { dir, log_start, high_watermark, log_end, recovery_point, .. } = self;
+        let Self { dir, log_start, high_watermark, log_end, recovery_point, flushed_offset, .. } = self;
         assert!(
             log_start <= high_watermark && high_watermark <= log_end && recovery_point <= log_end,
             "{}: start {log_start}, high watermark {high_watermark}, recovery point {recovery_point}, end {log_end}",
+            dir.display()
+        );
+        assert!(
+            recovery_point <= flushed_offset && flushed_offset <= log_end,
+            "{}: flushed to {flushed_offset}",
             dir.display()
         );
     }

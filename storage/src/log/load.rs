@@ -143,10 +143,11 @@ impl Log {
             log_end: start,
             high_watermark: start,
             recovery_point: start,
+            flushed_offset: start,
             producers: ProducerState::new(start, Vec::new()),
             epochs: LeaderEpochCache::default(),
             stop_entry: None,
-            unflushed_bytes: 0,
+            progress: Default::default(),
             bytes_since_snapshot: 0,
             verifications: Default::default(),
             generation: 0,
@@ -228,10 +229,11 @@ impl Loader<'_> {
             log_end: log_start,
             high_watermark: log_start,
             recovery_point: self.recovery_point,
+            flushed_offset: self.recovery_point,
             producers,
             epochs,
             stop_entry: self.stop_entry.clone(),
-            unflushed_bytes: 0,
+            progress: Default::default(),
             bytes_since_snapshot: 0,
             verifications: Default::default(),
             generation: 0,
@@ -557,10 +559,11 @@ impl Loader<'_> {
             );
             state.recovery_point = log_end;
         }
+        state.flushed_offset = state.recovery_point;
         if state.recovery_point < log_end {
             // An upper bound: it is unknown how much of these bytes is on the disk.
             let unsynced = state.sealed.iter().filter(|sealed| !sealed.synced).map(|sealed| u64::from(sealed.size));
-            state.unflushed_bytes = unsynced.sum::<u64>() + u64::from(state.active.size);
+            state.progress.appended_bytes = unsynced.sum::<u64>() + u64::from(state.active.size);
         }
         // The handles that recovery opened are closed, because the partition may stay idle.
         state.sealed.iter().for_each(|sealed| sealed.segment.close());

@@ -10,10 +10,10 @@
 //! APIs. It reads the records of every batch that a client produces. Of stored batches it decodes only those that a
 //! look-up by time, a transaction marker or retention needs.
 //!
-//! Invariants: `log_start <= high_watermark <= log_end`; `recovery_point <= log_end`; the last segment is the active
-//! one, and base offsets ascend; everything below the recovery point has been fsynced, with its leader epochs; after a
-//! failed fsync, or a write that failed for another reason than a shortage, the directory is offline and no append or
-//! flush succeeds any more.
+//! Invariants: `log_start <= high_watermark <= log_end`; `recovery_point <= flushed_offset <= log_end`; the last
+//! segment is the active one, and base offsets ascend; the batches below the flushed offset have been fsynced, and
+//! below the recovery point their indexes and leader epochs too; after a failed fsync, or a write that failed for
+//! another reason than a shortage, the directory is offline and no append or flush succeeds any more.
 //!
 //! `append` writes. `validate`, `record_rules` and `recompress` check and change a client's batches. `read` and `time`
 //! look up. `flush` makes data durable. `roll`, `retention`, `truncate` and `replace` change the set of segments.
@@ -62,7 +62,7 @@ mod write_back;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
@@ -79,6 +79,7 @@ pub use error::{
 };
 pub use export::{Export, producers_after};
 pub use file_slice::FileSlice;
+pub(crate) use flush::Depth;
 pub use flush::PendingFlush;
 pub(crate) use load::DeletedFiles;
 pub use load::{LogLoad, Shutdown};
@@ -117,6 +118,10 @@ pub struct Log {
     /// Held while segments are removed, cut or replaced, and while the folder is renamed. Locked before `state`.
     segments: Mutex<()>,
     state: Mutex<State>,
+    /// Held during the fsync of a segment. The kernel reports a failure to only one of two calls on the same handle.
+    syncing: Mutex<()>,
+    /// Whether the directory's flusher has the log on its list for a later flush.
+    is_flush_planned: AtomicBool,
     offsets: PublishedOffsets,
     /// Counter of changes of the files' names, by replacements or with the folder. Grows before the names change.
     replacements: AtomicU32,
@@ -146,6 +151,7 @@ struct PublishedOffsets {
     high_watermark: AtomicI64,
     last_stable: AtomicI64,
     recovery_point: AtomicI64,
+    flushed_offset: AtomicI64,
     unflushed_bytes: AtomicU64,
     size_bytes: AtomicU64,
     generation: AtomicU32,
@@ -167,6 +173,8 @@ impl Log {
             config: RwLock::new(config),
             replacement: Mutex::default(),
             segments: Mutex::default(),
+            syncing: Mutex::default(),
+            is_flush_planned: AtomicBool::new(false),
             emptied_to: AtomicI64::new(state.log_end.0),
             state: Mutex::new(state),
             offsets: PublishedOffsets::default(),
@@ -254,7 +262,12 @@ impl Log {
         Offset(self.offsets.last_stable.load(Ordering::Acquire))
     }
 
-    /// The offset below which every record was fsynced.
+    /// The offset below which every record was fsynced, and survives a power cut.
+    pub fn flushed_offset(&self) -> Offset {
+        Offset(self.offsets.flushed_offset.load(Ordering::Acquire))
+    }
+
+    /// The offset below which the indexes and leader epochs were fsynced too, so that a start need not check the batches.
     pub fn recovery_point(&self) -> Offset {
         Offset(self.offsets.recovery_point.load(Ordering::Acquire))
     }
@@ -352,7 +365,13 @@ impl Log {
         offsets.last_stable.store(state.last_stable_offset().0, Ordering::Release);
         offsets.recovery_point.store(state.recovery_point.0, Ordering::Release);
         offsets.generation.store(state.generation, Ordering::Release);
-        offsets.unflushed_bytes.store(state.unflushed_bytes, Ordering::Relaxed);
+        offsets.flushed_offset.store(state.flushed_offset.0, Ordering::Release);
+        let unflushed_bytes = if state.abandoned { 0 } else { state.progress.unflushed_bytes() };
+        let before = offsets.unflushed_bytes.load(Ordering::Relaxed);
+        if unflushed_bytes != before {
+            offsets.unflushed_bytes.store(unflushed_bytes, Ordering::Relaxed);
+            self.context.on_unflushed_bytes(before, unflushed_bytes);
+        }
         offsets.size_bytes.store(state.size_bytes(), Ordering::Relaxed);
     }
 
@@ -426,6 +445,12 @@ impl Log {
                 return Err(self.unavailable());
             }
         }
+    }
+}
+
+impl Drop for Log {
+    fn drop(&mut self) {
+        self.context.on_unflushed_bytes(self.unflushed_bytes(), 0);
     }
 }
 

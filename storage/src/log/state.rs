@@ -6,6 +6,7 @@ use std::sync::Arc;
 use weir_protocol::ids::Offset;
 
 use super::admission::Verifications;
+use super::flush::FlushProgress;
 use super::sealed_segments::SealedSegments;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::ProducerState;
@@ -24,11 +25,13 @@ pub(super) struct State {
     pub(super) log_end: Offset,
     pub(super) high_watermark: Offset,
     pub(super) recovery_point: Offset,
+    /// The offset below which the batches are fsynced. Their indexes are so only below the recovery point.
+    pub(super) flushed_offset: Offset,
     pub(super) producers: ProducerState,
     pub(super) epochs: LeaderEpochCache,
     /// The log's entry in the directory's stop checkpoint.
     pub(super) stop_entry: Option<Arc<StopEntry>>,
-    pub(super) unflushed_bytes: u64,
+    pub(super) progress: FlushProgress,
     /// Bytes appended since the newest producer snapshot. A recovery has to walk them.
     pub(super) bytes_since_snapshot: u64,
     pub(super) verifications: Verifications,

@@ -156,6 +156,7 @@ impl Log {
         let (high_watermark, generation) = (state.high_watermark, state.generation.wrapping_add(1));
         **state = State {
             generation,
+            flushed_offset: state.flushed_offset.clamp(loaded.recovery_point, loaded.log_end),
             closed: state.closed,
             abandoned: state.abandoned,
             folder_gone: state.folder_gone,
@@ -195,7 +196,8 @@ impl Log {
         state.log_end = offset;
         state.high_watermark = offset;
         state.recovery_point = offset;
-        state.unflushed_bytes = 0;
+        state.flushed_offset = offset;
+        state.progress = Default::default();
         state.bytes_since_snapshot = 0;
         state.epochs.clear();
         let snapshots = state.producers.truncate_fully_and_start_at(&dir, offset);
@@ -296,8 +298,11 @@ impl Log {
         state.log_start = state.log_start.min(log_end);
         state.high_watermark = state.high_watermark.min(log_end);
         state.recovery_point = state.recovery_point.min(log_end);
+        state.flushed_offset = state.flushed_offset.min(log_end);
         if state.recovery_point == log_end {
-            state.unflushed_bytes = 0;
+            state.progress = Default::default();
+        } else if state.flushed_offset == log_end {
+            state.progress.flushed_bytes = state.progress.appended_bytes;
         }
         state.epochs.truncate_from_end(log_end);
         let dir = Arc::clone(&state.dir);

@@ -1,11 +1,11 @@
 //! Makes many logs durable with one sync of their file system.
 //!
 //! An fsync per file costs a commit of the file system's journal each: ten thousand logs would take minutes. Here every
-//! log writes its data to the operating system, one `syncfs` makes all of it durable, and every log then moves its
-//! recovery point. So a clean stop with ten thousand unflushed logs takes half a second. The price is that `syncfs`
-//! also writes all other unwritten data of that file system. A busy directory pays it once, because the next round
-//! finds little left. `syncfs` reports a write-back that failed since the directory's handle was opened (Linux 5.8),
-//! and the manager opens that handle when it starts. An error takes the directory offline, as a failed fsync does.
+//! log writes its data to the operating system, one `syncfs` makes all of it durable, and every log then notes that. So
+//! a clean stop with ten thousand unflushed logs takes half a second. The price is that `syncfs` also writes all other
+//! unwritten data of that file system. A busy directory pays it once, because the next round finds little left.
+//! `syncfs` reports a write-back that failed since the directory's handle was opened (Linux 5.8), and the manager opens
+//! that handle when it starts. An error takes the directory offline, as a failed fsync does.
 
 use std::io;
 use std::sync::Arc;
@@ -13,7 +13,8 @@ use std::time::Instant;
 
 use super::directory::Directory;
 use super::state::Shared;
-use crate::log::{Log, PendingFlush, StorageError};
+use crate::hold_point;
+use crate::log::{Depth, Log, PendingFlush, StorageError};
 
 /// Number of logs from which one sync of the file system is used. Measured on ext4, 16 KB batches, `flush.messages=1`:
 /// with 4 logs it is no slower than an fsync each, with 30 six times as fast, with 100 forty times.
@@ -24,10 +25,11 @@ pub(super) fn is_used_for(logs: usize) -> bool {
     weir_os::CAN_SYNC_FILE_SYSTEM && logs >= BULK_FLUSH_LOGS
 }
 
-/// Makes the appended records of `logs` durable and moves their recovery points.
-pub(super) fn flush(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -> io::Result<()> {
+/// Makes the appended records of `logs` durable.
+pub(super) fn flush(shared: &Shared, directory: &Directory, logs: &[Arc<Log>], depth: Depth) -> io::Result<()> {
+    hold_point::reach("before-flush");
     let began = Instant::now();
-    let outcome = hand_over(logs, Log::begin_flush)
+    let outcome = hand_over(logs, |log| log.begin_flush_to_depth(depth))
         .and_then(|pending| if pending.is_empty() { Ok(()) } else { finish(directory, pending) });
     shared.metrics.flushes.add(logs.len() as u64);
     shared.metrics.flush_micros.add(u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX));
@@ -52,10 +54,8 @@ pub(super) fn hand_over<'a>(
     Ok(pending)
 }
 
-/// The second half: one sync of the file system, after which every log moves its recovery point.
+/// The second half: one sync of the file system, after which every log notes what is durable.
 pub(super) fn finish(directory: &Directory, pending: Vec<(&Arc<Log>, PendingFlush)>) -> io::Result<()> {
-    directory
-        .sync_file_system()
-        .inspect_err(|error| directory.context.take_offline("sync of the file system", error))?;
+    directory.sync_file_system()?;
     pending.into_iter().try_for_each(|(log, flush)| Ok(log.finish_flush(flush)?))
 }

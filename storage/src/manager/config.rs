@@ -16,9 +16,15 @@ use crate::encryption::MasterKeys;
 use crate::identity::random_uuid;
 use crate::producer_state::DEFAULT_PRODUCER_ID_EXPIRATION_MS;
 
-/// Number of bytes that a directory may hold beyond its written recovery points. It limits the data that a power cut
-/// can take from one replica, and the data that a start after `kill -9` must read again.
+/// Number of unflushed bytes in a directory at which appends wait. It limits the data that a power cut can take from one
+/// replica. The flusher keeps the data that a start after `kill -9` must read again to about the same size.
 pub const MAX_UNFLUSHED_BYTES: u64 = 256 << 20;
+
+/// Duration of an fsync after which a directory whose appends wait for it counts as stalled.
+pub(super) const HUNG_FLUSH: Duration = Duration::from_secs(30);
+
+/// Delay of [`super::LogManager::flush_soon`]. The rest of the promised second is for the fsync.
+pub(super) const FLUSH_SOON: Duration = Duration::from_millis(500);
 
 /// The free space at which a directory refuses produce, or [`DISK_RESERVE_PER_MILLE`] of its disk if that is less.
 pub const DISK_RESERVE_BYTES: u64 = 1 << 30;

@@ -1,6 +1,6 @@
 //! State of one log directory in the manager.
 //!
-//! Owns the directory's identity (and so its lock), the state that its logs share, the flusher's queue, the number of
+//! Owns the directory's identity (and so its lock), the state that its logs share, the flushers' queues, the number of
 //! partitions, and the checkpoint lines of partitions without an open log. Never looks inside a partition.
 
 use std::collections::{HashMap, HashSet};
@@ -16,6 +16,7 @@ use uuid::Uuid;
 use weir_protocol::ids::TopicPartition;
 
 use super::checkpoints::{FoundOffsets, LastWritten};
+use super::config::HUNG_FLUSH;
 use super::flusher::FlushQueue;
 use super::forecast::{Forecast, TimeLeft};
 use super::letter_case;
@@ -37,6 +38,9 @@ pub(super) struct Directory {
     pub(super) ignores_case: bool,
     pub(super) identity: Mutex<DirectoryIdentity>,
     pub(super) context: Arc<StorageContext>,
+    /// The flushes that acknowledgements wait for.
+    pub(super) commits: FlushQueue,
+    /// All other flushes, and checkpoints.
     pub(super) flushes: FlushQueue,
     pub(super) partitions: AtomicUsize,
     pub(super) recovery_points: LastWritten,
@@ -67,6 +71,8 @@ pub(super) struct Directory {
     /// Handle for `syncfs`. It is opened with the directory, so that it reports every write-back that fails from then
     /// on.
     handle: File,
+    /// Held during `syncfs`. The kernel reports a failure to only one of two calls on the same handle.
+    syncing: Mutex<()>,
 }
 
 impl Directory {
@@ -83,6 +89,7 @@ impl Directory {
             ignores_case: letter_case::is_ignored_in(identity.path()),
             identity: Mutex::new(identity),
             context,
+            commits: FlushQueue::default(),
             flushes: FlushQueue::default(),
             partitions: AtomicUsize::new(0),
             recovery_points: LastWritten::default(),
@@ -101,18 +108,24 @@ impl Directory {
             forecast: Mutex::default(),
             spare,
             handle,
+            syncing: Mutex::default(),
         })
     }
 
-    /// Makes everything on the directory's file system durable.
+    /// Makes everything on the directory's file system durable. A failure takes the directory offline.
     pub(super) fn sync_file_system(&self) -> io::Result<()> {
-        faults::meet(Operation::Sync)?;
-        self.context.syncs.run(|| weir_os::sync_file_system(&self.handle))
+        let _syncing = self.syncing.lock();
+        if let Some(reason) = self.context.offline_reason() {
+            return Err(io::Error::other(format!("log directory {} is offline: {reason}", self.path.display())));
+        }
+        faults::meet(Operation::Sync)
+            .and_then(|()| self.context.syncs.run(|| weir_os::sync_file_system(&self.handle)))
+            .inspect_err(|error| self.context.take_offline("sync of the file system", error))
     }
 
     /// Has background work on this disk give way, until the result is dropped.
     pub(super) fn disk_request(&self) -> weir_os::budget::disk::Request {
-        weir_os::budget::disk::Request::new(&self.handle)
+        weir_os::budget::disk::Request::for_device(self.context.device())
     }
 
     /// Whether the disk works, answers and has room.
@@ -133,7 +146,10 @@ impl Directory {
 
     /// Checks whether the disk has stopped answering, or answers again; returns whether that changed.
     pub(super) fn look_for_stall(&self, now: Instant, patience: Duration) -> bool {
-        let stalled = self.stall.lock().look(now, self.context.progress(), patience);
+        // Appends that wait at the limit of unflushed bytes never reach the disk, so only the fsync shows that it hangs.
+        let hangs = |began| now.saturating_duration_since(began) >= HUNG_FLUSH;
+        let stalled = self.stall.lock().look(now, self.context.progress(), patience)
+            || self.context.has_max_unflushed_bytes() && self.context.syncs.earliest_start().is_some_and(hangs);
         if self.context.is_offline() || stalled == self.context.is_stalled() {
             return false;
         }

@@ -1,12 +1,14 @@
-//! The flusher of a directory, which does every fsync of its logs that a caller does not do itself.
+//! The flushers of a directory, which do every fsync of its logs that a caller does not do itself.
 //!
-//! Owns the queue of acknowledgements that wait for the disk, and the thread that serves it. A round takes all waiting
-//! requests, flushes each log once, up to the highest requested offset, and answers. Requests that arrive meanwhile
-//! form the next round, so the busier the disk, the more partitions share an fsync (group commit). When the directory's
-//! budget is spent, the round also relieves it ([`super::relief`]). Without work the thread sleeps with no timeout.
-//! Invariants: a request gets `Ok` only after an fsync that began after the request; after a failed fsync the directory
-//! is offline and nothing is retried. A flush that finds the disk full or the process without handles is repeated in a
-//! later round, and its requests wait: the records are stored, and an error would make the producers send them again.
+//! A directory has two queues, each with its thread: one for the acknowledgements that wait for the disk, and one for
+//! the rest, so that no acknowledgement waits behind a checkpoint or the flush of another log. A round takes all
+//! waiting requests, flushes each log once, up to the highest requested offset, and answers. Requests that arrive
+//! meanwhile form the next round, so the busier the disk, the more partitions share an fsync (group commit). When the
+//! directory's budget is spent, the round also relieves it ([`super::relief`]). Without work the thread sleeps with no
+//! timeout. Invariants: a request gets `Ok` only after an fsync that began after the request; after a failed fsync the
+//! directory is offline and nothing is retried. A flush that finds the disk full or the process without handles is
+//! repeated in a later round, and its requests wait: the records are stored, and an error would make the producers send
+//! them again.
 
 use std::io;
 use std::sync::Arc;
@@ -16,10 +18,11 @@ use parking_lot::{Condvar, Mutex};
 use weir_protocol::ids::Offset;
 
 use super::bulk_flush;
-use super::config::{MAX_WAITING_FLUSHES, SHORTAGE_RETRY};
+use super::config::{FLUSH_SOON, MAX_WAITING_FLUSHES, SHORTAGE_RETRY};
 use super::directory::Directory;
 use super::state::Shared;
-use crate::log::Log;
+use crate::hold_point;
+use crate::log::{Depth, Log};
 use crate::shortage::Shortage;
 
 /// Called with the result of an fsync, on the flusher's thread; must be quick.
@@ -40,6 +43,10 @@ pub(super) struct Round {
     pub(super) log_starts: Vec<FlushWaker>,
     /// The directory's budget is spent, or room is wanted.
     pub(super) relieve: bool,
+    /// Appends wait at the limit of unflushed bytes.
+    pub(super) catch_up: bool,
+    /// The recovery points are to follow the flushed offsets.
+    pub(super) complete: bool,
     /// The free space is to be read.
     pub(super) look_at_disk: bool,
     /// Recovery points and log start offsets are due.
@@ -51,7 +58,8 @@ pub(super) struct Round {
 impl Round {
     fn is_empty(&self) -> bool {
         let waits = !self.waiting.is_empty() || !self.log_starts.is_empty();
-        !waits && !self.relieve && !self.look_at_disk && !self.checkpoint && !self.high_watermarks
+        let flushes = self.relieve || self.catch_up || self.complete;
+        !waits && !flushes && !self.look_at_disk && !self.checkpoint && !self.high_watermarks
     }
 
     /// Adds the requests of an earlier round.
@@ -73,6 +81,8 @@ struct State {
     round: Round,
     /// Work that met a shortage, with the time at which it is repeated.
     postponed: Option<(Instant, Round)>,
+    /// Logs that are flushed together at this time.
+    planned: Option<(Instant, Vec<Arc<Log>>)>,
     closed: bool,
 }
 
@@ -80,6 +90,13 @@ impl State {
     fn take_up_postponed(&mut self) {
         if let Some((_, postponed)) = self.postponed.take() {
             self.round.take_up(postponed);
+        }
+    }
+
+    fn take_up_planned(&mut self) {
+        for log in self.planned.take().into_iter().flat_map(|(_, logs)| logs) {
+            log.forget_planned_flush();
+            self.round.waiting.push(Waiting { log, up_to: Offset(i64::MAX), waker: None });
         }
     }
 
@@ -101,6 +118,16 @@ impl FlushQueue {
         Ok(())
     }
 
+    /// Has the log flushed within [`FLUSH_SOON`]. The caller plans a log only once.
+    pub(super) fn plan(&self, log: Arc<Log>) {
+        let mut state = self.state.lock();
+        let (_, logs) = state.planned.get_or_insert_with(|| (Instant::now() + FLUSH_SOON, Vec::new()));
+        logs.push(log);
+        if logs.len() == 1 {
+            self.wake.notify_one();
+        }
+    }
+
     /// Requests work other than a flush, by changing the next round.
     pub(super) fn ask(&self, what: impl FnOnce(&mut Round)) {
         what(&mut self.state.lock().round);
@@ -111,6 +138,7 @@ impl FlushQueue {
     pub(super) fn take(&self) -> Round {
         let mut state = self.state.lock();
         state.take_up_postponed();
+        state.take_up_planned();
         std::mem::take(&mut state.round)
     }
 
@@ -133,13 +161,17 @@ impl FlushQueue {
             if state.closed || retry_at.is_some_and(|at| at <= Instant::now()) {
                 state.take_up_postponed();
             }
+            let planned_at = state.planned.as_ref().map(|(at, _)| *at);
+            if planned_at.is_some_and(|at| at <= Instant::now()) {
+                state.take_up_planned();
+            }
             if !state.round.is_empty() {
                 return Some(std::mem::take(&mut state.round));
             }
             if state.closed {
                 return None;
             }
-            match retry_at {
+            match retry_at.into_iter().chain(planned_at).min() {
                 Some(at) => drop(self.wake.wait_until(&mut state, at)),
                 None => self.wake.wait(&mut state),
             }
@@ -153,19 +185,19 @@ impl FlushQueue {
     }
 }
 
-/// The flusher thread of one directory.
-pub(super) fn run(shared: &Shared, directory: &Directory) {
-    while let Some(round) = directory.flushes.next() {
-        serve(shared, directory, round);
+/// The thread of one of a directory's queues.
+pub(super) fn run(shared: &Shared, directory: &Directory, queue: &FlushQueue) {
+    while let Some(round) = queue.next() {
+        serve(shared, directory, queue, round);
     }
 }
 
 /// Does the work of one round.
-pub(super) fn serve(shared: &Shared, directory: &Directory, round: Round) {
+pub(super) fn serve(shared: &Shared, directory: &Directory, queue: &FlushQueue, round: Round) {
     let mut waiting = round.waiting;
     let mut postponed = Round::default();
     if !waiting.is_empty() {
-        let _request = directory.disk_request();
+        let _request = std::ptr::eq(queue, &directory.commits).then(|| directory.disk_request());
         shared.metrics.flush_rounds.add(1);
         waiting.sort_by_key(|flush| Arc::as_ptr(&flush.log));
         let logs = waiting.chunk_by(|a, b| Arc::ptr_eq(&a.log, &b.log)).count();
@@ -184,13 +216,17 @@ pub(super) fn serve(shared: &Shared, directory: &Directory, round: Round) {
         }
     }
     if !postponed.is_empty()
-        && let Err(refused) = directory.flushes.postpone(postponed)
+        && let Err(refused) = queue.postpone(postponed)
     {
         let stopping = || Err(io::Error::other("the node stops during a shortage of disk space, open files or memory"));
         answer(shared, refused.waiting, &stopping());
         refused.log_starts.into_iter().for_each(|waker| waker(stopping()));
     }
-    if round.relieve {
+    if round.complete {
+        super::relief::complete_flushes(shared, directory);
+    }
+    // Appends ask for this again and again while they wait, also during the flush that ends their wait.
+    if round.relieve || round.catch_up && directory.context.has_max_unflushed_bytes() {
         super::relief::relieve(shared, directory);
     } else if round.look_at_disk && directory.context.is_available() {
         super::relief::look_at_disk(shared, directory);
@@ -211,7 +247,7 @@ fn commit_each(shared: &Shared, directory: &Directory, mut waiting: Vec<Waiting>
         let same = waiting.iter().rev().take_while(|flush| Arc::ptr_eq(&flush.log, &log)).count();
         let group = waiting.split_off(waiting.len() - same);
         let up_to = group.iter().map(|flush| flush.up_to).max().unwrap_or(Offset::NONE);
-        let outcome = flush(shared, directory, &log, up_to);
+        let outcome = flush(shared, directory, &log, up_to, Depth::Records);
         if is_short(&outcome) {
             postponed.waiting.extend(group);
         } else {
@@ -224,7 +260,7 @@ fn commit_each(shared: &Shared, directory: &Directory, mut waiting: Vec<Waiting>
 fn commit_all(shared: &Shared, directory: &Directory, waiting: Vec<Waiting>, postponed: &mut Round) {
     let logs: Vec<_> =
         waiting.chunk_by(|a, b| Arc::ptr_eq(&a.log, &b.log)).map(|group| Arc::clone(&group[0].log)).collect();
-    let outcome = check_online(directory).and_then(|()| bulk_flush::flush(shared, directory, &logs));
+    let outcome = check_online(directory).and_then(|()| bulk_flush::flush(shared, directory, &logs, Depth::Records));
     if is_short(&outcome) {
         // Some of the logs may not need the resource that is short, so each is tried by itself.
         commit_each(shared, directory, waiting, postponed);
@@ -254,14 +290,20 @@ fn check_online(directory: &Directory) -> io::Result<()> {
     }
 }
 
-/// Makes a log durable below `up_to` and moves its recovery point. A failure other than a shortage takes the directory
-/// offline.
-pub(super) fn flush(shared: &Shared, directory: &Directory, log: &Arc<Log>, up_to: Offset) -> io::Result<()> {
+/// Makes a log durable below `up_to`. A failure other than a shortage takes the directory offline.
+pub(super) fn flush(
+    shared: &Shared,
+    directory: &Directory,
+    log: &Arc<Log>,
+    up_to: Offset,
+    depth: Depth,
+) -> io::Result<()> {
     check_online(directory)?;
+    hold_point::reach("before-flush");
     let began = Instant::now();
     let outcome = super::partition_metadata::sync_before_first_flush(log)
         .inspect_err(|error| directory.context.fail("opening partition.metadata", error))
-        .and_then(|()| Ok(log.flush(up_to).map(drop)?));
+        .and_then(|()| Ok(log.flush_to_depth(up_to, depth)?));
     shared.metrics.flushes.add(1);
     shared.metrics.flush_micros.add(u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX));
     if outcome.is_err() && !is_short(&outcome) {

@@ -130,7 +130,7 @@ impl Node {
         // A flush that finds no room waits for it, and never fails.
         self.manager.commit_flush(&log, log.log_end_offset(), |outcome| outcome.unwrap());
         self.manager.flush_waiting();
-        log.recovery_point() == log.log_end_offset()
+        log.flushed_offset() == log.log_end_offset()
     }
 
     fn truncate(&self) -> bool {

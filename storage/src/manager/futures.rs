@@ -56,6 +56,13 @@ impl FutureReplica {
     }
 }
 
+/// The open copies in a directory.
+pub(super) fn copies_in(shared: &Shared, directory: &Directory) -> Vec<Arc<Log>> {
+    let futures = shared.futures.lock();
+    let here = futures.values().filter(|future| future.directory == directory.index);
+    here.filter_map(|future| if let Copy::Open(log) = &future.copy { Some(Arc::clone(log)) } else { None }).collect()
+}
+
 /// State of a copy.
 pub(super) enum Copy {
     /// A folder that a start found. It shows that the partition is being moved; its content is not used.

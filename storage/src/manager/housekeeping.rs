@@ -93,7 +93,9 @@ impl Schedule {
         }
         self.watch_changes(shared, now_ms);
         if due(&mut self.checkpoint, now_ms) {
-            shared.directories.iter().for_each(|directory| directory.flushes.ask(|round| round.checkpoint = true));
+            for directory in &shared.directories {
+                directory.flushes.ask(|round| (round.complete, round.checkpoint) = (true, true));
+            }
         }
         if due(&mut self.high_watermarks, now_ms) {
             for directory in shared.directories.iter().filter(|directory| directory.context.take_activity()) {

@@ -1,7 +1,7 @@
 //! Manages all logs in all log directories of a node.
 //!
 //! Owns the directories (their locks and identities), the map from partition to log, placement, start and stop, and the
-//! background work: one flusher thread per directory, one housekeeping thread, the log cleaner's threads, and for a
+//! background work: two flusher threads per directory, one housekeeping thread, the log cleaner's threads, and for a
 //! while one that encrypts plain segments (Kafka's `LogManager`, and the storage half of `ReplicaManager`). Knows nothing
 //! of leaders, replicas or requests: the caller decides which writes are allowed and what is committed.
 //!
@@ -79,14 +79,20 @@ use crate::context::StorageContext;
 use crate::encryption::Keyring;
 use crate::file_cache::FileCache;
 use crate::identity::{IdentityError, LastStop};
-use crate::log::{Log, StorageError};
+use crate::log::{Depth, Log, StorageError};
 use crate::producer_state::ProducerStateEntry;
 use cleaning::Cleaning;
 use directory::Directory;
 use encrypter::Encrypter;
-use flusher::Waiting;
+use flusher::{FlushQueue, Waiting};
 use housekeeping::Schedule;
 use state::{Alarm, Shared, Slot};
+
+/// Selects one of a directory's queues.
+type QueueOf = fn(&Directory) -> &FlushQueue;
+
+/// A directory's queues, with the names of their threads.
+const QUEUES: [(&str, QueueOf); 2] = [("commit", |it| &it.commits), ("flush", |it| &it.flushes)];
 
 /// All logs of a node. Shared by reference; all methods take `&self`.
 pub struct LogManager {
@@ -173,12 +179,14 @@ impl LogManager {
     fn start_threads(&self) -> io::Result<()> {
         const STACK_BYTES: usize = 512 * 1024;
         for directory in &self.shared.directories {
-            let (shared, directory) = (Arc::clone(&self.shared), Arc::clone(directory));
-            let thread = std::thread::Builder::new()
-                .name(format!("weir-flush-{}", directory.index))
-                .stack_size(STACK_BYTES)
-                .spawn(move || flusher::run(&shared, &directory))?;
-            self.flushers.lock().push(thread);
+            for (name, queue) in QUEUES {
+                let (shared, directory) = (Arc::clone(&self.shared), Arc::clone(directory));
+                let thread = std::thread::Builder::new()
+                    .name(format!("weir-{name}-{}", directory.index))
+                    .stack_size(STACK_BYTES)
+                    .spawn(move || flusher::run(&shared, &directory, queue(&directory)))?;
+                self.flushers.lock().push(thread);
+            }
         }
         let (shared, schedule) = (Arc::clone(&self.shared), Arc::clone(&self.schedule));
         let thread =
@@ -504,20 +512,36 @@ impl LogManager {
     /// directory's flusher does the fsync, and serves all waiting requests in one round. `waker` runs on the flusher's
     /// thread, or on this one if the records are already durable or the queue is full. It must be quick.
     pub fn commit_flush(&self, log: &Arc<Log>, up_to: Offset, waker: impl FnOnce(io::Result<()>) + Send + 'static) {
-        if log.recovery_point() >= up_to {
+        if log.flushed_offset() >= up_to {
             return waker(Ok(()));
         }
         let Some(directory) = self.shared.directory_of(log) else {
             return waker(Err(io::Error::other("the log belongs to another manager")));
         };
         let waiting = Waiting { log: Arc::clone(log), up_to, waker: Some(Box::new(waker)) };
-        if let Err(refused) = directory.flushes.push(waiting) {
+        if let Err(refused) = directory.commits.push(waiting) {
             // The queue is full or the node is stopping, so this thread does the fsync.
-            let outcome = flusher::flush(&self.shared, directory, log, up_to);
+            let outcome = flusher::flush(&self.shared, directory, log, up_to, Depth::Records);
             if let Some(waker) = refused.waker {
                 waker(outcome);
             }
         }
+    }
+
+    /// Has the records of `log` flushed within a second. All logs that ask in that time share a round.
+    #[inline]
+    pub fn flush_soon(&self, log: &Arc<Log>) {
+        if log.plan_flush()
+            && let Some(directory) = self.shared.directory_of(log)
+        {
+            directory.flushes.plan(Arc::clone(log));
+        }
+    }
+
+    /// Whether [`StorageContext::is_at_unflushed_limit`] is true of any directory.
+    #[inline]
+    pub fn is_at_unflushed_limit(&self) -> bool {
+        self.shared.directories.iter().any(|directory| directory.context.has_max_unflushed_bytes())
     }
 
     /// Calls `waker` once the current log start of `log` is on disk, so that records deleted below it stay deleted
@@ -580,7 +604,9 @@ impl LogManager {
     /// Does the work that waits for the flushers, on this thread. For owners without the background threads.
     pub fn flush_waiting(&self) {
         for directory in &self.shared.directories {
-            flusher::serve(&self.shared, directory, directory.flushes.take());
+            for queue in [&directory.commits, &directory.flushes] {
+                flusher::serve(&self.shared, directory, queue, queue.take());
+            }
         }
     }
 
@@ -612,7 +638,7 @@ impl LogManager {
             return false;
         }
         self.shared.alarm.close();
-        self.shared.directories.iter().for_each(|directory| directory.flushes.close());
+        self.shared.directories.iter().flat_map(|it| [&it.commits, &it.flushes]).for_each(FlushQueue::close);
         let mut threads = std::mem::take(&mut *self.flushers.lock());
         threads.extend(self.housekeeper.lock().take());
         threads.extend(self.shared.cleaning.end_threads());

@@ -57,7 +57,7 @@ pub(super) fn sync(dir: &Path, context: &StorageContext) -> io::Result<()> {
 
 /// Makes the file durable before the log's first flush ends. Later flushes do nothing here.
 pub(super) fn sync_before_first_flush(log: &Log) -> io::Result<()> {
-    if log.recovery_point() > log.log_start_offset() {
+    if log.flushed_offset() > log.log_start_offset() {
         return Ok(());
     }
     // A missing folder is being deleted, which the flush itself handles.

@@ -1,10 +1,11 @@
 //! Keeps a directory within its limits: unflushed bytes, free space, and bytes beyond its written recovery points.
 //!
 //! Called on the flusher's thread when the directory's budget of appended bytes is spent, and with the checkpoint
-//! interval. Flushes the logs with the most unflushed bytes until half the limit is left (a flush also takes the
-//! producer snapshots that shorten a recovery), writes the recovery points, sets or clears the marks of the disk
-//! ([`super::disk_space`]), and sets the next budget. Invariants: a recovery point is written only for records that were
-//! fsynced; the bytes beyond the written recovery points are limited, and a start after a crash reads no more than those.
+//! interval. Flushes the logs with the most bytes beyond their recovery points until a quarter of the limit is left (a
+//! flush also takes the producer snapshots that shorten a recovery), writes the recovery points, sets or clears the
+//! marks of the disk ([`super::disk_space`]), and sets the next budget. Invariants: a recovery point is written only
+//! for records that were fsynced; the bytes beyond the written recovery points are limited, and a start after a crash
+//! reads no more than those.
 
 use std::collections::HashSet;
 use std::io;
@@ -17,10 +18,10 @@ use super::bulk_flush;
 use super::checkpoints;
 use super::directory::Directory;
 use super::disk_space::{DiskSpace, LEAST_ROOM_BYTES, Reserve};
-use super::flusher;
 use super::state::Shared;
+use super::{flusher, futures};
 use crate::faults::{self, Operation};
-use crate::log::Log;
+use crate::log::{Depth, Log};
 
 /// Smallest budget, so that a nearly full disk is checked often but not at each append.
 const MIN_BUDGET_BYTES: u64 = 1 << 20;
@@ -31,15 +32,18 @@ pub(super) fn relieve(shared: &Shared, directory: &Directory) {
     directory.context.set_budget(budget(shared.config.max_unflushed_bytes, room));
     if directory.is_loaded() {
         flush_heaviest(shared, directory);
+        // Not earlier: after a kill, whole segments count as unflushed until this first flush.
+        directory.context.set_max_unflushed_bytes(shared.config.max_unflushed_bytes);
         checkpoint(shared, directory);
     }
 }
 
-/// Flushes the logs with the most unflushed bytes until half of the allowed bytes are left.
+/// Flushes the logs with the most bytes beyond their recovery points until a quarter of the allowed bytes is left. With a budget
+/// of one half, that leaves a quarter for the appends during the next flush.
 fn flush_heaviest(shared: &Shared, directory: &Directory) {
-    let kept = shared.config.max_unflushed_bytes / 2;
-    let mut logs: Vec<(u64, Arc<Log>)> =
-        shared.logs_of(directory).into_iter().map(|log| (log.unflushed_bytes(), log)).collect();
+    let kept = shared.config.max_unflushed_bytes / 4;
+    let logs = shared.logs_of(directory).into_iter().chain(futures::copies_in(shared, directory));
+    let mut logs: Vec<(u64, Arc<Log>)> = logs.map(|log| (log.bytes_to_recover(), log)).collect();
     let mut unflushed: u64 = logs.iter().map(|(bytes, _)| bytes).sum();
     logs.sort_unstable_by_key(|(bytes, _)| std::cmp::Reverse(*bytes));
     let heavy = logs.iter().take_while(|(bytes, _)| {
@@ -54,18 +58,30 @@ fn flush_heaviest(shared: &Shared, directory: &Directory) {
 /// Flushes the records that a killed process has left unflushed in logs with `flush.messages=1`, where readers may see
 /// only flushed records.
 pub(super) fn flush_promised(shared: &Shared, directory: &Directory) {
-    let unflushed = |log: &Arc<Log>| log.config().flush_messages == 1 && log.recovery_point() < log.log_end_offset();
+    let unflushed = |log: &Arc<Log>| log.config().flush_messages == 1 && log.flushed_offset() < log.log_end_offset();
     let logs: Vec<_> = shared.logs_of(directory).into_iter().filter(unflushed).collect();
     flush_all(shared, directory, &logs);
 }
 
-/// Flushes logs; many of them share one sync of the file system. A failure is only logged: it has taken the directory
+/// Moves the recovery points past the records that were flushed without their indexes. A start then reports corruption in
+/// those records, instead of taking it for an incomplete write and truncating the log.
+pub(super) fn complete_flushes(shared: &Shared, directory: &Directory) {
+    if directory.is_serving() {
+        // The flush of a log whose folder is gone would take the whole directory offline.
+        let is_incomplete =
+            |log: &Arc<Log>| log.recovery_point() < log.flushed_offset() && log.defect(|_| false).is_none();
+        let logs: Vec<_> = shared.logs_of(directory).into_iter().filter(is_incomplete).collect();
+        flush_all(shared, directory, &logs);
+    }
+}
+
+/// Flushes logs completely; many of them share one sync of the file system. A failure is only logged: it has taken the directory
 /// offline, or comes from a shortage.
 pub(super) fn flush_all(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) {
     let outcome = if bulk_flush::is_used_for(logs.len()) {
-        bulk_flush::flush(shared, directory, logs)
+        bulk_flush::flush(shared, directory, logs, Depth::Complete)
     } else {
-        logs.iter().try_for_each(|log| flusher::flush(shared, directory, log, log.log_end_offset()))
+        logs.iter().try_for_each(|log| flusher::flush(shared, directory, log, log.log_end_offset(), Depth::Complete))
     };
     if let Err(error) = outcome {
         tracing::warn!(dir = %directory.path.display(), %error, "flushing in the background failed");

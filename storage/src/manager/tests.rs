@@ -307,7 +307,7 @@ impl Node {
         }
         assert_eq!(self.answered.load(Ordering::Relaxed), self.asked, "every request has its answer");
         let timed = self.log(0);
-        assert_eq!(timed.recovery_point(), timed.log_end_offset());
+        assert_eq!(timed.flushed_offset(), timed.log_end_offset());
         let brief = self.log(1);
         assert_eq!((brief.log_start_offset(), brief.size_bytes()), (brief.log_end_offset(), 0));
         for log in (0..LOGS).map(|log| self.log(log)) {
@@ -476,7 +476,7 @@ fn what_waits_for_the_disk_while_something_is_short_has_its_answer_once_that_is_
         }
         node.manager().flush_waiting();
         assert_eq!(answered(&node), node.asked);
-        assert!((0..logs).all(|log| node.log(log).recovery_point() == Offset(1)));
+        assert!((0..logs).all(|log| node.log(log).flushed_offset() == Offset(1)));
     }
 }
 
@@ -591,7 +591,7 @@ fn a_flush_that_did_not_happen_when_it_was_due_is_asked_for_again() {
         let flush = || Waiting { log: node.log(1), up_to: Offset(0), waker: None };
         while node.manager().shared.directories[0].flushes.push(flush()).is_ok() {}
         node.work();
-        assert_eq!(node.log(0).recovery_point(), Offset(0), "the queue was full");
+        assert_eq!(node.log(0).flushed_offset(), Offset(0), "the queue was full");
     };
     let stalled: fn(&Node) = |node| {
         let log = node.log(0);
@@ -608,7 +608,7 @@ fn a_flush_that_did_not_happen_when_it_was_due_is_asked_for_again() {
         trouble(&node);
         node.pass(1_000);
         node.work();
-        assert_eq!(node.log(0).recovery_point(), Offset(1));
+        assert_eq!(node.log(0).flushed_offset(), Offset(1));
     }
 }
 

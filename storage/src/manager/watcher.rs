@@ -1,8 +1,8 @@
 //! Forwards events from the logs of a directory to the manager's threads.
 //!
 //! Called by appending threads, some of which hold a log's lock. Wakes the housekeeper on the first change after a
-//! rest, wakes the flusher when the directory's budget of appended bytes is spent, and tells the node's owner of a
-//! directory that failed or has no room. Does nothing else.
+//! rest, wakes the flusher when the directory's budget of appended bytes is spent or appends wait, and tells the node's
+//! owner of a directory that failed or has no room. Does nothing else.
 
 use std::sync::{Arc, Weak};
 
@@ -37,6 +37,12 @@ impl ContextWatcher for Watcher {
     fn on_budget_spent(&self) {
         if let Some(directory) = self.directory.upgrade() {
             directory.flushes.ask(|round| round.relieve = true);
+        }
+    }
+
+    fn on_unflushed_limit(&self) {
+        if let Some(directory) = self.directory.upgrade() {
+            directory.flushes.ask(|round| round.catch_up = true);
         }
     }
 

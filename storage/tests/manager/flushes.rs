@@ -21,7 +21,7 @@ fn all_that_wait_on_a_disk_share_a_round() {
     assert_eq!(answers.load(Ordering::SeqCst), 0, "no answer before the fsync");
     manager.flush_waiting();
     assert_eq!(answers.load(Ordering::SeqCst), 30);
-    assert!(logs.iter().all(|log| log.recovery_point() == Offset(3)));
+    assert!(logs.iter().all(|log| log.flushed_offset() == Offset(3)));
     let metrics = manager.metrics();
     assert_eq!((metrics.flush_rounds.get(), metrics.flushes.get(), metrics.commits.get()), (1, 10, 30));
 
@@ -89,8 +89,8 @@ fn records_are_flushed_within_flush_ms() {
     append(&untimed, 10);
     assert_eq!(manager.housekeep(NOW_MS), NOW_MS + 1_000);
     manager.flush_waiting();
-    assert_eq!(timed.recovery_point(), Offset(0));
-    let flushed = || [&timed, &slower, &untimed].map(|log| log.recovery_point().0);
+    assert_eq!(timed.flushed_offset(), Offset(0));
+    let flushed = || [&timed, &slower, &untimed].map(|log| log.flushed_offset().0);
     assert_eq!(manager.housekeep(node.advance(1_000)), NOW_MS + 2_000);
     manager.flush_waiting();
     assert_eq!(flushed(), [1, 0, 0]);
@@ -116,7 +116,7 @@ fn a_new_flush_ms_holds_for_what_was_written_before() {
     manager.housekeep(node.advance(0));
     manager.housekeep(node.advance(1_000));
     manager.flush_waiting();
-    assert_eq!(log.recovery_point(), Offset(1));
+    assert_eq!(log.flushed_offset(), Offset(1));
 }
 
 #[test]
@@ -134,9 +134,76 @@ fn records_that_a_kill_left_are_flushed_within_flush_ms_and_a_start_without_any_
     assert_eq!(manager.housekeep(NOW_MS), NOW_MS + 1_000);
     manager.housekeep(node.advance(1_000));
     manager.flush_waiting();
-    assert_eq!(manager.get(&name).unwrap().recovery_point(), Offset(1));
+    assert_eq!(manager.get(&name).unwrap().flushed_offset(), Offset(1));
     manager.close(true, BrokerEpoch(1));
     drop(manager);
     let now = node.advance(0);
     assert_eq!(start().housekeep(now), now + 30_000, "retention");
+}
+
+#[test]
+fn the_next_checkpoint_moves_the_recovery_point_past_acknowledged_records() {
+    let node = Node::new(1);
+    let manager = node.start();
+    let log = create(&manager, &partition("t", 0));
+    append(&log, 10);
+    manager.commit_flush(&log, Offset(1), |outcome| outcome.unwrap());
+    manager.housekeep(NOW_MS);
+    manager.flush_waiting();
+    assert_eq!((log.flushed_offset(), log.recovery_point()), (Offset(1), Offset(0)));
+    manager.housekeep(node.advance(node.config.checkpoint_interval_ms));
+    manager.flush_waiting();
+    assert_eq!(node.checkpoint(0, "recovery-point-offset-checkpoint"), ["t 0 1"]);
+}
+
+#[test]
+fn a_folder_that_is_removed_before_that_checkpoint_takes_no_directory_offline() {
+    let node = Node::new(1);
+    let manager = node.start();
+    let log = create(&manager, &partition("t", 0));
+    append(&log, 10);
+    log.flush_records(Offset(1)).unwrap();
+    manager.housekeep(NOW_MS);
+    std::fs::remove_dir_all(log.dir()).unwrap();
+    manager.housekeep(node.advance(node.config.checkpoint_interval_ms));
+    manager.flush_waiting();
+    assert!(!log.context().is_offline());
+}
+
+#[test]
+fn logs_that_ask_for_a_flush_soon_share_a_round_and_can_ask_again() {
+    let node = Node::new(1);
+    let manager = node.start();
+    let logs = [0, 1].map(|index| create(&manager, &partition("t", index)));
+    for round in 1..=2 {
+        for log in logs.iter().chain(&logs) {
+            append(log, 10);
+            manager.flush_soon(log);
+        }
+        manager.flush_waiting();
+        assert!(logs.iter().all(|log| log.unflushed_bytes() == 0));
+        assert_eq!((manager.metrics().flush_rounds.get(), manager.metrics().commits.get()), (round, 2 * round));
+    }
+}
+
+#[test]
+fn a_directory_is_at_its_limit_until_a_flush_or_a_deletion_ends_that() {
+    let mut node = Node::new(1);
+    // Below the smallest budget, so only an append that waits has the directory relieved.
+    node.config.max_unflushed_bytes = 100_000;
+    let manager = node.start();
+    manager.flush_waiting();
+    let logs = [0, 1].map(|index| create(&manager, &partition("t", index)));
+    let fill = || {
+        append(&logs[0], 60_000);
+        assert!(!manager.is_at_unflushed_limit());
+        append(&logs[1], 60_000);
+        assert!(manager.is_at_unflushed_limit());
+    };
+    fill();
+    assert!(logs[0].context().is_at_unflushed_limit());
+    manager.flush_waiting();
+    fill();
+    manager.delete(logs[1].topic_partition(), TOPIC).unwrap();
+    assert!(!manager.is_at_unflushed_limit());
 }

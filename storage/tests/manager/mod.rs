@@ -345,7 +345,7 @@ fn housekeeping_goes_on_when_the_clock_is_set_back_or_forward() {
         node.wall_clock_step.store(step, Ordering::SeqCst);
         manager.housekeep(node.advance(1_000));
         manager.flush_waiting();
-        assert_eq!(log.recovery_point(), Offset(3), "flush.ms goes by the monotonic clock");
+        assert_eq!(log.flushed_offset(), Offset(3), "flush.ms goes by the monotonic clock");
         manager.housekeep(node.advance(29_000));
         assert_eq!(log.log_start_offset(), Offset(3), "so does the interval of the retention check");
         manager.housekeep(node.advance(60_000));
@@ -397,7 +397,7 @@ fn settings_hold_for_every_log_there_is_and_every_log_to_come() {
     manager.housekeep(NOW_MS);
     manager.housekeep(node.advance(1_000));
     manager.flush_waiting();
-    assert_eq!((first.recovery_point(), second.recovery_point()), (Offset(0), Offset(1)));
+    assert_eq!((first.flushed_offset(), second.flushed_offset()), (Offset(0), Offset(1)));
 }
 
 #[test]

@@ -1,17 +1,19 @@
 //! Produce (0): appends batches in place, in the received frame and in arrival order.
 //!
-//! The ordered stage validates and appends. Only the acknowledgement may wait, for replicas (acks=all) or for a sync
-//! that the topic asks for. The bytes are received once and written once. The first batch of a transaction in a
+//! The ordered stage validates and appends. Only the acknowledgement may wait, for replicas (acks=all) or for a
+//! flush. The bytes are received once and written once. The first batch of a transaction in a
 //! partition waits for the coordinator before it is appended, and so do the requests behind it. A batch that the
 //! validator must judge waits in the same way. `answer` makes the response, and `rejection` notes its errors.
 //! `relayed` forwards the batches for which this broker stands in for the leader, and `staged` uploads its own.
-//! `early` lets a request with acks=0 wait for the metadata of a new partition.
+//! `early` lets a request with acks=0 wait for the metadata of a new partition, and `unflushed` lets any request wait for
+//! a disk that is behind.
 
 mod answer;
 mod early;
 mod rejection;
 mod relayed;
 mod staged;
+mod unflushed;
 
 use std::io;
 use std::mem::take;
@@ -132,7 +134,14 @@ enum Obstacle {
 }
 
 impl Appends {
-    fn begin(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
+    fn begin(self, transactional_id: Option<StrBytes>) -> Dispatch {
+        if self.call.node.partitions.local().is_at_unflushed_limit() {
+            return self.begin_when_flushed(transactional_id);
+        }
+        self.forward_and_append(transactional_id)
+    }
+
+    fn forward_and_append(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
         let Self { call, topics, frame, acks, timeout_ms, arrived, forwarded, .. } = &mut self;
         if let Some(relay) = call.node.relay.get() {
             let id = transactional_id.clone().map(TransactionalId);
@@ -459,7 +468,7 @@ fn append(
     })
 }
 
-/// Flushes the records if the topic asks for it. The receiver gets the outcome.
+/// Flushes the records if their acknowledgement needs that. The receiver gets the outcome.
 fn flush(partition: &Arc<Partition>, appended: &Appended) -> Option<oneshot::Receiver<io::Result<()>>> {
     if !appended.info.needs_fsync {
         return None;

@@ -58,6 +58,8 @@ pub(super) static KEYS: &[Definition] = &[
         "Value of log.flush.interval.ms if that is not set, in milliseconds."),
     key("log.flush.start.offset.checkpoint.interval.ms", Int(0, MAX_INT), Some("60000"), ReadOnly,
         "Interval at which log start offsets are written to disk, in milliseconds.").without_effect("log start offsets are written with the recovery points"),
+    key("log.flush.unreplicated.enable", Boolean, Some("true"), ReadOnly,
+        "Whether a leader that is the only in-sync replica flushes before it answers acks=all, and within a second otherwise."),
     key("log.index.interval.bytes", Int(0, MAX_INT), Some("4096"), ClusterWide,
         "Size of log between two entries of the offset index, in bytes."),
     key("log.index.size.max.bytes", Int(4, MAX_INT), Some("10485760"), ClusterWide,

@@ -422,6 +422,7 @@ impl Window {
         for (copy, end) in self.ends.into_values() {
             // The partition's next append meets the same failure, and reports it.
             let _ = copy.partition.until(Some(deadline), || copy.partition.is_committed(end, copy.leader_epoch)).await;
+            copy.partition.until_below_unflushed_limit().await;
         }
     }
 }

@@ -199,6 +199,11 @@ impl LeaderState {
         self.isr.has_eligible() || self.isr.certain_count() < self.min_insync()
     }
 
+    /// Whether the leader may be the only in-sync replica, now or after the pending proposal.
+    pub fn is_alone(&self) -> bool {
+        self.isr.certain_count() < 2
+    }
+
     fn min_insync(&self) -> usize {
         self.settings.min_insync.min(self.replication_factor)
     }

@@ -105,7 +105,7 @@ fn where_a_flush_is_asked_for_the_leader_too_counts_what_it_has_flushed() {
     for follower in [2, 3, 2, 3] {
         world.fetch(follower);
     }
-    assert_eq!(world.partition(2).log().unwrap().recovery_point(), Offset(3), "flushed before the next fetch");
+    assert_eq!(world.partition(2).log().unwrap().flushed_offset(), Offset(3), "flushed before the next fetch");
     assert_eq!(world.high_watermark(1), 0);
     world.partition(1).flush_then(appended.required_offset, |outcome| outcome.unwrap());
     world.broker(1).logs.flush_waiting();

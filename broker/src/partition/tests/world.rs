@@ -57,8 +57,13 @@ impl World {
     }
 
     pub(crate) fn without_topic() -> Self {
+        Self::of_brokers(false)
+    }
+
+    /// A world without a topic, whose brokers have this value of `log.flush.unreplicated.enable`.
+    pub(crate) fn of_brokers(flushes_unreplicated: bool) -> Self {
         let config = TopicConfig::of_log(LogConfig::default(), 2);
-        let brokers = (1..=3).map(TestBroker::new).collect();
+        let brokers = (1..=3).map(|id| TestBroker::new(id, flushes_unreplicated)).collect();
         let mut world = Self { image: MetadataImage::default(), brokers, config };
         let records: Vec<_> = (1..=3).map(|id| register(id, 10 + i64::from(id))).collect();
         world.apply(&records);
@@ -216,15 +221,15 @@ impl World {
 }
 
 impl TestBroker {
-    fn new(id: i32) -> Self {
+    fn new(id: i32, flushes_unreplicated: bool) -> Self {
         let dir = TempDir::new().expect("a directory");
         let mut config =
             LogManagerConfig::new(["data", "more"].map(|name| dir.path().join(name)).to_vec(), BrokerId(id));
         config.background = false;
         let logs = Arc::new(LogManager::open(config).expect("a manager"));
         logs.load(&|_, _| Assignment::Stray, &|_| {});
-        let table =
-            PartitionTable::new(LocalBroker::new(BrokerId(id), logs.clone(), MAX_LAG_MS, Throttles::new(1_000)));
+        let local = LocalBroker::new(BrokerId(id), logs.clone(), MAX_LAG_MS, Throttles::new(1_000));
+        let table = PartitionTable::new(local.flushing_unreplicated(flushes_unreplicated));
         table.set_broker_epoch(BrokerEpoch(10 + i64::from(id)));
         Self { _dir: dir, logs, table, deleted: Vec::new() }
     }

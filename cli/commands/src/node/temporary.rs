@@ -23,7 +23,7 @@ const PARENT_POLL: Duration = Duration::from_millis(50);
 const MAX_REMOVAL_RETRIES: usize = 3;
 
 /// Values of the keys that the user does not set. A node without a quorum has no listener for controllers.
-const DEFAULTS: [(&str, &str); 10] = [
+const DEFAULTS: [(&str, &str); 11] = [
     ("listeners", "PLAINTEXT://127.0.0.1:0"),
     ("http.listener", "127.0.0.1:0"),
     ("web.listener", "127.0.0.1:0"),
@@ -32,6 +32,7 @@ const DEFAULTS: [(&str, &str); 10] = [
     ("group.consumer.assignment.interval.ms", "0"),
     ("group.share.assignment.interval.ms", "0"),
     ("group.streams.assignment.interval.ms", "0"),
+    ("log.flush.unreplicated.enable", "false"),
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
 ];

@@ -349,6 +349,8 @@ impl ContextWatcher for Unheard {
     fn on_offline(&self, _: &str) {}
 
     fn on_out_of_room(&self) {}
+
+    fn on_unflushed_limit(&self) {}
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use weir_protocol::compression::Codec;
+use weir_protocol::ids::Offset;
 use weir_protocol::records::BatchBuilder;
 
 use super::NOW;
@@ -31,6 +32,15 @@ impl Harness {
             // Rebuilt indexes of flushed records are durable before the log serves.
             self.durable.extend(files(&dir).into_iter().filter(|(path, _)| path.to_str().unwrap().ends_with("index")));
         }
+    }
+
+    pub(super) fn power_cut_after_acknowledgement(&mut self, seed: u64) {
+        let end = self.log.flush_records(Offset(i64::MAX)).unwrap();
+        assert_eq!(end.0, self.model.log_end);
+        self.durable
+            .extend(files(&self.dir()).into_iter().filter(|(path, _)| path.to_str().unwrap().ends_with(".log")));
+        self.power_cut(seed);
+        assert_eq!(self.log.log_end_offset(), end);
     }
 
     pub(super) fn power_cut(&mut self, seed: u64) {

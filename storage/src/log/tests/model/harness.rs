@@ -18,7 +18,7 @@ use crate::config::LogConfig;
 use crate::context::StorageContext;
 use crate::encryption::Keyring;
 use crate::file_cache::FileCache;
-use crate::log::{AppendError, AppendOrigin, DeletedFiles, LoadError, Log, LogLoad, Shutdown};
+use crate::log::{AppendError, AppendOrigin, DeletedFiles, Depth, LoadError, Log, LogLoad, Shutdown};
 use crate::segment::SegmentFile;
 use crate::stop_checkpoint::StopEntry;
 
@@ -275,6 +275,7 @@ impl Harness {
             Op::LeanRestart { loses_entry } => self.restart_lean(loses_entry),
             Op::Kill { torn_bytes, lost_index } => self.kill(torn_bytes, lost_index),
             Op::PowerCut { seed } => self.power_cut(seed),
+            Op::PowerCutAfterAcknowledgement { seed } => self.power_cut_after_acknowledgement(seed),
             Op::Clean(cleaning) => self.clean(cleaning),
             Op::CrashWhileCleaning { cleaning, permille, undone } => {
                 self.crash_while_cleaning(cleaning, permille, undone);
@@ -288,7 +289,7 @@ impl Harness {
                 self.change_in_trouble(trouble, change);
             }
             Op::ChangedWhileFlushed { change } => {
-                let round = self.log.begin_round(Offset(i64::MAX), Durability::OwnFsync).unwrap();
+                let round = self.log.begin_round(Offset(i64::MAX), Depth::Complete, Durability::OwnFsync).unwrap();
                 self.change(change);
                 self.log.close_handles();
                 if let Some(round) = round.filter(|_| !matches!(change, Change::Reopen)) {

@@ -55,6 +55,10 @@ pub(super) enum Op {
         /// The newest file with this suffix is lost.
         lost_index: Option<&'static str>,
     },
+    /// A power cut after a flush of the records alone.
+    PowerCutAfterAcknowledgement {
+        seed: u64,
+    },
     PowerCut {
         seed: u64,
     },
@@ -177,6 +181,7 @@ pub(super) fn op() -> impl Strategy<Value = Op> {
         2 => (0u8..255, prop::option::of(prop::sample::select(vec![".index", ".timeindex"])))
             .prop_map(|(torn_bytes, lost_index)| Op::Kill { torn_bytes, lost_index }),
         2 => any::<u64>().prop_map(|seed| Op::PowerCut { seed }),
+        2 => any::<u64>().prop_map(|seed| Op::PowerCutAfterAcknowledgement { seed }),
         3 => cleaning().prop_map(Op::Clean),
         2 => (cleaning(), 0u16..1000, prop_oneof![Just(0), any::<u64>()])
             .prop_map(|(cleaning, permille, undone)| Op::CrashWhileCleaning { cleaning, permille, undone }),

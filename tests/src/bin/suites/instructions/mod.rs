@@ -56,6 +56,8 @@ pub(crate) fn main(mut arguments: env::Args) -> Result<ExitCode, AnyError> {
 
 fn count(dir: &Path) -> Result<Counts, AnyError> {
     let options = WeirOptions::new(dir)?.with_setting("offsets.topic.num.partitions=1");
+    // A flush would add the spinning of two threads that wake each other, which depends on the machine.
+    let options = options.with_setting("log.flush.unreplicated.enable=false");
     let mut broker = Callgrind::start(options)?;
     let mut client = Client::connect(&broker.bootstrap())?;
     let mut counts = Counts::of_this_platform()?;

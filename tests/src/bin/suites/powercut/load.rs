@@ -24,7 +24,7 @@ use crate::powercut::promises::{Promises, record_of, value_of};
 
 /// The topic whose records are flushed before they are acknowledged.
 pub(crate) const DURABLE: &str = "durable";
-/// The topic whose records are acknowledged without a flush.
+/// The topic that is written with `acks=1`, whose records are acknowledged without a flush.
 pub(crate) const LOOSE: &str = "loose";
 /// Partitions of each of these topics.
 pub(crate) const PARTITIONS: i32 = 5;
@@ -103,9 +103,11 @@ impl ConsumerContext for Quiet {}
 /// only partly sent when the connection broke would be sent again after its successors.
 pub(crate) fn producer_without_retries(
     bootstrap: &str,
+    acks: &str,
     promises: &Arc<Promises>,
 ) -> Result<ThreadedProducer<Acknowledgements>, AnyError> {
     let mut config = client(bootstrap);
+    config.set("acks", acks);
     config.set("retries", "0").set("message.timeout.ms", "2000").set("linger.ms", "0").set("max.in.flight", "1");
     Ok(config.create_with_context(Acknowledgements::to(promises))?)
 }
@@ -179,7 +181,7 @@ impl LooseWriter {
     /// Starts the writer for the broker's life with this number.
     pub(crate) fn start(bootstrap: &str, promises: &Arc<Promises>, seed: u64, life: u32) -> Result<Self, AnyError> {
         let running = Arc::new(AtomicBool::new(true));
-        let producer = Arc::new(producer_without_retries(bootstrap, promises)?);
+        let producer = Arc::new(producer_without_retries(bootstrap, "1", promises)?);
         let thread = spawn_writer(producer, LOOSE, FIRST_LOOSE_WRITER + u64::from(life), seed, &running);
         Ok(Self { running, thread })
     }

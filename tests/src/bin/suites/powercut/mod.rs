@@ -4,9 +4,9 @@
 //! `powercut [CUTS] [SEED]`: CUTS defaults to the number that CI runs. The seed decides when the power is cut and how
 //! the disk is mounted.
 //!
-//! The promises are those of `docs/concepts/durability.md`. With `flush.messages=1`, every acknowledged record is there,
-//! once, at its offset, and so is every committed offset (the setting holds for `__consumer_offsets` too). Every
-//! answered change of metadata is always there. A topic that is not flushed may lose its tail, and the rest of it is
+//! The promises are those of `docs/concepts/durability.md`. With the default settings for flushes, every record that
+//! was acknowledged with `acks=all` is there, once, at its offset, and so is every committed offset. Every answered
+//! change of metadata is always there. A topic that is written with `acks=1` may lose its tail, and the rest of it is
 //! complete. Power is cut under load, during starts (recovery), after clean stops, and after a kill and a restart. The
 //! suite ends with status 77 where there can be no such disk, and prints the reason.
 //!
@@ -51,11 +51,9 @@ const LIFE_MAX_MS: u64 = 700;
 const START_MAX_MS: u64 = 40;
 /// How long requests under way at the end may take.
 const SETTLE: Duration = Duration::from_secs(60);
-/// Everything is flushed unless a topic's configs differ. Segments are small and checkpoints frequent, so that some
-/// cuts happen during them.
-const SETTINGS: [&str; 7] = [
+/// None of them asks for a flush. Checkpoints are frequent, so that some cuts happen during them.
+const SETTINGS: [&str; 6] = [
     "auto.create.topics.enable=false",
-    "log.flush.interval.messages=1",
     "offsets.topic.num.partitions=4",
     "log.flush.offset.checkpoint.interval.ms=90",
     "replica.high.watermark.checkpoint.interval.ms=70",
@@ -177,11 +175,8 @@ impl Run {
 
     fn create_topics(&self, bootstrap: &str) -> Result<(), AnyError> {
         let topics = Topics::new(bootstrap)?;
-        let never = ("flush.messages", "9223372036854775807");
         for (name, durable) in [(DURABLE, true), (LOOSE, false)] {
-            let mut configs = SMALL_SEGMENTS.to_vec();
-            configs.extend((!durable).then_some(never));
-            if !topics.create(name, PARTITIONS, &configs) {
+            if !topics.create(name, PARTITIONS, &SMALL_SEGMENTS) {
                 return Err(format!("{name} could not be created").into());
             }
             let topic = Topic { partitions: PARTITIONS, durable, ledger: Ledger::default() };

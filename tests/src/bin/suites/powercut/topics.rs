@@ -69,7 +69,7 @@ pub(crate) fn spawn_maker(
     seed: u64,
 ) -> Result<Worker, AnyError> {
     let topics = Topics::new(bootstrap)?;
-    let producer = producer_without_retries(bootstrap, promises)?;
+    let producer = producer_without_retries(bootstrap, "all", promises)?;
     let mut maker = Maker {
         topics,
         producer,
