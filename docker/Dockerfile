@@ -1,5 +1,5 @@
-# The image: the binary, a shell with the usual small programs, and Kafka's paths. `docker/build` makes the archive of
-# these files and builds the image; there is no base to pull.
+# The image: the binary, a shell with the usual small programs, CA certificates, and Kafka's paths. `docker/build` makes
+# the archive of these files and builds the image; there is no base to pull.
 FROM scratch
 ADD rootfs.tar /
 # The start is root's, and the broker runs as the owner of its data: any volume works. See docs/guides/containers.md.

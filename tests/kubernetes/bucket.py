@@ -15,9 +15,12 @@ PORT_FLAGS = [f"{part}.port{kind}" for kind in ("", ".grpc") for part in ("s3", 
 
 
 class Bucket:
-    """A server with the bucket `weir`. Only the holder of KEYS may write there, except below `ready/`."""
+    """A server with the bucket `weir`. Only the holder of KEYS may write there, except below `ready/`.
 
-    def __init__(self, folder: Path, cleanup: ExitStack) -> None:
+    With `tls`, a folder that `certify` has filled, its endpoint is one of https.
+    """
+
+    def __init__(self, folder: Path, cleanup: ExitStack, tls: Path | None = None) -> None:
         folder.mkdir()
         credentials = [{"accessKey": KEYS["AWS_ACCESS_KEY_ID"], "secretKey": KEYS["AWS_SECRET_ACCESS_KEY"]}]
         identities = [
@@ -25,11 +28,13 @@ class Bucket:
             {"name": "anonymous", "actions": ["Write:weir/ready/*"]},
         ]
         (folder / "s3.json").write_text(json.dumps({"identities": identities}))
-        ports = free_ports(len(PORT_FLAGS))
+        *ports, https = free_ports(len(PORT_FLAGS) + 1)
         command = [WEED, "server", *FLAGS.split(), *(f"-{flag}={port}" for flag, port in zip(PORT_FLAGS, ports, strict=True))]
+        if tls:
+            command += [f"-s3.port.https={https}", f"-s3.cert.file={tls}/tls.crt", f"-s3.key.file={tls}/tls.key"]
         cleanup.callback(remove_sockets, ports)
         cleanup.callback(kill, start(command, folder / "weed.log", {}, folder))
-        self.endpoint = f"http://127.0.0.1:{ports[0]}"
+        self.endpoint = f"https://127.0.0.1:{https}" if tls else f"http://127.0.0.1:{ports[0]}"
         until("the bucket is made", lambda: succeeds(ports[1], "POST", "/buckets/weir/", b""))
         until("the bucket takes objects", lambda: succeeds(ports[0], "PUT", "/weir/ready/probe", b"ready"))
 
