@@ -115,8 +115,6 @@ spec:
     app.kubernetes.io/part-of: weir
   ports:
     - {name: kafka, port: 9092}
-    # The target is a name, so that during an upgrade a pod without this port gets no request.
-    - {name: web, port: 9080, targetPort: web}
 ---
 # A name for each pod, also before it is ready: nodes need each other to become ready.
 apiVersion: v1
@@ -163,7 +161,7 @@ spec:
         app.kubernetes.io/instance: weir
         app.kubernetes.io/name: weir-restarter
       # Each change of the sets makes a new restarter, for whose readiness Helm and Argo CD wait.
-      annotations: {weir.sets.checksum: "d5aded6221e07e5d"}
+      annotations: {weir.sets.checksum: "242b4e3f40534252"}
     spec:
       serviceAccountName: weir-restarter
       enableServiceLinks: false
@@ -295,12 +293,11 @@ spec:
             - {name: WEIR_SERVERLESS_KUBERNETES_STATEFULSET, value: "weir-added"}
             - {name: WEIR_SERVERLESS_PROVISIONER, value: "kubernetes"}
             - {name: WEIR_WEB_HOST_NAMES, value: "weir,weir.$(POD_NAMESPACE),weir.$(POD_NAMESPACE).svc,weir.$(POD_NAMESPACE).svc.cluster.local,$(POD_NAME).weir-nodes,$(POD_NAME).weir-nodes.$(POD_NAMESPACE),$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc,$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc.cluster.local"}
-            - {name: WEIR_WEB_LISTENER, value: "0.0.0.0:9080"}
+            - {name: WEIR_WEB_LISTENER, value: "127.0.0.1:9080"}
             - {name: WEIR_WEB_SECURITY_LISTENER_NAME, value: "PLAINTEXT"}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: controller, containerPort: 9093}
-            - {name: web, containerPort: 9080}
             - {name: metrics, containerPort: 9644}
           startupProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 1, failureThreshold: 1800}
           livenessProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
@@ -404,11 +401,10 @@ spec:
             - {name: WEIR_SERVERLESS_KUBERNETES_STATEFULSET, value: "weir-added"}
             - {name: WEIR_SERVERLESS_PROVISIONER, value: "kubernetes"}
             - {name: WEIR_WEB_HOST_NAMES, value: "weir,weir.$(POD_NAMESPACE),weir.$(POD_NAMESPACE).svc,weir.$(POD_NAMESPACE).svc.cluster.local,$(POD_NAME).weir-nodes,$(POD_NAME).weir-nodes.$(POD_NAMESPACE),$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc,$(POD_NAME).weir-nodes.$(POD_NAMESPACE).svc.cluster.local"}
-            - {name: WEIR_WEB_LISTENER, value: "0.0.0.0:9080"}
+            - {name: WEIR_WEB_LISTENER, value: "127.0.0.1:9080"}
             - {name: WEIR_WEB_SECURITY_LISTENER_NAME, value: "PLAINTEXT"}
           ports:
             - {name: kafka, containerPort: 9092}
-            - {name: web, containerPort: 9080}
             - {name: metrics, containerPort: 9644}
           startupProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 1, failureThreshold: 1800}
           livenessProbe: {httpGet: {path: /health/live, port: metrics}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}

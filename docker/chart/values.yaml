@@ -111,9 +111,11 @@ users:
   others: []
 
 # The console, the schema registry and records over HTTP, at port 9080 of the bootstrap Service, with `tls` and `users`.
-# Without `users`, the console is off unless `settings` has `console.mode`. Behind an Ingress, add `web.public.url` there.
+# Without `users`, only `kubectl port-forward` reaches them. Behind an Ingress, add `web.public.url` to `settings`.
 web:
   enabled: true
+  # Opens the port to every pod without `users`. The console is then off, unless `settings` has `console.mode`.
+  allowUnsecured: false
   # Further names by which clients reach it, such as that of an Ingress. A certificate from the issuer covers them.
   hostNames: []
 

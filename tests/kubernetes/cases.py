@@ -177,7 +177,7 @@ def register_a_schema(release: Release) -> None:
 
 
 def every_pod_serves_schemas_until_web_is_off(release: Release) -> None:
-    install_five(release, web={"hostNames": ["schemas.example"]})
+    install_five(release, web={"hostNames": ["schemas.example"], "allowUnsecured": True})
     register_a_schema(release)
     service = f"weir.{release.namespace}"
     for pod in FIRST_NODES + ADDED:

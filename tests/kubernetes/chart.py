@@ -173,6 +173,7 @@ REFUSED = [
     (SECURED | {"external": {"type": "NodePort"}}, "set external.domain"),
     ({"external": {"domain": "a.b; true"}}, "domain"),
     ({"web": {"hostNames": ["http://a:9080"]}}, "hostNames"),
+    ({"web": {"hostNames": ["schemas.example"]}}, "web.allowUnsecured"),
     ({"settings": {"web.listener": ":8081"}}, "derives"),
     ({"settings": {"log.dirs": "/tmp"}}, "would be lost"),
     ({"settings": {"controller.quorum.voters": "1@a:1"}}, "derives"),
@@ -314,6 +315,20 @@ def web_can_be_off() -> None:
     expect(output.count('WEIR_WEB_LISTENER, value: ""') == 3, "a set keeps the listener of the image")
 
 
+def web_opens_only_with_users_or_on_request() -> None:
+    for values, is_open in [
+        ({}, False),
+        ({"web": None}, False),
+        ({"mode": "serverless", "tls": {"secretName": "tls"}}, False),
+        ({"users": {"secretName": "users"}}, True),
+        ({"web": {"allowUnsecured": True}}, True),
+    ]:
+        output = render(values)
+        addresses = set(re.findall(r'WEIR_WEB_LISTENER, value: "(.*)"', output))
+        expect(addresses == {"0.0.0.0:9080" if is_open else "127.0.0.1:9080"}, f"with {values}, it listens on {addresses}")
+        expect(("name: web" in output) == is_open, f"with {values}, the Service or a pod has the wrong ports")
+
+
 def added_brokers_do_not_restore() -> None:
     output = render(RESTORED | {"mode": "serverless", "restoreOptions": {"takeOver": True}})
     sets = objects(output, "StatefulSet")
@@ -344,7 +359,7 @@ def is_a_dependency() -> None:
     expect(others.sub("", output) == others.sub("", render(EVERYTHING)), "fullnameOverride differs from a release of that name")
 
 
-def notes_warn_of_protection_without_effect() -> None:
+def notes_warn_of_missing_protection() -> None:
     with tempfile.TemporaryDirectory() as folder:
         # `helm template` prints no notes.
         chart = shutil.copytree(CHART, Path(folder) / "weir")
@@ -352,7 +367,7 @@ def notes_warn_of_protection_without_effect() -> None:
         ranges = {"type": "NodePort", "allowUnsecured": True, "sourceRanges": ["10.0.0.0/8"]}
         for values, warnings in [
             (SECURED, []),
-            ({}, []),
+            ({}, ["without"]),
             ({"users": {"others": ["app"]}}, ["without"]),
             ({"users": {"admins": ["root"]}, "external": ranges}, ["without", "external.sourceRanges"]),
         ]:
@@ -370,10 +385,11 @@ def main() -> int:
         MANIFEST.write_text(manifest())
     checks: dict[str, Callable[[], None]] = {"the manifest": manifest_is_the_output, "the version": version_is_that_of_the_release}
     checks |= {"namespaces": objects_name_their_namespace, "a dependency": is_a_dependency, "no web listener": web_can_be_off}
+    checks |= {"an open web listener": web_opens_only_with_users_or_on_request}
     checks |= {"added brokers after a restore": added_brokers_do_not_restore, "labels": objects_have_common_labels}
     checks |= {"selectors": selectors_without_a_cluster, "an account": an_existing_account_gets_the_roles}
     checks |= {"the restarter": the_restarter_follows_the_sets, "an old image": the_restarter_names_an_image_that_is_too_old}
-    checks |= {"the notes": notes_warn_of_protection_without_effect, "null values": null_is_empty}
+    checks |= {"the notes": notes_warn_of_missing_protection, "null values": null_is_empty}
     checks |= {name: partial(renders, *case) for name, case in RENDERED.items()}
     checks |= {f"refusal of {values}": partial(is_refused, values, word) for values, word in REFUSED}
     failed = 0

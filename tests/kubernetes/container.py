@@ -68,7 +68,7 @@ class Container:
     def _rewrite(self, text: str) -> str:
         own = address_of(self._name)
         text = text.replace("://:", f"://{own}:").replace("0.0.0.0", own).replace("$HOSTNAME.", f"{self._name}.")
-        text = re.sub(r"^(?=:\d+$)", own, text)
+        text = re.sub(r"^(?=:\d+$)|^127\.0\.0\.1(?=:9080$)", own, text)
         text = re.sub(r"\b(weir(?:-added|-controller)?-\d+)\.[\w.-]+", lambda host: address_of(host[1]), text)
         mounts = "|".join(map(re.escape, self._paths))
         return re.sub(rf"(?<![\w/])({mounts})\b", lambda path: str(self._paths[path[1]]), text)

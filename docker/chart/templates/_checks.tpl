@@ -69,6 +69,9 @@
 {{- if and .external.type (not (and $tls .users.secretName)) (not .external.allowUnsecured) }}
 {{- fail "Clients from outside need tls and users; on a network that you trust, set external.allowUnsecured=true" }}
 {{- end }}
+{{- if and (.web).hostNames (include "weir.hasWeb" $) (not (include "weir.opensWeb" $)) }}
+{{- fail "web.hostNames needs users, without which port 9080 is closed to other pods; on a network that you trust, set web.allowUnsecured=true" }}
+{{- end }}
 {{- if and .external.type (not .external.domain) (or $tls (eq .external.type "LoadBalancer")) }}
 {{- fail "Load balancers and certificates need a name for each broker: set external.domain" }}
 {{- end }}

@@ -76,6 +76,11 @@ After `helm upgrade --reuse-values`, the values lack all that earlier charts did
 {{ if dig "enabled" true (.Values.web | default dict) }}true{{ end }}
 {{- end }}
 
+{{/* Empty unless other pods reach the web listener. */}}
+{{- define "weir.opensWeb" -}}
+{{ if and (include "weir.hasWeb" .) (or .Values.users.secretName (.Values.web).allowUnsecured) }}true{{ end }}
+{{- end }}
+
 {{/* The kind of restore with which the nodes start; empty for none. */}}
 {{- define "weir.restoreKind" -}}
 {{ if .Values.restore }}{{ if (.Values.restoreOptions).readOnly }}read-only{{ else }}read-write{{ end }}{{ end }}

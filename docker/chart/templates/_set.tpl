@@ -67,7 +67,7 @@ template:
           {{- if and $isBroker .Values.external.type }}
           - {name: external, containerPort: 9094}
           {{- end }}
-          {{- if and $isBroker (include "weir.hasWeb" .) }}
+          {{- if and $isBroker (include "weir.opensWeb" .) }}
           - {name: web, containerPort: 9080}
           {{- end }}
           - {name: metrics, containerPort: 9644}

@@ -29,7 +29,7 @@ listener.zone.map: {{ join "," . | quote }}
 {{- $hosts = append $hosts (print $host .) }}
 {{- end }}
 {{- end }}
-web.listener: 0.0.0.0:9080
+web.listener: {{ if include "weir.opensWeb" . }}0.0.0.0{{ else }}127.0.0.1{{ end }}:9080
 web.security.listener.name: {{ $protocol }}
 web.host.names: {{ concat $hosts ((.Values.web).hostNames | default list) | join "," | quote }}
 {{- else }}

@@ -10,7 +10,7 @@ spec:
     {{- range include "weir.zoneListeners" . | fromYamlArray }}
     - {name: {{ lower .name }}, port: {{ .port }}, targetPort: {{ lower .name }}}
     {{- end }}
-    {{- if include "weir.hasWeb" . }}
+    {{- if include "weir.opensWeb" . }}
     # The target is a name, so that during an upgrade a pod without this port gets no request.
     - {name: web, port: 9080, targetPort: web}
     {{- end }}
