@@ -16,11 +16,10 @@ mod link_local;
 mod proxies;
 mod transfer;
 
-use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use std::{fmt, io};
 
 use bytes::{Bytes, BytesMut};
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_LENGTH, HeaderMap, HeaderValue, LOCATION, TRANSFER_ENCODING};
@@ -45,6 +44,8 @@ const MAX_REDIRECTIONS: usize = 20;
 const MAX_IDLE_CONNECTIONS: usize = 2;
 /// Time after which such a connection is not used again. Servers and firewalls forget idle ones.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+
+const UNUSABLE_PROXY: &str = "HTTPS_PROXY names no usable proxy: write http://host:port, or list the host in NO_PROXY";
 
 /// The bounds of a request.
 #[derive(Clone, Copy, Debug)]
@@ -97,9 +98,6 @@ trait Exchange: Sync {
 
     fn has_credentials(&self) -> bool;
 
-    /// Whether `answer` may be a proxy's own refusal.
-    fn may_be_of_proxy(answer: &Self::Answer) -> bool;
-
     /// Sends the request with `client`.
     fn over(&self, client: &Client, limits: Limits) -> impl Future<Output = Result<Self::Answer, HttpError>> + Send;
 }
@@ -113,11 +111,6 @@ impl Exchange for Request {
 
     fn has_credentials(&self) -> bool {
         self.headers.contains_key(AUTHORIZATION)
-    }
-
-    /// A proxy gives these for a host that it cannot reach, or may not.
-    fn may_be_of_proxy(answer: &Response) -> bool {
-        matches!(answer.status.as_u16(), 403 | 407 | 500..)
     }
 
     async fn over(&self, client: &Client, limits: Limits) -> Result<Response, HttpError> {
@@ -141,33 +134,6 @@ impl Exchange for Request {
     }
 }
 
-/// A request with its own limit on the body of the answer.
-struct Bounded<'a> {
-    request: &'a Request,
-    max_body_bytes: usize,
-}
-
-impl Exchange for Bounded<'_> {
-    type Answer = Response;
-
-    fn url(&self) -> &Url {
-        self.request.url()
-    }
-
-    fn has_credentials(&self) -> bool {
-        self.request.has_credentials()
-    }
-
-    /// Only a URL of `https` has two routes, and an answer through a tunnel is the server's.
-    fn may_be_of_proxy(_: &Response) -> bool {
-        false
-    }
-
-    async fn over(&self, client: &Client, limits: Limits) -> Result<Response, HttpError> {
-        self.request.over(client, Limits { max_body_bytes: self.max_body_bytes, ..limits }).await
-    }
-}
-
 /// The client of one service.
 #[derive(Debug)]
 pub struct HttpClient {
@@ -182,14 +148,12 @@ pub struct HttpClient {
     proxies: Proxies,
     direct: OnceLock<Client>,
     proxied: OnceLock<Client>,
-    /// Whether a request that has both routes begins without the proxy.
-    prefers_direct: AtomicBool,
 }
 
 impl HttpClient {
     /// A client for the hosts that URLs name.
     pub fn new(tls: Option<TlsConfig>, proxies: Proxies, limits: Limits) -> Self {
-        let (direct, proxied, prefers_direct) = Default::default();
+        let (direct, proxied) = Default::default();
         let max_idle_connections = MAX_IDLE_CONNECTIONS;
         Self {
             limits,
@@ -201,7 +165,6 @@ impl HttpClient {
             proxies,
             direct,
             proxied,
-            prefers_direct,
         }
     }
 
@@ -232,12 +195,12 @@ impl HttpClient {
 
     /// Sends `request`. A redirection is an answer like any other, so headers and body reach no other server.
     pub async fn send(&self, request: &Request) -> Result<Response, HttpError> {
-        self.in_time(self.by_any_route(request)).await
+        self.send_bounded(request, self.limits.max_body_bytes).await
     }
 
-    /// Like [`Self::send`], with another limit on the body of the answer. The first answer counts, whatever its status.
+    /// Like [`Self::send`], with another limit on the body of the answer.
     pub async fn send_bounded(&self, request: &Request, max_body_bytes: usize) -> Result<Response, HttpError> {
-        self.in_time(self.by_any_route(&Bounded { request, max_body_bytes })).await
+        self.in_time(self.by_its_route(request, Limits { max_body_bytes, ..self.limits })).await
     }
 
     /// Fetches `url` without credentials, and follows redirections. It never goes from `https` to `http`.
@@ -246,7 +209,7 @@ impl HttpClient {
         self.in_time(async {
             for _ in 0..=MAX_REDIRECTIONS {
                 request.url = without_credentials(request.url.clone());
-                let response = self.by_any_route(&request).await?;
+                let response = self.by_its_route(&request, self.limits).await?;
                 match response.headers.get(LOCATION).filter(|_| response.status.is_redirection()) {
                     Some(location) => request.url = redirected(&request.url, location)?,
                     None => return Ok(response),
@@ -258,62 +221,33 @@ impl HttpClient {
     }
 
     async fn in_time(&self, answer: impl Future<Output = Result<Response, HttpError>>) -> Result<Response, HttpError> {
-        timeout(self.limits.timeout, answer).await.unwrap_or_else(|_| Err(self.give_up(self.limits.timeout)))
+        timeout(self.limits.timeout, answer).await.unwrap_or(Err(HttpError::Late(self.limits.timeout)))
     }
 
-    fn give_up(&self, after: Duration) -> HttpError {
-        // A route that hangs must not keep the next request from the other one.
-        self.prefers_direct.fetch_not(Ordering::Relaxed);
-        HttpError::Late(after)
-    }
-
-    async fn by_any_route<E: Exchange>(&self, request: &E) -> Result<E::Answer, HttpError> {
+    async fn by_its_route<E: Exchange>(&self, request: &E, limits: Limits) -> Result<E::Answer, HttpError> {
         if self.refuses_link_local && names_link_local(request.url()) {
             return Err(HttpError::LinkLocal);
         }
-        match self.proxies.route(request.url()) {
-            Route::Direct => self.exchange(request, false).await,
-            Route::Exempt => self.exchange(request, false).await.map_err(|error| error.on_route("without the proxy")),
-            Route::Proxy => self.exchange(request, true).await,
-            Route::ProxyOrDirect => self.by_either_route(request).await,
-            Route::DirectOrProxy => self.directly_if_possible(request).await,
-        }
+        let (uses_proxy, route) = match self.proxies.route(request.url()) {
+            Route::Direct => return request.over(self.client(false)?, limits).await,
+            Route::DirectOrProxy => return self.directly_if_possible(request, limits).await,
+            Route::Unusable => return Err(HttpError::Connect(io::Error::other(UNUSABLE_PROXY))),
+            Route::Exempt => (false, "without the proxy"),
+            Route::Proxy => (true, "through the proxy"),
+            Route::ProxyOfVariable => (true, "through HTTPS_PROXY; NO_PROXY names hosts that need no proxy"),
+        };
+        request.over(self.client(uses_proxy)?, limits).await.map_err(|error| error.on_route(route))
     }
 
     /// Remembers no route: a proxy's own page, as for an unknown host, cannot be told from the server's answer.
-    async fn directly_if_possible<E: Exchange>(&self, request: &E) -> Result<E::Answer, HttpError> {
-        match self.exchange(request, false).await {
+    async fn directly_if_possible<E: Exchange>(&self, request: &E, limits: Limits) -> Result<E::Answer, HttpError> {
+        match request.over(self.client(false)?, limits).await {
             Err(error @ HttpError::Connect(_)) if request.has_credentials() => {
                 Err(error.on_route("without HTTP_PROXY, which gets no token"))
             }
-            Err(error @ HttpError::Connect(_)) => self.exchange(request, true).await.or(Err(error)),
+            Err(error @ HttpError::Connect(_)) => request.over(self.client(true)?, limits).await.or(Err(error)),
             outcome => outcome,
         }
-    }
-
-    /// Begins with the route that served last. If neither serves, the outcome is that of the first.
-    async fn by_either_route<E: Exchange>(&self, request: &E) -> Result<E::Answer, HttpError> {
-        let is_served =
-            |outcome: &Result<E::Answer, HttpError>| outcome.as_ref().is_ok_and(|it| !E::may_be_of_proxy(it));
-        let prefers_direct = self.prefers_direct.load(Ordering::Relaxed);
-        let first = self.exchange(request, !prefers_direct).await;
-        if is_served(&first) || matches!(first, Err(HttpError::LinkLocal)) {
-            return first;
-        }
-        let second = self.exchange(request, prefers_direct).await;
-        if is_served(&second) {
-            self.prefers_direct.store(!prefers_direct, Ordering::Relaxed);
-            let (host, uses_proxy) = (request.url().host_str(), prefers_direct);
-            tracing::info!(host, uses_proxy, "requests change their route; NO_PROXY names hosts that need no proxy");
-            return second;
-        }
-        // An answer tells more than a failed connection.
-        if first.is_err() && second.is_ok() { second } else { first }
-    }
-
-    async fn exchange<E: Exchange>(&self, request: &E, uses_proxy: bool) -> Result<E::Answer, HttpError> {
-        let outcome = request.over(self.client(uses_proxy)?, self.limits).await;
-        outcome.map_err(|error| if uses_proxy { error.on_route("through the proxy") } else { error })
     }
 
     fn client(&self, uses_proxy: bool) -> Result<&Client, HttpError> {
@@ -332,7 +266,7 @@ impl HttpClient {
         if let Some(timeout) = self.connect_timeout {
             builder = builder.connect_timeout(timeout);
         } else if uses_proxy || self.proxies.of_scheme("http").is_some() {
-            // The rest of the time is for the other route.
+            // The rest of the time is for the other route, or for an error that names the proxy.
             builder = builder.connect_timeout(self.limits.timeout / 2);
         }
         if uses_proxy {

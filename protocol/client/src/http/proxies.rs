@@ -3,11 +3,10 @@
 //! | the proxy comes from | hosts that are dialled directly | if the proxy fails |
 //! |---|---|---|
 //! | `http.client.*.proxy`, which follow Java's options | `http.client.non.proxy.hosts`; loopback, unless that key is empty | the request fails |
-//! | `HTTPS_PROXY` | the same, `NO_PROXY`, and always loopback | the host is dialled directly |
+//! | `HTTPS_PROXY` | the same, `NO_PROXY`, and always loopback | the request fails |
 //! | `HTTP_PROXY`, whose proxy reads the request | all; the proxy is for an unreachable host that is not exempt | the request fails |
 //!
-//! A setting is meant for this node. A variable is often set for a whole machine or for all containers, also for hosts
-//! that its proxy cannot reach. The API server of the pod's own Kubernetes cluster is always dialled directly.
+//! The API server of the pod's own Kubernetes cluster is always dialled directly.
 
 use std::net::IpAddr;
 
@@ -24,8 +23,12 @@ pub(super) enum Route {
     Direct,
     /// There is a proxy, but not for this host.
     Exempt,
+    /// Through the proxy of a setting.
     Proxy,
-    ProxyOrDirect,
+    /// Through the proxy of `HTTPS_PROXY`.
+    ProxyOfVariable,
+    /// None, because `HTTPS_PROXY` cannot be read.
+    Unusable,
     /// The proxy gets only a request that has no credentials, and whose host cannot be reached.
     DirectOrProxy,
 }
@@ -56,7 +59,8 @@ pub struct Proxies {
 
 #[derive(Clone)]
 struct Proxy {
-    url: Url,
+    /// `None` if its variable cannot be read.
+    url: Option<Url>,
     is_of_variable: bool,
 }
 
@@ -79,11 +83,11 @@ impl Proxies {
             values.into_iter().flatten().map(|value| value.trim().to_owned()).find(|value| !value.is_empty())
         };
         let proxy = |set: Option<Url>, name: &str| match set {
-            Some(url) => Some(Proxy { url, is_of_variable: false }),
-            None => of_variable(name, &variable(name)?),
+            Some(url) => Some(Proxy { url: Some(url), is_of_variable: false }),
+            None => Some(of_variable(name, &variable(name)?)),
         };
         Self {
-            http: proxy(settings.http, "HTTP_PROXY"),
+            http: proxy(settings.http, "HTTP_PROXY").filter(|proxy| proxy.url.is_some()),
             https: proxy(settings.https, "HTTPS_PROXY"),
             non_proxy_hosts: settings.non_proxy_hosts.map(|hosts| hosts.to_ascii_lowercase()),
             no_proxy: variable("NO_PROXY").unwrap_or_default(),
@@ -93,7 +97,7 @@ impl Proxies {
 
     /// The URL of the proxy for URLs of this scheme.
     pub(super) fn of_scheme(&self, scheme: &str) -> Option<&Url> {
-        self.proxy(scheme).map(|proxy| &proxy.url)
+        self.proxy(scheme)?.url.as_ref()
     }
 
     pub(super) fn route(&self, url: &Url) -> Route {
@@ -106,7 +110,8 @@ impl Proxies {
             || (proxy.is_of_variable && self.is_in_no_proxy(host, url.port_or_known_default()));
         match (is_exempt, proxy.is_of_variable) {
             (true, _) => Route::Exempt,
-            (false, true) if url.scheme() == "https" => Route::ProxyOrDirect,
+            (false, true) if proxy.url.is_none() => Route::Unusable,
+            (false, true) if url.scheme() == "https" => Route::ProxyOfVariable,
             (false, true) => Route::DirectOrProxy,
             (false, false) => Route::Proxy,
         }
@@ -145,12 +150,12 @@ fn for_matcher(entry: &str, port: Option<u16>) -> Option<&str> {
 }
 
 /// A variable may be meant for other programs, so a wrong one stops no start.
-fn of_variable(name: &str, value: &str) -> Option<Proxy> {
-    let proxy = proxy_url(value).map(|url| Proxy { url, is_of_variable: true });
-    if proxy.is_none() {
-        tracing::warn!("{name} has no effect: a proxy is written as http://host:port");
+fn of_variable(name: &str, value: &str) -> Proxy {
+    let url = proxy_url(value);
+    if url.is_none() {
+        tracing::warn!("{name} cannot be used: a proxy is written as http://host:port");
     }
-    proxy
+    Proxy { url, is_of_variable: true }
 }
 
 /// The URL of a proxy that is written as `host:port`, or as a URL of `http` or `https`.

@@ -33,7 +33,7 @@ fn a_variable_names_a_proxy_for_all_but_listed_hosts_loopback_and_the_own_kubern
         ("KUBERNETES_SERVICE_HOST", "2001:db8::1"),
     ];
     let proxies = proxies(settings(None, ""), &variables);
-    assert_routes(&proxies, Route::ProxyOrDirect, "https://id.test https://notcorp.test https://198.51.100.1");
+    assert_routes(&proxies, Route::ProxyOfVariable, "https://id.test https://notcorp.test https://198.51.100.1");
     assert_routes(&proxies, Route::Direct, "http://id.test");
     assert_routes(&proxies, Route::Exempt, "https://id.corp.test https://corp.test:8443 https://192.0.2.7");
     assert_routes(&proxies, Route::Exempt, "https://localhost https://127.1.2.3 https://[::1]");
@@ -46,7 +46,7 @@ fn no_proxy_takes_stars_ports_and_spaces() {
     let proxies = proxies(ProxySettings::default(), &[("HTTPS_PROXY", "proxy.test:3128"), ("NO_PROXY", list)]);
     assert_routes(&proxies, Route::Exempt, "https://id.corp.test https://id.test:8443");
     assert_routes(&proxies, Route::Exempt, "https://[2001:db8::1] https://[2001:db8::2]");
-    assert_routes(&proxies, Route::ProxyOrDirect, "https://notcorp.test https://id.test https://[2001:db8::1]:8443");
+    assert_routes(&proxies, Route::ProxyOfVariable, "https://notcorp.test https://id.test https://[2001:db8::1]:8443");
 }
 
 #[test]
@@ -194,22 +194,17 @@ async fn an_answer_is_bounded_in_size_and_time() {
 }
 
 #[tokio::test]
-async fn the_proxy_of_a_variable_gets_its_password_and_a_host_that_it_refuses_is_dialled() {
-    let proxy = Server::start(&[KEYS, "HTTP/1.1 503 \r\ncontent-length: 0\r\n\r\n"]).await;
-    let server = Server::start(&[KEYS, KEYS]).await;
-    let proxies =
-        proxies(ProxySettings::default(), &[("HTTP_PROXY", format!("http://me:a%40b@{}", proxy.address).as_str())]);
-    let client = HttpClient::new(None, proxies, LIMITS);
-    let url = server.url("/keys").parse().unwrap();
-    let request = Request { method: Method::GET, url, headers: HeaderMap::new(), body: None };
-    for _ in 0..3 {
-        // The route of a host that is not loopback.
-        assert_eq!(client.by_either_route(&request).await.unwrap().body, "keys");
+async fn the_proxy_of_https_proxy_gets_its_password_and_is_not_passed_by() {
+    let proxy = Server::start(&["HTTP/1.1 503 \r\n\r\n"]).await;
+    let refusing = format!("http://me:a%40b@{}", proxy.address);
+    for (variable, words) in [(&*refusing, "through HTTPS_PROXY"), ("socks5://proxy.test", "no usable proxy")] {
+        let client = HttpClient::new(None, proxies(ProxySettings::default(), &[("HTTPS_PROXY", variable)]), LIMITS);
+        let error = get(&client, "https://id.test/keys").await;
+        assert!(error.contains(words) && error.contains("NO_PROXY"), "{error}");
+        assert!(client.direct.get().is_none());
     }
-    assert_eq!(proxy.requests(), vec![format!("get {}", request.url); 2]);
+    assert_eq!(proxy.requests(), ["connect id.test:443"]);
     assert!(proxy.has_seen("proxy-authorization: Basic bWU6YUBi"));
-    assert_eq!(server.requests(), ["get /keys"; 2]);
-    assert!(!server.has_seen("authorization"));
 }
 
 #[tokio::test]
@@ -231,15 +226,15 @@ async fn the_proxy_of_a_variable_reads_no_token_and_no_request_for_a_host_that_a
     let client = HttpClient::new(None, proxies, LIMITS);
     let url = server.url("/").parse().unwrap();
     let mut request = Request { method: Method::GET, url, headers: HeaderMap::new(), body: None };
-    assert_eq!(client.directly_if_possible(&request).await.unwrap().status, StatusCode::SERVICE_UNAVAILABLE);
+    assert_eq!(client.directly_if_possible(&request, LIMITS).await.unwrap().status, StatusCode::SERVICE_UNAVAILABLE);
 
     // A port that is bound and does not listen refuses connections.
     let closed = tokio::net::TcpSocket::new_v4().unwrap();
     closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     request.url = format!("http://{}/", closed.local_addr().unwrap()).parse().unwrap();
-    assert_eq!(client.directly_if_possible(&request).await.unwrap().body, "keys");
+    assert_eq!(client.directly_if_possible(&request, LIMITS).await.unwrap().body, "keys");
     request.headers.insert(AUTHORIZATION, HeaderValue::from_static("Bearer hunter2"));
-    let error = client.directly_if_possible(&request).await.err().unwrap().to_string();
+    let error = client.directly_if_possible(&request, LIMITS).await.err().unwrap().to_string();
     assert!(error.contains("HTTP_PROXY"), "{error}");
     assert_eq!(proxy.requests(), [format!("get {}", request.url)]);
 }

@@ -32,13 +32,13 @@ impl HttpClient {
         let transfer = Transfer { request, url, frames_sent: Arc::default() };
         let patience =
             self.limits.timeout + Duration::from_secs(request.body().size_hint().lower() / STORED_BYTES_PER_S);
-        let mut answer = pin!(self.by_any_route(&transfer));
+        let mut answer = pin!(self.by_its_route(&transfer, self.limits));
         loop {
             let before = transfer.frames_sent.load(Ordering::Relaxed);
             match timeout(patience, &mut answer).await {
                 Ok(outcome) => return outcome,
                 Err(_) if transfer.frames_sent.load(Ordering::Relaxed) != before => {}
-                Err(_) => return Err(self.give_up(patience)),
+                Err(_) => return Err(HttpError::Late(patience)),
             }
         }
     }
@@ -63,11 +63,6 @@ where
     fn has_credentials(&self) -> bool {
         // Azure's shared access signature is part of the query.
         self.request.headers().contains_key(AUTHORIZATION) || self.url.query_pairs().any(|(name, _)| name == "sig")
-    }
-
-    /// Only a URL of `https` has two routes, and an answer through a tunnel is the server's.
-    fn may_be_of_proxy(_: &Self::Answer) -> bool {
-        false
     }
 
     async fn over(&self, client: &Client, limits: Limits) -> Result<Self::Answer, HttpError> {
