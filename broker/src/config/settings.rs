@@ -107,6 +107,9 @@ pub enum SettingsError {
         /// The key.
         key: String,
     },
+    /// Settings of tiered storage that do not give what they ask for, with the reason and the remedy.
+    #[error("{0}")]
+    Bucket(String),
     /// A `-o` argument without an equals sign, with the known key at its start, if there is one.
     #[error("-o{}: expected key=value", .0.as_ref().map_or(String::new(), |key| format!(" {key}")))]
     NotAPair(Option<String>),
@@ -139,8 +142,6 @@ pub enum SettingsWarning {
     Capitals(String),
     /// Variables of Kafka's container images with backslashes that those images would drop, and that are kept here.
     Backslashes(Vec<String>),
-    /// Settings of tiered storage that do not give what they ask for, with the reason and the remedy.
-    Bucket(String),
     /// Keys of other versions and of plugins, which Kafka itself does not list.
     Inapplicable(Vec<String>),
     /// Lines of the file that are not settings. They are not shown, because they may be parts of a secret.
@@ -193,7 +194,6 @@ impl std::fmt::Display for SettingsWarning {
                  it, and both read two backslashes as one",
                 names.join(", ")
             ),
-            Self::Bucket(sentence) => f.write_str(sentence),
             Self::Inapplicable(keys) => {
                 let names: Vec<_> = keys.iter().map(|key| secrets::shown_name(key)).collect();
                 write!(
@@ -292,7 +292,7 @@ impl Settings {
                 None => warnings.push(SettingsWarning::Unknown { nearest: nearest(&key), key }),
             }
         }
-        warnings.extend(plugin::adopt(&mut settings, &mut of_plugin));
+        plugin::adopt(&mut settings, &mut of_plugin)?;
         inapplicable.extend(of_plugin.into_keys());
         inapplicable.sort_unstable();
         settings.name_node_in_both_ways();

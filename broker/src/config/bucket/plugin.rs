@@ -9,14 +9,13 @@
 //! | `storage.aws.credentials.provider.class` of the instance profile | `bucket.credentials=instance-role` |
 //! | `encryption.enabled=true` | a demand for a master key; the plug-in's RSA keys are not used |
 //!
-//! Earlier releases ignored all these keys and started. So a bucket that they name and that cannot be used gives a warning
-//! and a node without a bucket, never a failed start.
+//! A broker does not start with less than these keys ask for: without a bucket, or with objects that are not encrypted.
 
 use std::collections::BTreeMap;
 
 use super::credentials::{KEY_ID, SECRET, SOURCE, TOKEN};
 use super::{BucketSettings, ENDPOINT, REGION, SYSTEM_ENABLE, Sources, URL, process_variable};
-use crate::config::{Key, Settings, SettingsWarning, Text, key};
+use crate::config::{Key, Roles, Settings, SettingsError, Text, key};
 
 pub(in crate::config) const PREFIX: &str = "rsm.config.";
 
@@ -31,13 +30,13 @@ const SAME: [(&str, Key<Text>); 6] = [
 ];
 const MASTER_KEYS: [Key<Text>; 3] =
     [key!("encryption.key"), key!("encryption.key.file"), key!("encryption.key.command")];
-const LACKS_MASTER_KEY: &str = "rsm.config.encryption.enabled requests encrypted objects, and the plug-in's RSA keys are not used: set encryption.key.file";
+const LACKS_MASTER_KEY: &str = "rsm.config.encryption.enabled requests encrypted objects, and the plug-in's RSA keys are not used: set encryption.key.file, or remove that key";
 
 /// Completes the settings of the bucket. Removes from `plugin` the keys that it has used.
 pub(in crate::config) fn adopt(
     settings: &mut Settings,
     plugin: &mut BTreeMap<String, String>,
-) -> Option<SettingsWarning> {
+) -> Result<(), SettingsError> {
     adopt_with(settings, plugin, &process_variable)
 }
 
@@ -45,32 +44,38 @@ pub(super) fn adopt_with(
     settings: &mut Settings,
     plugin: &mut BTreeMap<String, String>,
     variables: &dyn Fn(&str) -> Option<String>,
-) -> Option<SettingsWarning> {
+) -> Result<(), SettingsError> {
     let is_set = |settings: &Settings, key: &str| settings.set(key).is_some_and(|value| !value.is_empty());
     let encryption = plugin.get(&format!("{PREFIX}encryption.enabled"));
     let lacks_master_key = encryption.is_some_and(|value| !value.trim().eq_ignore_ascii_case("false"))
         && !MASTER_KEYS.iter().any(|key| is_set(settings, key));
-    if is_set(settings, &URL) {
-        settings.derive(SYSTEM_ENABLE.as_text(), "true".to_owned()).expect("the value is a truth value");
-        return lacks_master_key
-            .then(|| SettingsWarning::Bucket(format!("objects are not encrypted: {LACKS_MASTER_KEY}")));
+    // A controller alone writes no objects, and Kafka's has the switch without the plug-in's keys.
+    let is_broker = Roles::of(settings).broker;
+    let has_url = is_set(settings, &URL);
+    if !has_url && !settings.flag(SYSTEM_ENABLE) {
+        return Ok(());
     }
-    if !settings.flag(SYSTEM_ENABLE) {
-        return None;
+    if lacks_master_key && is_broker {
+        return Err(SettingsError::Bucket(LACKS_MASTER_KEY.to_owned()));
+    }
+    if has_url {
+        settings.derive(SYSTEM_ENABLE.as_text(), "true".to_owned()).expect("the value is a truth value");
+        return Ok(());
     }
     let (mut completed, mut unused) = (settings.clone(), plugin.clone());
-    let outcome =
-        if lacks_master_key { Err(LACKS_MASTER_KEY.to_owned()) } else { translate(&mut completed, &mut unused) };
+    let translated = translate(&mut completed, &mut unused);
     let read =
         |()| BucketSettings::read(Sources { settings: &completed, variables }).map_err(|error| error.to_string());
-    match outcome.and_then(read) {
+    match translated.and_then(read) {
         Ok(_) => {
             unused.remove(&format!("{PREFIX}encryption.enabled"));
             (*settings, *plugin) = (completed, unused);
-            None
+            Ok(())
         }
-        Err(reason) => Some(SettingsWarning::Bucket(format!(
-            "{SYSTEM_ENABLE} is true, but this node has no bucket, so no topic can be tiered: {reason}"
+        Err(_) if !is_broker => Ok(()),
+        Err(reason) => Err(SettingsError::Bucket(format!(
+            "{SYSTEM_ENABLE} is true, but the settings name no usable bucket: {reason}; to run without tiering and backups, \
+             remove {SYSTEM_ENABLE}"
         ))),
     }
 }

@@ -151,14 +151,19 @@ fn one_complete_source_of_credentials_is_chosen_and_the_instance_role_only_by_na
     }
 }
 
-/// The settings after the plug-in's keys were read without any variable, and the warning.
+/// The settings after the plug-in's keys were read without any variable, and the error.
 fn adopted(text: &str) -> (Settings, String) {
     let (theirs, ours): (Vec<_>, Vec<_>) = pairs(text).partition(|(key, _)| key.starts_with(plugin::PREFIX));
     let mut theirs: BTreeMap<_, _> =
         theirs.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
+    // Loading would act on the switch, with this process's variables.
+    let (switches, ours): (Vec<_>, Vec<_>) = ours.into_iter().partition(|(key, _)| *key == SYSTEM_ENABLE.name());
     let mut settings = load(&ours.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" ")).0;
-    let warning = plugin::adopt_with(&mut settings, &mut theirs, &|_| None);
-    (settings, warning.map(|warning| warning.to_string()).unwrap_or_default())
+    if let Some((_, value)) = switches.last() {
+        settings.derive(SYSTEM_ENABLE.as_text(), (*value).to_owned()).unwrap();
+    }
+    let error = plugin::adopt_with(&mut settings, &mut theirs, &|_| None).err();
+    (settings, error.map(|error| error.to_string()).unwrap_or_default())
 }
 
 #[test]
@@ -176,23 +181,25 @@ fn the_keys_of_aivens_plugin_name_the_bucket() {
     }
     assert_eq!(adopted(&format!("{PLUGIN} remote.log.storage.system.enable=false")).0.set("bucket.url"), None);
     assert!(load("bucket.url=/own").0.flag(SYSTEM_ENABLE));
-    let (settings, warning) = adopted(&format!("{PLUGIN} bucket.url=/own rsm.config.encryption.enabled=true"));
-    assert!(settings.set("bucket.url") == Some("/own") && warning.contains("objects are not encrypted"), "{warning}");
+    assert_eq!(adopted(&format!("{PLUGIN} bucket.url=/own")).0.set("bucket.url"), Some("/own"));
 }
 
 #[test]
-fn a_file_with_which_earlier_releases_started_still_starts_and_a_warning_says_why_it_gives_no_bucket() {
+fn a_broker_does_not_start_with_less_than_the_plugins_keys_ask_for() {
     for (more, words) in [
         ("rsm.config.storage.s3.bucket.name= rsm.config.storage.gcs.bucket.name=g", "set bucket.url"),
         ("rsm.config.storage.aws.access.key.id= rsm.config.storage.aws.secret.access.key=", "instance-role"),
         ("rsm.config.encryption.enabled=true", "encryption.key.file"),
+        ("rsm.config.encryption.enabled=true bucket.url=/own", "encryption.key.file"),
         ("rsm.config.segment.format=iceberg", "segment.format"),
         ("rsm.config.storage.s3.path.style.access.enabled=perhaps", "either true or false"),
     ] {
-        let (settings, warning) = adopted(&format!("{PLUGIN} {more}"));
-        assert!(warning.contains(words) && !warning.contains("hunter2"), "{warning}");
-        assert!(BucketSettings::new(&settings).unwrap().is_none());
+        let error = adopted(&format!("{PLUGIN} {more}")).1;
+        assert!(error.contains(words) && !error.contains("hunter2"), "{more}: {error}");
+        assert_eq!(adopted(&format!("{PLUGIN} {more} process.roles=controller")).1, "");
     }
+    let alone = Settings::load(None, std::iter::empty(), &[format!("{SYSTEM_ENABLE}=true")]);
+    assert!(alone.is_err_and(|error| error.to_string().contains("set bucket.url")));
 }
 
 /// A cluster whose brokers have these buckets, and whose topic `t` has the keys `set`.
