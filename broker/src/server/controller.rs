@@ -194,6 +194,7 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
             supported_features: supported.into_map(),
             automatic_features: automatic.into_set(),
             auto_finalize_features: settings.flag(key!("auto.finalize.features.enable")),
+            finalize_delay: Defaults::FINALIZE_DELAY,
             balances_if_new: crate::config::balancer::is_on_if_new(settings),
             mutation_window: crate::metering::quota::window(
                 settings,

@@ -56,24 +56,48 @@ impl Quorum {
     }
 }
 
-/// Three voters that form a new cluster; those in `newer` have the feature.
-fn formed_with(newer: &[i32]) -> Quorum {
+/// Three voters that form a new cluster, with the feature and the delay of real nodes.
+fn formed_with_groups() -> Quorum {
     let mut quorum = Quorum::of(3);
-    newer.iter().for_each(|number| quorum.node_mut(*number).has_groups = true);
+    for number in 1..=3 {
+        quorum.node_mut(number).has_groups = true;
+        quorum.node_mut(number).waits_a_day = true;
+    }
     quorum.start_all();
     quorum
 }
 
 #[test]
-fn a_new_cluster_with_a_voter_of_an_earlier_release_gets_the_feature_after_that_voter_is_upgraded() {
-    let mut quorum = formed_with(&[1, 2]);
-    if quorum.leader() == 3 {
+fn a_voter_of_an_earlier_release_holds_the_feature_back_until_it_is_upgraded() {
+    let mut quorum = Quorum::running(3);
+    (1..=2).for_each(|number| quorum.upgrade(number));
+    while quorum.leader() == 3 {
         quorum.stop(3);
+        quorum.leader();
         quorum.start(3);
     }
     quorum.wait_for_a_whole_round();
     assert_eq!(quorum.group_version(quorum.leader()), 0);
     quorum.upgrade(3);
+    quorum.wait_for_group_version(1);
+}
+
+#[test]
+fn the_last_restart_of_an_upgrade_leaves_the_way_back_open_until_an_operator_finalizes() {
+    let mut quorum = Quorum::running(1);
+    quorum.node_mut(1).waits_a_day = true;
+    quorum.upgrade(1);
+    // Each registration is followed by a round.
+    for topic in ["a", "b", "c"] {
+        quorum.register_broker_with_groups();
+        quorum.create(topic);
+    }
+    assert_eq!(quorum.group_version(1), 0);
+    quorum.stop(1);
+    quorum.node_mut(1).has_groups = false;
+    quorum.start(1);
+    quorum.upgrade(1);
+    quorum.set_group_version(1, FeatureUpdateType::Upgrade);
     quorum.wait_for_group_version(1);
 }
 
@@ -105,8 +129,9 @@ fn a_broker_of_an_earlier_release_holds_the_feature_back_until_it_is_unregistere
 
 #[test]
 fn a_feature_that_an_operator_turned_off_stays_off_under_every_active_controller() {
-    let mut quorum = formed_with(&[1, 2, 3]);
+    let mut quorum = formed_with_groups();
     quorum.wait_for_group_version(1);
+    (1..=3).for_each(|number| quorum.node_mut(number).waits_a_day = false);
     quorum.set_group_version(0, FeatureUpdateType::SafeDowngrade);
     quorum.wait_for_group_version(0);
     let surveys = quorum.surveys();

@@ -197,6 +197,8 @@ pub(crate) struct Node {
     pub(crate) highest_version: i16,
     /// Whether its build has `group.version`, which is automatic.
     pub(crate) has_groups: bool,
+    /// Whether it waits as long as a real node before it finalizes that feature.
+    pub(crate) waits_a_day: bool,
     pub(crate) controller: Option<Arc<Controller>>,
 }
 
@@ -211,6 +213,7 @@ impl Node {
             may_vote: true,
             highest_version: HIGHEST_METADATA_VERSION,
             has_groups: false,
+            waits_a_day: false,
             controller: None,
         }
     }
@@ -301,6 +304,9 @@ impl Quorum {
         let mut config = config(directory);
         let highest = (METADATA_VERSION_FEATURE.into(), (LOWEST_METADATA_VERSION, node.highest_version));
         config.defaults.supported_features.extend([highest]);
+        if !node.waits_a_day {
+            config.defaults.finalize_delay = Duration::from_millis(50);
+        }
         if node.has_groups {
             config.defaults.supported_features.insert(GROUP_VERSION_FEATURE.into(), (0, 1));
             config.defaults.automatic_features.insert(GROUP_VERSION_FEATURE.into());

@@ -37,12 +37,17 @@ pub fn pending_features(image: &MetadataImage, defaults: &Defaults) -> Vec<Featu
     updates.filter(|update| image.feature_level(&update.name) < update.level).collect()
 }
 
-/// The levels that a new cluster starts with: those that it aims at. Other controllers may be of an earlier
-/// release, so with them the automatic features are left to be finalized as in any cluster.
-pub fn first_feature_levels(defaults: &Defaults, has_other_controllers: bool) -> Vec<(Arc<str>, i16)> {
-    let takes_automatic = defaults.auto_finalize_features && !has_other_controllers;
+/// Whether only an upgrade can have made `update` pending: a new cluster starts with that level. Any other level is
+/// pending because the cluster has begun to use its feature.
+pub fn follows_upgrade(update: &FeatureUpdate, defaults: &Defaults) -> bool {
+    update.level <= aim(defaults, &update.name, &MetadataImage::default())
+}
+
+/// The levels that a new cluster starts with: those that it aims at.
+pub fn first_feature_levels(defaults: &Defaults) -> Vec<(Arc<str>, i16)> {
     let features = defaults.supported_features.iter();
-    let features = features.filter(|(name, _)| takes_automatic || !defaults.automatic_features.contains(*name));
+    let features =
+        features.filter(|(name, _)| defaults.auto_finalize_features || !defaults.automatic_features.contains(*name));
     let levels = features.map(|(name, _)| (Arc::clone(name), aim(defaults, name, &MetadataImage::default())));
     levels.filter(|(_, level)| *level > 0).collect()
 }

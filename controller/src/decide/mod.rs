@@ -65,6 +65,7 @@ mod update_features;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -95,7 +96,7 @@ pub use api_error::ApiError;
 pub use assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsResponse, MAX_ASSIGNMENTS_PER_REQUEST, ReplicaDirectory,
 };
-pub use automatic_features::{HELD_FEATURES, first_feature_levels, is_held, pending_features};
+pub use automatic_features::{HELD_FEATURES, first_feature_levels, follows_upgrade, is_held, pending_features};
 pub use backups::{BackupsRequest, BackupsResponse, Lineage};
 pub(crate) use balancer::can_cancel;
 pub use balancer::{RebalanceRequest, former_replicas};
@@ -202,10 +203,17 @@ pub struct Defaults {
     pub automatic_features: BTreeSet<Arc<str>>,
     /// `auto.finalize.features.enable`.
     pub auto_finalize_features: bool,
+    /// Time from the last restart of an upgrade until its features are finalized. A downgrade is possible meanwhile.
+    pub finalize_delay: Duration,
     /// Whether `balancer.enable` is `if-new`.
     pub balances_if_new: bool,
     /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
     pub mutation_window: QuotaWindow,
+}
+
+impl Defaults {
+    /// The `finalize_delay` of a node.
+    pub const FINALIZE_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
 }
 
 impl Default for Defaults {
@@ -219,6 +227,7 @@ impl Default for Defaults {
             supported_features: BTreeMap::new(),
             automatic_features: BTreeSet::new(),
             auto_finalize_features: true,
+            finalize_delay: Self::FINALIZE_DELAY,
             balances_if_new: false,
             mutation_window: QuotaWindow::default(),
         }

@@ -16,7 +16,8 @@ pub(super) fn check_security_version(image: &MetadataImage) -> Result<(), ApiErr
     }
     let message = format!(
         "The cluster stores users, ACLs and quotas once the feature {SECURITY_VERSION_FEATURE} is finalized. It does \
-         that by itself when all its nodes are upgraded and running, unless auto.finalize.features.enable is false."
+         that by itself a day after its last node was upgraded, or at once with `kafka-features.sh upgrade --feature \
+         {SECURITY_VERSION_FEATURE}=1`."
     );
     Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
 }

@@ -3,7 +3,7 @@
 use uuid::Uuid;
 use weir_controller::decide::{
     AlterConfigsRequest, FeatureUpdate, FeatureUpdateType, ResourceConfigValues, UpdateFeaturesRequest, bucket_feature,
-    first_feature_levels, pending_features,
+    first_feature_levels, follows_upgrade, pending_features,
 };
 use weir_controller::image::{
     BUCKET_VERSION_FEATURE, ConfigResource, DELIVERY_VERSION_FEATURE, MetadataImage, STORAGE_VERSION_FEATURE,
@@ -123,13 +123,13 @@ fn validation_alone_holds_nothing() {
 }
 
 #[test]
-fn a_new_cluster_begins_with_automatic_features_only_if_no_other_controller_has_to_read_them() {
-    let mut defaults = upgraded().defaults;
+fn a_new_cluster_begins_with_the_levels_for_which_an_upgraded_one_waits() {
+    let mut cluster = upgraded();
     let has_groups = |levels: Vec<_>| levels.contains(&(GROUP.into(), 1));
-    assert!(has_groups(first_feature_levels(&defaults, false)));
-    assert_eq!(first_feature_levels(&defaults, true), [("metadata.version".into(), 29)]);
-    defaults.auto_finalize_features = false;
-    assert!(!has_groups(first_feature_levels(&defaults, false)));
+    assert!(has_groups(first_feature_levels(&cluster.defaults)));
+    assert!(follows_upgrade(&request(GROUP, 1, Upgrade).updates[0], &cluster.defaults));
+    cluster.defaults.auto_finalize_features = false;
+    assert!(!has_groups(first_feature_levels(&cluster.defaults)));
 }
 
 #[test]
@@ -138,7 +138,8 @@ fn the_feature_of_the_bucket_waits_for_a_broker_with_one_and_can_be_held_before(
         let mut cluster = Cluster::of(&[1]);
         cluster.defaults.supported_features.insert(BUCKET_VERSION_FEATURE.into(), (0, 1));
         cluster.defaults.automatic_features.insert(BUCKET_VERSION_FEATURE.into());
-        assert_eq!(first_feature_levels(&cluster.defaults, false), [("metadata.version".into(), 29)]);
+        assert_eq!(first_feature_levels(&cluster.defaults), [("metadata.version".into(), 29)]);
+        assert!(!follows_upgrade(&request(BUCKET_VERSION_FEATURE, 1, Upgrade).updates[0], &cluster.defaults));
         assert!(pending(&cluster).is_empty());
         if is_held {
             set(&mut cluster, BUCKET_VERSION_FEATURE, 0, SafeDowngrade);

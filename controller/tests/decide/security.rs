@@ -139,7 +139,7 @@ fn the_cluster_shuts_out_nodes_that_ignore_ranges_only_once_it_has_a_range() {
     cluster.defaults.automatic_features.insert(SECURITY_VERSION_FEATURE.into());
     register(&mut cluster, 1, 2);
     let pending = |cluster: &Cluster| pending_features(&cluster.image, &cluster.defaults).pop().map(|it| it.level);
-    assert!(first_feature_levels(&cluster.defaults, false).contains(&(SECURITY_VERSION_FEATURE.into(), 1)));
+    assert!(first_feature_levels(&cluster.defaults).contains(&(SECURITY_VERSION_FEATURE.into(), 1)));
     create_for_hosts(&mut cluster, &["10.0.0.1"]);
     assert_eq!(pending(&cluster), Option::None);
     create_for_hosts(&mut cluster, &["10.0.0.0/8"]);

@@ -13,7 +13,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("alter.log.dirs.replication.quota.window.size.seconds", Int(1, MAX_INT), Some("1"), ReadOnly,
         "Length of each of these samples, in seconds.").without_effect(SAMPLES),
     key("auto.finalize.features.enable", Boolean, Some("true"), ReadOnly,
-        "Whether features such as group.version are finalized once every node supports them, which rules out a \
+        "Whether features such as group.version are finalized a day after every node supports them, which rules out a \
          downgrade to an earlier release. The file of the active controller decides."),
     key("auto.leader.rebalance.enable", Boolean, Some("true"), ReadOnly,
         "Whether leaderships return to preferred replicas automatically."),

@@ -75,13 +75,6 @@ impl FeatureSurvey {
     }
 }
 
-/// Whether the quorum has a controller besides this node.
-pub(super) fn has_other_controllers(raft: &RaftNode) -> bool {
-    let server = raft.server_metrics();
-    let server = server.borrow_watched();
-    !others(server.membership_config.membership(), server.id).is_empty()
-}
-
 /// The other members that may be controllers: voters, and members with controller listeners.
 fn others(membership: &Membership, own: RaftNodeId) -> Vec<(RaftNodeId, ControllerNode)> {
     let votes = |id| membership.voter_ids().any(|voter| voter == id);

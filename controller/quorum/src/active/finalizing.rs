@@ -5,6 +5,10 @@
 //! after a new ACL for a range of addresses. A broker that lacks a feature needs no timer, because it registers again
 //! when it is upgraded. A controller does not register, so the survey is repeated while a controller holds a feature
 //! back. The survey runs beside the loop, which waits for no other node.
+//!
+//! A level that an upgrade has brought rules out the way back, so it waits for `finalize_delay` from the round in which
+//! every node supported it. The wait is in memory alone: it begins again under another active controller, and after any
+//! obstacle. An operator's request does not wait.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -15,7 +19,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use weir_controller::decide::{
     ControllerFeatures, ControllerResponse, FeatureUpdate, HELD_FEATURES, UpdateFeaturesRequest, check_brokers,
-    pending_features,
+    follows_upgrade, pending_features,
 };
 use weir_controller::record::MetadataRecord;
 
@@ -36,6 +40,8 @@ pub(crate) struct Finalizing {
     asking: Option<JoinHandle<Vec<ControllerFeatures>>>,
     /// The obstacle that was last logged for each feature.
     obstacles: BTreeMap<Arc<str>, String>,
+    /// The end of the wait of each feature that every node supports since an upgrade.
+    waits: BTreeMap<Arc<str>, Instant>,
 }
 
 /// The next piece of work.
@@ -76,6 +82,7 @@ impl Finalizing {
     pub(super) fn on_inactive(&mut self) {
         self.due = None;
         self.obstacles.clear();
+        self.waits.clear();
         if let Some(asking) = self.asking.take() {
             asking.abort();
         }
@@ -94,8 +101,15 @@ impl Finalizing {
         Step::Look
     }
 
+    /// Whether `feature` is within its wait. If so, a round follows at the end of it.
+    fn defers(&mut self, now: Instant, feature: &str) -> bool {
+        let end = self.waits.get(feature).copied().filter(|end| now < *end);
+        end.inspect(|end| self.schedule_round(*end)).is_some()
+    }
+
     /// Notes why a feature cannot be finalized. Returns whether the reason differs from the last one.
     fn note_obstacle(&mut self, feature: &Arc<str>, reason: &str) -> bool {
+        self.waits.remove(feature);
         self.obstacles.insert(Arc::clone(feature), reason.to_owned()).is_none_or(|last| last != reason)
     }
 
@@ -113,6 +127,7 @@ pub(super) async fn finalize_features(active: &mut ActiveController, step: Step)
     updates.retain(|update| {
         check_brokers(&image, update).inspect_err(|reason| active.finalizing.report_obstacle(update, reason)).is_ok()
     });
+    updates.retain(|update| !active.finalizing.defers(Instant::now(), &update.name));
     if updates.is_empty() {
         return;
     }
@@ -132,14 +147,29 @@ pub(super) async fn finalize_features(active: &mut ActiveController, step: Step)
     }
 }
 
-/// Returns whether the feature is at its level now.
+/// Finalizes the feature, or begins its wait. Returns false if neither is possible now.
 async fn finalize(active: &mut ActiveController, update: FeatureUpdate, controllers: Vec<ControllerFeatures>) -> bool {
     let updates = vec![update.clone()];
-    let request = UpdateFeaturesRequest { updates, validate_only: false, controllers, is_automatic: true };
+    let begins_wait =
+        follows_upgrade(&update, &active.context.defaults) && !active.finalizing.waits.contains_key(&update.name);
+    let request = UpdateFeaturesRequest { updates, validate_only: begins_wait, controllers, is_automatic: true };
     let (answer, answered) = oneshot::channel();
     active.serve(VecDeque::from([Submission { request: request.into(), answer }])).await;
     let FeatureUpdate { name, level, .. } = &update;
     match answered.await {
+        Ok(Ok(ControllerResponse::UpdateFeatures(Ok(())))) if begins_wait => {
+            let delay = active.context.defaults.finalize_delay;
+            let end = Instant::now() + delay;
+            active.finalizing.obstacles.remove(name);
+            active.finalizing.waits.insert(Arc::clone(name), end);
+            active.finalizing.schedule_round(end);
+            tracing::info!(
+                "every node supports {name} {level}, which is finalized in {} hours, or at once by `kafka-features.sh upgrade \
+                 --feature {name}={level}`; a downgrade is possible until then",
+                delay.as_secs() / 3600
+            );
+            return true;
+        }
         Ok(Ok(ControllerResponse::UpdateFeatures(Ok(())))) => {
             active.finalizing.obstacles.remove(name);
             tracing::info!("{name} {level} is finalized: every node supports it, and one that does not cannot start");
@@ -173,6 +203,21 @@ mod tests {
         assert_eq!(finalizing.due, Some(now));
         finalizing.on_inactive();
         assert_eq!(finalizing.due, None);
+    }
+
+    #[test]
+    fn a_wait_ends_with_a_round_and_begins_again_after_an_obstacle_or_another_term() {
+        let now = Instant::now();
+        let end = now + RETRY_INTERVAL;
+        let waiting = || Finalizing { waits: BTreeMap::from([("a".into(), end)]), ..Finalizing::default() };
+        let mut finalizing = waiting();
+        assert!(finalizing.defers(now, "a") && !finalizing.defers(now, "b") && !finalizing.defers(end, "a"));
+        assert_eq!(finalizing.due, Some(end));
+        finalizing.note_obstacle(&"a".into(), "Broker 2");
+        assert!(finalizing.waits.is_empty());
+        let mut deposed = waiting();
+        deposed.on_inactive();
+        assert!(deposed.waits.is_empty());
     }
 
     #[test]

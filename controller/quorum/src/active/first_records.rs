@@ -7,7 +7,6 @@ use tokio::sync::oneshot;
 use weir_controller::decide::{FormClusterRequest, first_feature_levels};
 use weir_storage::identity::{format_uuid, random_uuid};
 
-use super::feature_survey::has_other_controllers;
 use super::{ActiveController, Submission};
 use crate::start::error::StartError;
 
@@ -21,7 +20,7 @@ pub(crate) async fn form_cluster(
     }
     let cluster_id = named.unwrap_or_else(|| format_uuid(&random_uuid()).into());
     let (answer, answered) = oneshot::channel();
-    let features = first_feature_levels(&active.context.defaults, has_other_controllers(&active.raft));
+    let features = first_feature_levels(&active.context.defaults);
     let request = FormClusterRequest { cluster_id: Arc::clone(&cluster_id), features }.into();
     active.serve(VecDeque::from([Submission { request, answer }])).await;
     let quorum = |reason: String| StartError::Quorum { reason };

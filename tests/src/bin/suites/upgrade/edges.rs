@@ -21,12 +21,12 @@ const METADATA_LOG: &str = "__cluster_metadata-0";
 /// Parts of the message with which the released version stops.
 const TOO_OLD: [&str; 2] = ["sets group.version to level 1", "upgrade this node"];
 
-/// A node without peers gets the feature at its first start with this version, and obeys an operator who turns it off.
+/// A node without peers obeys an operator who turns the feature on, and off.
 pub(crate) fn single_node(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let mut cluster = nodes::form_alone(dir, release.version())?;
     create_topic(&mut cluster, "old")?;
     nodes::restart(&mut cluster, 0, Version::Current)?;
-    GROUP_VERSION.wait_for(&cluster, 1)?;
+    GROUP_VERSION.set(&mut cluster, 1)?;
     GROUP_VERSION.set(&mut cluster, 0)?;
     nodes::restart(&mut cluster, 0, Version::Current)?;
     let signs = signs_of(&[GROUP_VERSION], &mut cluster, &[0])?;
@@ -61,11 +61,12 @@ pub(crate) fn held(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> R
     Ok(())
 }
 
-/// A node of this version forms a cluster with two of the released one. Once all are upgraded, a release without the
-/// features stops, with the node's directory and with an empty one.
+/// A node of this version forms a cluster with two of a released version that has the features. One without them stops
+/// once they are finalized, with the node's directory and with an empty one.
 pub(crate) fn formed_mixed(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
     let released = release.version();
-    let mut cluster = nodes::form(dir, &[Version::Current, released, released], &[])?;
+    let first = if release.has_features { Version::Current } else { released };
+    let mut cluster = nodes::form(dir, &[first, released, released], &[])?;
     create_topic(&mut cluster, "mixed")?;
     if release.has_features {
         TRANSACTION_VERSION.wait_for(&cluster, 2)?;
@@ -73,10 +74,8 @@ pub(crate) fn formed_mixed(release: Release<'_>, dir: &Path, verdict: &mut Verdi
         verdict.check("no node of a mixed cluster complains", &nodes::complaints(&cluster)?);
         return Ok(());
     }
-    let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0])?;
-    verdict.check("a new cluster with voters of the released version begins without the features", &signs);
-    (1..3).try_for_each(|index| nodes::restart(&mut cluster, index, Version::Current))?;
-    GROUP_VERSION.wait_for(&cluster, 1)?;
+    (0..3).try_for_each(|index| nodes::restart(&mut cluster, index, Version::Current))?;
+    GROUP_VERSION.set(&mut cluster, 1)?;
 
     cluster.node(2).stop()?;
     let metadata_log = cluster.node(2).options().data_dir().join(METADATA_LOG);

@@ -16,8 +16,8 @@ use weir_wait::PATIENCE;
 use crate::upgrade::features::Feature;
 
 pub(crate) const GROUP_VERSION: Feature = Feature { name: "group.version", try_out };
-/// Part of the log line that the feature is finalized.
-pub(crate) const IS_FINALIZED: &str = "group.version 1 is finalized:";
+/// Part of the log line that begins the wait for the feature.
+pub(crate) const WILL_BE_FINALIZED: &str = "group.version 1, which is finalized in 24 hours";
 const CONSUMER_GROUP_HEARTBEAT: i16 = 1;
 const POLL: Duration = Duration::from_millis(50);
 

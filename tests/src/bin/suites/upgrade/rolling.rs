@@ -50,11 +50,15 @@ pub(crate) fn run(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Re
     loaded.upgrade_two(verdict)?;
     loaded.restart(2, Version::Current)?;
     let Loaded { mut cluster, load, group, mut stood_still, .. } = loaded;
-    GROUP_VERSION.wait_for(&cluster, 1)?;
     if !release.has_features {
-        let said = cluster.complaints(&[group_version::IS_FINALIZED])?;
-        verdict.holds("one line says that the feature is finalized", said.len() == 1, || format!("{said:?}"));
+        let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0, 1, 2])?;
+        verdict.check("the features stay off after the last node", &signs);
+        let said = cluster.complaints(&[group_version::WILL_BE_FINALIZED])?;
+        verdict.holds("the log says when the feature is finalized", !said.is_empty(), String::new);
+        GROUP_VERSION.set(&mut cluster, 1)?;
+        TRANSACTION_VERSION.set(&mut cluster, 2)?;
     }
+    GROUP_VERSION.wait_for(&cluster, 1)?;
     let partitions = group_version::partitions_of_a_member(&cluster, TOPIC)?;
     verdict.holds("a member of the new protocol gets every partition", partitions == PARTITIONS as usize, || {
         format!("it has {partitions}")
