@@ -12,7 +12,7 @@ use crate::config::BucketConfig;
 use crate::error::BucketError;
 use crate::folder::{FILES_FOLDER, TABLES_FOLDER};
 use crate::ring::{self, KeyWrap, Ring, RingKeys};
-use crate::store::{Download, Entry, MAX_DELETED, Store, retrying};
+use crate::store::{Download, Entry, MAX_DELETED, Readers, Store, retrying};
 use crate::transfers::Transfers;
 
 /// The most content of an object. One request carries it, and it lies in memory as a whole.
@@ -58,7 +58,8 @@ impl Listed {
 impl Bucket {
     /// Prepares the connections, and asks the store nothing.
     pub fn open(config: &BucketConfig, keys: Option<Arc<dyn KeyWrap>>) -> Result<Self, BucketError> {
-        let (store, ring) = (Arc::new(Store::open(config)?), keys.map(|keys| Arc::new(Ring::new(keys))));
+        let (store, ring) =
+            (Arc::new(Store::open(config, Readers::Nodes, None)?), keys.map(|keys| Arc::new(Ring::new(keys))));
         Ok(Self { store, ring, buffers: Arc::default(), transfers: Arc::default() })
     }
 

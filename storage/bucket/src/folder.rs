@@ -11,7 +11,7 @@ use weir_os::budget;
 
 use crate::config::{BucketConfig, CloudBucket};
 use crate::error::BucketError;
-use crate::store::{Entry, MAX_DELETED, Store, check_name, retrying};
+use crate::store::{Entry, MAX_DELETED, Readers, Store, check_name, retrying};
 use crate::transfers::Transfers;
 
 /// The folder of tables below `bucket.url`.
@@ -43,12 +43,12 @@ pub struct Stored {
 impl Folder {
     /// Prepares the connections, and asks the store nothing.
     pub fn open(config: &BucketConfig) -> Result<Self, BucketError> {
-        Store::open(config).map(Self::top_of)
+        Store::open(config, Readers::Any, None).map(Self::top_of)
     }
 
     /// The same with the caller's client, whose trust, proxies and timeout take the place of those in `config`.
     pub fn open_over(config: &BucketConfig, client: HttpClient) -> Result<Self, BucketError> {
-        Store::open_over(config, Some(client)).map(Self::top_of)
+        Store::open(config, Readers::Any, Some(client)).map(Self::top_of)
     }
 
     fn top_of(store: Store) -> Self {

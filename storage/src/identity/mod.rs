@@ -16,6 +16,7 @@ mod ring_key;
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use uuid::Uuid;
@@ -86,6 +87,9 @@ impl DirectoryIdentity {
         })?;
         // Another process may have run before the lock was taken. Writing an older text back could lose its ring key.
         let found = inspect(path, owner)?;
+        if let Err(error) = close_to_others(path) {
+            tracing::warn!(path = %path.display(), %error, "other users may read this log directory: run chmod o= on it");
+        }
         let last_stop = match &found {
             None => LastStop::New,
             Some(_) => last_stop(path, owner).map_err(unusable("reading how the last process left it"))?,
@@ -217,6 +221,17 @@ fn make_durably(path: &Path) -> io::Result<()> {
     missing.into_iter().filter_map(Path::parent).try_for_each(crate::checkpoint::sync_dir)
 }
 
+/// Removes the rights of users outside the folder's group, and with that their way to every file below it. The group's stay,
+/// because containers share a volume through it. Only the folder's owner can do this.
+fn close_to_others(path: &Path) -> io::Result<()> {
+    const OF_OTHERS: u32 = 0o007;
+    let mode = fs::metadata(path)?.permissions().mode();
+    if mode & OF_OTHERS == 0 {
+        return Ok(());
+    }
+    fs::set_permissions(path, fs::Permissions::from_mode(mode & !OF_OTHERS))
+}
+
 fn check_owner(path: &Path, meta: &MetaProperties, owner: &Owner) -> Result<(), IdentityError> {
     if let (Some(found), Some(expected)) = (&meta.cluster_id, &owner.cluster_id)
         && found != expected
@@ -316,6 +331,21 @@ mod tests {
         drop(first);
         let again = DirectoryIdentity::open(&path, &owner(1, Some("c")), Uuid::from_u128(9)).unwrap();
         assert_eq!((again.directory_id(), again.cluster_id()), (ID, Some("c")));
+    }
+
+    #[test]
+    fn a_directory_is_closed_to_others_and_stays_open_to_its_group() {
+        let dir = tempfile::tempdir().unwrap();
+        let mode = || fs::metadata(dir.path()).unwrap().permissions().mode() & 0o7777;
+        for (before, after) in [(0o755, 0o750), (0o2775, 0o2770), (0o700, 0o700)] {
+            fs::set_permissions(dir.path(), fs::Permissions::from_mode(before)).unwrap();
+            open(dir.path(), &owner(1, None)).unwrap();
+            assert_eq!(mode(), after);
+        }
+        fs::remove_file(dir.path().join(META_PROPERTIES_FILE)).unwrap();
+        fs::write(dir.path().join("thesis.doc"), "x").unwrap();
+        fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o755)).unwrap();
+        assert!(open(dir.path(), &owner(1, None)).is_err() && mode() == 0o755, "a refused directory stays as it is");
     }
 
     #[test]

@@ -9,6 +9,7 @@
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +20,7 @@ use futures_util::{StreamExt, stream};
 use uuid::Uuid;
 use weir_os::budget::{self, SLICE_BYTES, disk};
 
-use super::{Entry, MAX_LISTED, Stream, too_many_objects};
+use super::{Entry, MAX_LISTED, Readers, Stream, too_many_objects};
 use crate::error::{Fault, StoreError};
 
 /// The folder of files that are being written.
@@ -34,13 +35,16 @@ const MAX_RENAMES: usize = 8;
 #[derive(Debug)]
 pub(super) struct Directory {
     root: Arc<Path>,
+    /// The mode of a new file, before the umask.
+    file_mode: u32,
     has_seen_mark: Arc<AtomicBool>,
 }
 
 impl Directory {
-    pub(super) fn new(root: &Path) -> Self {
+    pub(super) fn new(root: &Path, readers: Readers) -> Self {
         Self {
             root: std::path::absolute(root).unwrap_or_else(|_| root.to_owned()).into(),
+            file_mode: if readers == Readers::Nodes { 0o660 } else { 0o666 },
             has_seen_mark: Arc::default(),
         }
     }
@@ -71,12 +75,13 @@ impl Directory {
 
     pub(super) async fn put(&self, name: &str, stored: Vec<Bytes>) -> Result<(), StoreError> {
         let (root, path) = (self.root.clone(), self.root.join(name));
+        let mode = self.file_mode;
         self.work("written", move || {
             let incoming = root.join(INCOMING);
             create_durably(&incoming)?;
             remove_abandoned(&incoming);
             let temporary = incoming.join(Uuid::new_v4().simple().to_string());
-            let outcome = write(&temporary, &stored).and_then(|()| publish(&temporary, &path, &root));
+            let outcome = write(&temporary, mode, &stored).and_then(|()| publish(&temporary, &path, &root));
             outcome.inspect_err(|_| drop(fs::remove_file(&temporary)))
         })
         .await
@@ -166,8 +171,9 @@ async fn blocking<T: Send + 'static>(
     outcome.map_err(|error| StoreError::Failed(Fault::Directory, format!("the directory cannot be {done}: {error}")))
 }
 
-fn write(path: &Path, stored: &[Bytes]) -> io::Result<()> {
-    let mut file = BufWriter::with_capacity(SLICE_BYTES, File::create_new(path)?);
+fn write(path: &Path, mode: u32, stored: &[Bytes]) -> io::Result<()> {
+    let file = File::options().write(true).create_new(true).mode(mode).open(path)?;
+    let mut file = BufWriter::with_capacity(SLICE_BYTES, file);
     let mut size = 0;
     for slice in stored.iter().flat_map(|piece| piece.chunks(SLICE_BYTES)) {
         budget::give_way();

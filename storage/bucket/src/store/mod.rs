@@ -48,6 +48,15 @@ enum Kind {
     Remote(Remote),
 }
 
+/// The programs that objects are meant for. In a directory, this sets the mode of their files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Readers {
+    /// The nodes' user and group.
+    Nodes,
+    /// Any that the umask allows.
+    Any,
+}
+
 #[derive(Debug)]
 pub(crate) struct Store {
     url: String,
@@ -57,18 +66,21 @@ pub(crate) struct Store {
 }
 
 impl Store {
-    pub(crate) fn open(config: &BucketConfig) -> Result<Self, BucketError> {
-        Self::open_over(config, None)
-    }
-
     /// A `client` takes the place of the trust, the proxies and the timeout in `config`.
-    pub(crate) fn open_over(config: &BucketConfig, client: Option<HttpClient>) -> Result<Self, BucketError> {
+    pub(crate) fn open(
+        config: &BucketConfig,
+        readers: Readers,
+        client: Option<HttpClient>,
+    ) -> Result<Self, BucketError> {
         let kind = match config {
-            BucketConfig::Directory(path) => Kind::Directory(Directory::new(path)),
+            BucketConfig::Directory(path) => Kind::Directory(Directory::new(path, readers)),
             BucketConfig::S3(config) => Kind::Remote(Remote::of_s3(config, client)?),
             BucketConfig::Cloud(config) => Kind::Remote(Remote::of_cloud(config, client)?),
             BucketConfig::ReadOnly { bucket, overlay } => {
-                return Ok(Self { overlay: Some(Directory::new(overlay)), ..Self::open_over(bucket, client)? });
+                return Ok(Self {
+                    overlay: Some(Directory::new(overlay, readers)),
+                    ..Self::open(bucket, readers, client)?
+                });
             }
         };
         Ok(Self { url: config.url(), kind, overlay: None })

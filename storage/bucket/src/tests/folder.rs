@@ -1,6 +1,7 @@
 //! Plain objects, and signatures for other services.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, SystemTime};
 
 use weir_client::http::{Method, Request};
@@ -31,6 +32,17 @@ async fn objects_are_stored_as_given_and_read_within_a_bound() {
     assert_eq!(listed, [("d/one", 5, true), ("empty", 0, false)]);
     folder.delete(&["d/one".into(), "absent".into()]).await.unwrap();
     assert!(matches!(folder.get("d/one", 5).await, Err(BucketError::Missing { .. })));
+}
+
+#[tokio::test]
+async fn other_users_may_read_a_plain_object_and_none_of_the_brokers() {
+    let home = tempfile::tempdir().unwrap();
+    let config = BucketConfig::directory(home.path().into());
+    Bucket::open(&config, None).unwrap().put("one/data/a", pieces("x")).await.unwrap();
+    Folder::open(&config).unwrap().put("files/a", "x".into()).await.unwrap();
+    fs::write(home.path().join("usual"), "x").unwrap();
+    let mode = |name| fs::metadata(home.path().join(name)).unwrap().permissions().mode();
+    assert_eq!([mode("files/a"), mode("one/data/a")], [mode("usual"), mode("usual") & !0o007]);
 }
 
 #[test]
