@@ -1,6 +1,6 @@
 //! Binds a broker's listeners: for clients, for controllers and for HTTP.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::controller;
@@ -21,7 +21,7 @@ pub(super) struct Listeners {
     pub(super) network: BoundNetwork,
     /// On a node with other controllers.
     pub(super) controllers: Option<BoundNetwork>,
-    pub(super) http: Option<TcpListener>,
+    pub(super) http: Option<http::Bound>,
     pub(super) web: Option<BoundWeb>,
     /// The name and the address of each listener of clients, then of controllers.
     pub(super) addresses: Vec<(Arc<str>, SocketAddr)>,

@@ -32,7 +32,7 @@ fn a_scrape_is_answered_while_the_side_thread_is_blocked() {
     is_blocked.recv().unwrap();
 
     let mut scrape = TcpStream::connect(server.http_address().unwrap()).unwrap();
-    scrape.write_all(b"GET /metrics HTTP/1.1\r\nhost: weir\r\nconnection: close\r\n\r\n").unwrap();
+    scrape.write_all(b"GET /metrics HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").unwrap();
     let mut answer = String::new();
     scrape.read_to_string(&mut answer).unwrap();
     assert!(answer.contains("\nweir_topics 0\n"), "{answer}");

@@ -1,10 +1,9 @@
 //! The rules that keep a page of another site from using its visitor's access to this listener.
 
-use std::net::IpAddr;
-
 use hyper::StatusCode;
 use hyper::header::{ACCESS_CONTROL_REQUEST_METHOD, HOST, ORIGIN};
 use hyper::http::request::Parts;
+use weir_client::host::foreign_host;
 
 use super::response::Refusal;
 
@@ -31,25 +30,11 @@ pub(super) fn check_origin(head: &Parts, public_origin: Option<&str>) -> Result<
     ))
 }
 
-/// Refuses a request for a foreign host name. A site can point its own name at this node (DNS rebinding), and its pages are
-/// then of the same origin.
+/// Refuses a request for a foreign host name.
 pub(super) fn check_host(head: &Parts, own_names: &[String]) -> Result<(), Refusal> {
-    // Every browser sends the header.
-    let Some(host) = head.headers.get(HOST) else { return Ok(()) };
-    let name = without_port(host.to_str().unwrap_or_default());
-    let is_named = |own: &str| own == "*" || own.eq_ignore_ascii_case(name);
-    if is_named("localhost") || name.parse::<IpAddr>().is_ok() || own_names.iter().any(|own| is_named(own)) {
-        return Ok(());
-    }
+    let Some(name) = foreign_host(&head.headers, own_names) else { return Ok(()) };
     let message = format!("Without a login, this node answers only to its own names: add {name} to its web.host.names");
     Err(Refusal::new(StatusCode::FORBIDDEN, message))
-}
-
-fn without_port(host: &str) -> &str {
-    match host.strip_prefix('[') {
-        Some(address) => address.split_once(']').map_or(host, |(address, _)| address),
-        None => host.split_once(':').map_or(host, |(name, _)| name).trim_end_matches('.'),
-    }
 }
 
 #[cfg(test)]

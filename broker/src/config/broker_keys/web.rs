@@ -44,7 +44,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("web.cors.allowed.origins", List, Some(""), ReadOnly,
         "Origins whose pages may use records over HTTP and the schema registry, such as https://app.example."),
     key("web.host.names", List, Some(""), ReadOnly,
-        "Further host names by which clients without a login may reach web.listener; * allows any."),
+        "Further host names by which clients without a login may reach web.listener, and http.listener on loopback; * allows any."),
     key("web.listener", String, Some("127.0.0.1:9080"), ReadOnly,
         "Address of the console, the schema registry, the catalog of tables and records over HTTP, as host:port; empty means none."),
     key("web.max.connections", Int(1, MAX_INT), Some("4096"), ReadOnly,

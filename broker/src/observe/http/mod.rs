@@ -13,6 +13,8 @@
 //!
 //! A node that is ready may have remarks, such as on a disk that fills up. They change nothing about the 200, because
 //! orchestrators restart a node that is not ready, which would not help.
+//!
+//! On loopback it answers only to the node's own host names, so that no web page reads it through its visitor's browser.
 
 mod connections;
 #[cfg(test)]
@@ -26,13 +28,16 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::http::{StatusCode, Uri, header};
-use axum::response::IntoResponse;
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use tokio::time::{Instant, sleep};
+use weir_client::host::foreign_host;
 
-use crate::config::BrokerConfig;
+use crate::config::definition::list;
+use crate::config::{BrokerConfig, Settings, host_name, key};
 use crate::process::StartError;
 use crate::process::runtime_thread::RuntimeThread;
 
@@ -43,11 +48,18 @@ const MAX_STOP_WAIT_SECONDS: u64 = 3600;
 /// Time between two looks at the cluster during that wait.
 const STOP_LOOK_EVERY: Duration = Duration::from_millis(250);
 
+/// A listener that is not served yet.
+pub struct Bound {
+    socket: std::net::TcpListener,
+    /// The host names that it answers to on loopback.
+    own_names: Arc<[String]>,
+}
+
 /// Binds the listener, if one is configured. A taken port fails the start only if the address was set explicitly.
-pub fn bind(config: &BrokerConfig) -> Result<Option<std::net::TcpListener>, StartError> {
+pub fn bind(config: &BrokerConfig) -> Result<Option<Bound>, StartError> {
     let Some(address) = &config.http_listener else { return Ok(None) };
     match weir_os::check_port(address.as_str()).and_then(|()| std::net::TcpListener::bind(address.as_str())) {
-        Ok(listener) => Ok(Some(listener)),
+        Ok(socket) => Ok(Some(Bound { socket, own_names: own_names(&config.settings) })),
         Err(error) if config.settings.set("http.listener").is_none() => {
             tracing::warn!(
                 %error,
@@ -102,12 +114,16 @@ pub(crate) struct HttpServer {
 
 impl HttpServer {
     /// Serves `listener`, if there is one. The node counts as alive, and as ready only after [`Self::has_started`].
-    pub(crate) fn start(listener: Option<std::net::TcpListener>) -> io::Result<Self> {
+    pub(crate) fn start(listener: Option<Bound>) -> io::Result<Self> {
         let node = Arc::<Starting>::default();
-        let address = listener.as_ref().and_then(|listener| listener.local_addr().ok());
-        let serve = |listener| {
+        let address = listener.as_ref().and_then(|listener| listener.socket.local_addr().ok());
+        let serve = |Bound { socket, own_names }| {
             let thread = RuntimeThread::spawn("weir-http")?;
-            thread.handle().spawn(connections::serve(listener, routes(node.clone())));
+            let mut routes = routes(node.clone());
+            if address.is_some_and(|address| address.ip().to_canonical().is_loopback()) {
+                routes = routes.layer(middleware::from_fn_with_state(own_names, check_host));
+            }
+            thread.handle().spawn(connections::serve(socket, routes));
             io::Result::Ok(thread)
         };
         let thread = listener.map(serve).transpose()?;
@@ -188,6 +204,20 @@ fn routes(node: Arc<dyn Monitored>) -> Router {
         .route("/health/caught-up", get(caught_up))
         .route("/health/stoppable", get(stoppable))
         .with_state(node)
+}
+
+fn own_names(settings: &Settings) -> Arc<[String]> {
+    let bound = settings.text(key!("http.listener")).trim().rsplit_once(':').map(|(host, _)| host);
+    list(settings.text(key!("web.host.names"))).chain(bound).map(str::to_owned).chain(host_name()).collect()
+}
+
+async fn check_host(State(own_names): State<Arc<[String]>>, request: Request, next: Next) -> Response {
+    if let Some(name) = foreign_host(request.headers(), &own_names) {
+        let message =
+            format!("on loopback, this node answers only to its own names: add {name} to its web.host.names\n");
+        return (StatusCode::FORBIDDEN, message).into_response();
+    }
+    next.run(request).await
 }
 
 async fn metrics(State(node): State<Arc<dyn Monitored>>) -> impl IntoResponse {

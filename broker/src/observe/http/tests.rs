@@ -8,7 +8,7 @@ use super::*;
 
 const METRICS: &str = "weir_topics 3\n# EOF\n";
 const REMARK: &str = "a disk fills up";
-const GET_METRICS: &str = "GET /metrics HTTP/1.1\r\nhost: weir\r\nconnection: close\r\n\r\n";
+const GET_METRICS: &str = "GET /metrics HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n";
 
 #[derive(Default)]
 struct Node {
@@ -43,7 +43,8 @@ fn serve() -> (HttpServer, SocketAddr) {
 }
 
 fn serve_node(node: Arc<Node>) -> (HttpServer, SocketAddr) {
-    let server = HttpServer::start(Some(std::net::TcpListener::bind("127.0.0.1:0").unwrap())).unwrap();
+    let socket = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let server = HttpServer::start(Some(Bound { socket, own_names: Arc::default() })).unwrap();
     server.has_started(node);
     let address = server.address().unwrap();
     (server, address)

@@ -28,7 +28,7 @@ pub use delivery::{
     CopyStage, DELIVERIES_TOPIC, DELIVERY_CLIENT_ID, DELIVERY_GROUP_PREFIX, DeliveryFigures, DeliveryHost,
     DeliveryService, DeliverySettings, DeliveryState, Hold, Identity, Imported, Owner, SQL_CLIENT_ID,
 };
-pub use web::{Entrance, Peer, Secured, Stream, WebListener};
+pub use web::{Entrance, Peer, Secured, Stream, WebListener, foreign_host};
 
 /// The topic of the schema registry.
 pub const SCHEMAS_TOPIC: &str = "_schemas";

@@ -1,7 +1,7 @@
 //! The web listener, with its TLS and its logins.
 
 use std::io;
-use std::net::{SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
@@ -10,6 +10,7 @@ use tokio::net::TcpStream;
 
 use super::Caller;
 use crate::http::Url;
+use crate::http::header::{HOST, HeaderMap};
 
 /// `web.listener`, bound and not served yet.
 pub struct WebListener {
@@ -71,4 +72,21 @@ pub struct Peer {
     pub local_address: SocketAddr,
     /// The user that its certificate names.
     pub certificate_name: Option<String>,
+}
+
+/// The host that a request is for, unless it is an address, `localhost` or one of `own_names`, where `*` stands for any. A site
+/// can point its own name at a node (DNS rebinding), and its pages are then of the same origin.
+pub fn foreign_host<'a>(headers: &'a HeaderMap, own_names: &[String]) -> Option<&'a str> {
+    // Every browser sends the header.
+    let name = without_port(headers.get(HOST)?.to_str().unwrap_or_default());
+    let is_named = |own: &str| own == "*" || own.eq_ignore_ascii_case(name);
+    let is_own = is_named("localhost") || name.parse::<IpAddr>().is_ok() || own_names.iter().any(|own| is_named(own));
+    (!is_own).then_some(name)
+}
+
+fn without_port(host: &str) -> &str {
+    match host.strip_prefix('[') {
+        Some(address) => address.split_once(']').map_or(host, |(address, _)| address),
+        None => host.split_once(':').map_or(host, |(name, _)| name).trim_end_matches('.'),
+    }
 }
