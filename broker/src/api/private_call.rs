@@ -58,6 +58,16 @@ impl PrivateCall {
         self.reply(&outcome)
     }
 
+    /// The host that Metadata tells the caller for this broker.
+    pub(super) fn known_host(&self) -> String {
+        let Self { node, connection, .. } = self;
+        let image = node.image();
+        let registered = image.broker(node.id).and_then(|broker| broker.endpoint(&connection.listener));
+        let told = registered
+            .map(|it| node.client_addresses.endpoint(connection, &connection.state.can_use_address_again, it));
+        told.map_or_else(|| connection.local_address.ip().to_string(), |it| it.host.to_string())
+    }
+
     /// This request, as the authoriser and the audit log see it.
     pub(super) fn access(&self) -> Access<'_> {
         Access::new(&self.node.security, &self.connection, &self.request.api, None)

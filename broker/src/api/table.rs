@@ -211,6 +211,7 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     ),
     private_api!(LostRecords, copies::lost_records::handle, [Alter on Cluster, Delete on Topic]),
     private_api!(Search, records::search::handle, [Read on Topic]),
+    private_api!(FindRegistry, cluster::find_registry::handle, []),
     private_api!(SignIn, security::sign_in::handle, [ClusterAction on Cluster, Alter on Cluster]),
     private_api!(
         Deliveries,

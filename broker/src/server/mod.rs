@@ -152,6 +152,9 @@ impl Server {
         }
         bucket_feature::wait(config, &quorum.controller, interrupt);
         let endpoints = lifecycle::endpoints(config, &network.local_addresses());
+        if let Some(web) = &web {
+            web.announce(&config.settings, &endpoints, &broker.console.sign_in_links);
+        }
         let gate = Arc::new(Gate { inner: Apis::new(broker.clone()), security });
         let in_process = InProcessNetwork::new(&network, &config.inter_broker_listener, gate.clone());
         let own_clients =

@@ -24,6 +24,7 @@ pub mod next_record;
 pub mod numbers;
 pub mod rebalances;
 pub mod refusals;
+pub mod registry;
 pub mod search;
 pub mod settlement;
 pub mod share;

@@ -74,11 +74,13 @@ pub enum PrivateApi {
     Balancer = 20_029,
     /// Lets the balancer move partitions that an operator has placed.
     Unpin = 20_030,
+    /// The URL of a broker's schema registry.
+    FindRegistry = 20_031,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 32] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -110,6 +112,7 @@ impl PrivateApi {
         Self::HandOver,
         Self::Balancer,
         Self::Unpin,
+        Self::FindRegistry,
     ];
 
     /// The API with this key.

@@ -7,6 +7,7 @@ pub(super) mod clients;
 pub(super) mod cost;
 pub(super) mod describe_cluster;
 pub(super) mod describe_quorum;
+pub(super) mod find_registry;
 pub(super) mod history;
 pub(super) mod raft_voters;
 pub(super) mod telemetry;

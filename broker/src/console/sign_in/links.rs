@@ -1,6 +1,7 @@
 //! The links of `weir console`. A ticket is `BROKER.RANDOM`, and lives only in the memory of that broker. So it works once in
 //! the whole cluster.
 
+use std::net::IpAddr;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
@@ -21,12 +22,12 @@ const MAX_TICKETS_PER_USER: usize = 16;
 /// The links of one broker.
 #[derive(Default)]
 pub(crate) struct Links {
-    /// Set once the web listener is served.
+    /// Set before the first request, if the broker has a web listener.
     pub(crate) site: OnceLock<Site>,
     tickets: Mutex<Vec<(Instant, Ticket)>>,
 }
 
-/// The console of this broker.
+/// The web listener of this broker, with its console.
 pub(crate) struct Site {
     pub(crate) mode: ConsoleMode,
     /// The Kafka listener whose users it has.
@@ -36,6 +37,7 @@ pub(crate) struct Site {
     /// `None` if the web listener is bound to all addresses.
     pub(crate) host: Option<String>,
     pub(crate) port: u16,
+    pub(crate) is_on_loopback: bool,
 }
 
 impl Site {
@@ -44,8 +46,18 @@ impl Site {
         if let Some(public) = &self.public_url {
             return format!("{}/console", public.as_str().trim_end_matches('/'));
         }
+        format!("{}/console", self.origin(known_host))
+    }
+
+    /// The URL of the listener itself, without any proxy before it.
+    pub(crate) fn origin(&self, known_host: &str) -> String {
         let address = Address::new(self.host.as_deref().unwrap_or(known_host), self.port);
-        format!("{}://{address}/console", if self.uses_tls { "https" } else { "http" })
+        format!("{}://{address}", if self.uses_tls { "https" } else { "http" })
+    }
+
+    /// Whether the origin means this machine to a client at `peer` that has reached the address `local`.
+    pub(crate) fn is_open_to(&self, peer: IpAddr, local: IpAddr) -> bool {
+        !self.is_on_loopback || peer.to_canonical().is_loopback() || peer == local
     }
 }
 
@@ -92,6 +104,17 @@ mod tests {
             grant: Grant { user: user.to_owned(), expires_ms: None, certificate: None },
             key: Secret::new(""),
         }
+    }
+
+    #[test]
+    fn a_loopback_address_is_told_only_to_clients_of_the_same_machine() {
+        let is_open = |is_on_loopback, peer: &str| {
+            let (mode, listener) = (ConsoleMode::Off, String::new());
+            let site = Site { mode, listener, public_url: None, uses_tls: false, host: None, port: 1, is_on_loopback };
+            site.is_open_to(peer.parse().unwrap(), "192.0.2.1".parse().unwrap())
+        };
+        assert_eq!(["127.0.0.1", "192.0.2.1", "192.0.2.2"].map(|peer| is_open(true, peer)), [true, true, false]);
+        assert!(is_open(false, "192.0.2.2"));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use super::entrance::WebEntrance;
 use super::sessions::WebSessions;
 use crate::config::definition::list;
 use crate::config::web::{LISTENER, WebConfig};
-use crate::config::{BrokerConfig, console, host_name, key};
+use crate::config::{BrokerConfig, Settings, console, host_name, key};
 use crate::console::sign_in::links::{Links, Site};
 use crate::console::sign_in::provider::Provider;
 use crate::net::TlsServerConfig;
@@ -56,6 +56,34 @@ impl BoundWeb {
         self.config.secured_as.name.clone()
     }
 
+    /// Tells the APIs where the listener is, for a broker that has registered `endpoints`.
+    pub(in crate::server) fn announce<'a>(
+        &self,
+        settings: &Settings,
+        endpoints: &[BrokerEndpoint],
+        links: &'a Links,
+    ) -> &'a Site {
+        let Self { bound, config, .. } = self;
+        let (advertised, uses_tls) = (self.advertised(endpoints), self.tls.is_some());
+        let is_on_loopback = bound.ip().is_loopback();
+        // The certificate is for the advertised name.
+        let own_host =
+            if uses_tls && is_on_loopback == (advertised == "localhost") { advertised } else { &config.address.host };
+        links.site.get_or_init(|| Site {
+            mode: console::mode(settings, !is_on_loopback && !config.needs_login),
+            listener: self.secured_as(),
+            public_url: config.public_url.clone(),
+            uses_tls,
+            host: (!bound.ip().is_unspecified()).then(|| own_host.to_owned()),
+            port: bound.port(),
+            is_on_loopback,
+        })
+    }
+
+    fn advertised<'a>(&self, endpoints: &'a [BrokerEndpoint]) -> &'a str {
+        endpoints.iter().find(|it| *it.name == *self.config.secured_as.name).map_or("localhost", |it| &it.host)
+    }
+
     /// The listener of a broker that has registered `endpoints`.
     pub(in crate::server) fn open(
         self,
@@ -63,21 +91,10 @@ impl BoundWeb {
         endpoints: &[BrokerEndpoint],
         links: &Links,
     ) -> (WebListener, ConsoleSetup) {
-        let (Self { socket, bound, config, tls, provider }, settings) = (self, &host.node.settings);
+        let settings = &host.node.settings;
+        let (site, advertised) = (self.announce(settings, endpoints, links), self.advertised(endpoints));
+        let Self { socket, config, tls, provider, .. } = self;
         let (listener, uses_tls) = (config.secured_as.name, tls.is_some());
-        let advertised = endpoints.iter().find(|it| *it.name == *listener).map_or("localhost", |it| &it.host);
-        let is_local = bound.ip().is_loopback();
-        // The certificate is for the advertised name.
-        let own_host =
-            if uses_tls && is_local == (advertised == "localhost") { advertised } else { &config.address.host };
-        let site = links.site.get_or_init(|| Site {
-            mode: console::mode(settings, !is_local && !config.needs_login),
-            listener: listener.clone(),
-            public_url: config.public_url.clone(),
-            uses_tls,
-            host: (!bound.ip().is_unspecified()).then(|| own_host.to_owned()),
-            port: bound.port(),
-        });
         let entrance = Arc::new(WebEntrance { host: host.clone(), listener, tls });
         let schemes: Vec<_> = entrance.logins().into_iter().flat_map(Scheme::offered).collect();
         let cluster_name = settings.text(key!("console.cluster.name")).trim();

@@ -8,6 +8,7 @@ mod config_file;
 mod java_options;
 mod login;
 mod options;
+mod own_registry;
 mod properties;
 mod registry;
 mod registry_url;
@@ -18,7 +19,7 @@ pub(crate) use config_file::ConfigFile;
 pub(crate) use login::{LoginOptions, aws_keys, aws_region};
 pub(crate) use options::{BOOTSTRAP_VARIABLE, CONTEXT_VARIABLE, ClusterOptions, ConnectionOptions};
 pub(crate) use properties::Properties;
-pub(crate) use registry::{RegistryAccess, RegistryLogin, RegistryOptions};
+pub(crate) use registry::{RegistryAccess, RegistryChoice, RegistryLogin, RegistryOptions};
 pub(crate) use registry_url::RegistryUrl;
 pub(crate) use source::SourceOptions;
 

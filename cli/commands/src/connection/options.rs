@@ -3,7 +3,7 @@
 use clap::Args;
 use weir_client::{Client, ClientConfig};
 
-use super::{Bootstrap, ConfigFile, Connection, HELP_HEADING, RegistryAccess, RegistryOptions, candidates, variable};
+use super::{Bootstrap, ConfigFile, Connection, HELP_HEADING, RegistryChoice, RegistryOptions, candidates, variable};
 use crate::error::CommandError;
 use crate::output::Format;
 
@@ -46,13 +46,13 @@ impl ClusterOptions {
     }
 
     /// The schema registry, for a command that talks to brokers too.
-    pub(crate) fn registry(&self) -> Result<RegistryAccess, CommandError> {
+    pub(crate) fn registry(&self) -> Result<RegistryChoice, CommandError> {
         self.connection.registry()
     }
 
-    /// The schema registry, for a command that talks to no broker. Unless the command line names a cluster, its login and
+    /// The schema registry, for a command that needs no broker otherwise. Unless the command line names a cluster, its login and
     /// TLS options can only be meant for the registry, wherever that runs.
-    pub(crate) fn registry_alone(&self) -> Result<RegistryAccess, CommandError> {
+    pub(crate) fn registry_alone(&self) -> Result<RegistryChoice, CommandError> {
         let typed = &self.connection.typed;
         if self.names_cluster() || typed.login.sasl_config.is_some() {
             self.registry()
@@ -87,17 +87,31 @@ impl ConnectionOptions {
     }
 
     /// The registry that the options name, or else the environment, or else the cluster's own.
-    pub(crate) fn registry(&self) -> Result<RegistryAccess, CommandError> {
+    pub(crate) fn registry(&self) -> Result<RegistryChoice, CommandError> {
         self.registry_with(&Connection::default())
     }
 
-    fn registry_with(&self, for_others: &Connection) -> Result<RegistryAccess, CommandError> {
+    fn registry_with(&self, for_others: &Connection) -> Result<RegistryChoice, CommandError> {
         let mut chosen = self.typed.registry.clone();
+        let mut is_doubtful = false;
         if chosen == RegistryOptions::default() && self.context.is_none() {
             let wrong = |error| CommandError::Usage(format!("{REGISTRY_VARIABLE} is wrong: {error}"));
             chosen.registry = variable(REGISTRY_VARIABLE).map(|text| text.parse()).transpose().map_err(wrong)?;
+            is_doubtful = chosen.registry.is_some() && self.overrides_cluster_of_variables();
         }
-        self.resolve()?.registry_access(chosen, for_others)
+        let cluster = Box::new(self.resolve()?);
+        Ok(match cluster.registry_access(chosen, for_others)? {
+            Some(access) if is_doubtful => RegistryChoice::Doubtful(access, cluster),
+            Some(access) => RegistryChoice::Named(access),
+            None => RegistryChoice::Own(cluster),
+        })
+    }
+
+    /// Whether the environment names a cluster, and `--bootstrap` names other brokers.
+    fn overrides_cluster_of_variables(&self) -> bool {
+        let Some(typed) = &self.typed.bootstrap else { return false };
+        variable(BOOTSTRAP_VARIABLE)
+            .map_or_else(|| variable(CONTEXT_VARIABLE).is_some(), |text| text.parse().as_ref() != Ok(typed))
     }
 
     /// The settings of the cluster that the options name, or else the environment, or else the current context.

@@ -1,10 +1,10 @@
 //! Which schema registry a command asks, and with which credentials.
 //!
-//! A registry gets the cluster's TLS settings and login only if it belongs to the cluster: it runs on a bootstrap host, or
-//! the context names it. A login that reaches the brokers over TLS never reaches a registry without TLS.
+//! A registry gets the cluster's TLS settings and login only if it belongs to the cluster: a broker or the context names
+//! it, or it runs on a bootstrap host. A login that reaches the brokers over TLS never reaches a registry without TLS.
 //!
 //! The first of these names the registry: `--registry` or `--registry-config`; `WEIR_REGISTRY`, unless `--context` is
-//! given; the context; the file of `--sasl-config` or `--tls-config`; port 9080 of each bootstrap host.
+//! given; the context; the file of `--sasl-config` or `--tls-config`; the cluster's brokers.
 
 use std::path::{Path, PathBuf};
 
@@ -12,14 +12,12 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use weir_admin::text::base64;
 use weir_client::http::Url;
-use weir_client::{Address, Login, TlsConfig};
+use weir_client::{Login, TlsConfig};
 use weir_protocol::sasl::Secret;
 
-use super::{Connection, HELP_HEADING, Properties, RegistryUrl, tls};
+use super::{Connection, HELP_HEADING, Properties, RegistryUrl, own_registry, tls};
 use crate::error::CommandError;
 
-/// The port of a node's `web.listener` by default.
-const DEFAULT_PORT: u16 = 9080;
 /// Clients put this before the keys of their registry.
 const KEY_PREFIX: &str = "schema.registry.";
 const URL_KEY: &str = "schema.registry.url";
@@ -28,7 +26,7 @@ const URL_KEY: &str = "schema.registry.url";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct RegistryOptions {
-    /// The schema registry [env: WEIR_REGISTRY] [default: port 9080 of the bootstrap hosts].
+    /// The schema registry [env: WEIR_REGISTRY] [default: the one that the brokers name].
     #[arg(long, global = true, help_heading = HELP_HEADING, value_name = "URL")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) registry: Option<RegistryUrl>,
@@ -38,17 +36,30 @@ pub(crate) struct RegistryOptions {
     pub(crate) registry_config: Option<PathBuf>,
 }
 
-/// All that a client of a registry needs.
+/// The registry of a command, before any server is asked.
 #[derive(Debug)]
+pub(crate) enum RegistryChoice {
+    /// The user has named it for this cluster.
+    Named(RegistryAccess),
+    /// The user has named it beside another address of brokers, so it may be another cluster's.
+    Doubtful(RegistryAccess, Box<Connection>),
+    /// The cluster has to name it.
+    Own(Box<Connection>),
+}
+
+/// All that a client of a registry needs.
+#[derive(Clone, Debug)]
 pub(crate) struct RegistryAccess {
     /// At least one, without a login.
     pub(crate) urls: Vec<Url>,
     pub(crate) tls: Option<TlsConfig>,
     pub(crate) login: RegistryLogin,
+    /// The id that each URL must show before it gets another request.
+    pub(crate) cluster_id: Option<String>,
 }
 
 /// The credentials that a registry gets.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum RegistryLogin {
     None,
     /// The cluster has a login, which is not sent for this reason.
@@ -65,12 +76,32 @@ impl RegistryOptions {
     }
 }
 
-impl RegistryAccess {
+impl RegistryChoice {
     /// A registry that gets nothing of any cluster.
     pub(crate) fn apart(url: RegistryUrl, file: Option<&Path>) -> Result<Self, CommandError> {
-        Self::new(url, &Properties::of(file, &[])?, &Connection::default(), false)
+        RegistryAccess::new(url, &Properties::of(file, &[])?, &Connection::default(), false).map(Self::Named)
     }
 
+    /// Asks the cluster for what the user has not named.
+    pub(crate) async fn access(&self) -> Result<RegistryAccess, CommandError> {
+        let (named, cluster) = match self {
+            Self::Named(access) => return Ok(access.clone()),
+            Self::Doubtful(access, cluster) => (Some(access.clone()), cluster),
+            Self::Own(cluster) => (None, cluster),
+        };
+        let client = cluster.connect_with(|config| config).await?;
+        let access = match named {
+            Some(access) => access,
+            None => {
+                let url = RegistryUrl { urls: own_registry::urls(&client).await?, user_info: None };
+                RegistryAccess::new(url, &Properties::default(), cluster, cluster.has_tls())?
+            }
+        };
+        Ok(RegistryAccess { cluster_id: Some(own_registry::cluster_id(&client).await?), ..access })
+    }
+}
+
+impl RegistryAccess {
     /// Takes from `lender` the settings that neither `url` nor `file` has.
     fn new(url: RegistryUrl, file: &Properties, lender: &Connection, needs_tls: bool) -> Result<Self, CommandError> {
         let own = file.below(KEY_PREFIX);
@@ -95,19 +126,19 @@ impl RegistryAccess {
             }
             None => lender.login.login()?.map_or(RegistryLogin::None, RegistryLogin::Cluster),
         };
-        Ok(Self { urls: url.urls, tls, login })
+        Ok(Self { urls: url.urls, tls, login, cluster_id: None })
     }
 }
 
 impl Connection {
-    /// The registry that `chosen` names, or else this cluster's own. One that does not belong to the cluster gets the
+    /// The registry that `chosen` or these settings name, if any. One that does not belong to the cluster gets the
     /// settings of `for_others`.
     pub(super) fn registry_access(
         &self,
         chosen: RegistryOptions,
         for_others: &Self,
-    ) -> Result<RegistryAccess, CommandError> {
-        let (url, file) = self.locate(chosen.or(&self.registry))?;
+    ) -> Result<Option<RegistryAccess>, CommandError> {
+        let Some((url, file)) = self.locate(chosen.or(&self.registry))? else { return Ok(None) };
         let belongs = url.urls.iter().all(|url| self.owns(url));
         let mut access = RegistryAccess::new(url, &file, if belongs { self } else { for_others }, self.has_tls())?;
         if matches!(access.login, RegistryLogin::None) && self.login.identity().is_some() {
@@ -115,18 +146,18 @@ impl Connection {
                 "the cluster's login goes only to a bootstrap host, or to the registry of `weir context set NAME --registry URL`",
             );
         }
-        Ok(access)
+        Ok(Some(access))
     }
 
     /// The URL, and the client file that goes with it.
-    fn locate(&self, options: RegistryOptions) -> Result<(RegistryUrl, Properties), CommandError> {
+    fn locate(&self, options: RegistryOptions) -> Result<Option<(RegistryUrl, Properties)>, CommandError> {
         let url_in = |file: Properties| match file.value(URL_KEY).map(str::parse) {
-            Some(Ok(url)) => Ok((url, file)),
+            Some(Ok(url)) => Ok(Some((url, file))),
             Some(Err(reason)) => Err(file.wrong(format!("{URL_KEY} is wrong: {reason}"))),
             None => Err(file.wrong(format!("{URL_KEY} is missing: add it, or say --registry URL too"))),
         };
         match (options.registry, options.registry_config) {
-            (Some(url), path) => return Ok((url, Properties::of(path.as_deref(), &[])?)),
+            (Some(url), path) => return Ok(Some((url, Properties::of(path.as_deref(), &[])?))),
             (None, Some(path)) => return url_in(Properties::read(&path)?),
             (None, None) => {}
         }
@@ -136,12 +167,7 @@ impl Connection {
                 return url_in(file);
             }
         }
-        let scheme = if self.has_tls() { "https" } else { "http" };
-        let url_of = |broker: Address| format!("{scheme}://{}", Address::new(broker.host, DEFAULT_PORT));
-        let mut urls: Vec<_> = self.bootstrap().0.into_iter().map(url_of).collect();
-        urls.dedup();
-        let no_host = |_| CommandError::Usage("the bootstrap host fits in no URL: say --registry URL".to_owned());
-        Ok((urls.join(",").parse().map_err(no_host)?, Properties::default()))
+        Ok(None)
     }
 
     /// Whether the user has tied the server of `url` to this cluster. A registry with a file of its own is not tied by
@@ -174,20 +200,12 @@ mod tests {
             registry: options(of_context),
             ..Connection::default()
         };
-        cluster.registry_access(options(chosen), &Connection::default()).unwrap()
-    }
-
-    #[test]
-    fn the_default_is_the_web_listener_of_each_bootstrap_host() {
-        let urls = |has_tls| access(has_tls, None, None).urls.into_iter().map(String::from).collect::<Vec<_>>();
-        assert_eq!(urls(false), ["http://one:9080/", "http://[::1]:9080/"]);
-        assert_eq!(urls(true), ["https://one:9080/", "https://[::1]:9080/"]);
+        cluster.registry_access(options(chosen), &Connection::default()).unwrap().unwrap()
     }
 
     #[test]
     fn the_login_of_a_cluster_stays_with_its_hosts_and_inside_tls() {
         for (has_tls, of_context, chosen, is_sent) in [
-            (true, None, None, true),
             (true, None, Some("https://ONE:1"), true),
             (true, Some("https://web"), None, true),
             (true, Some("http://web"), None, false),

@@ -26,6 +26,11 @@ pub(crate) enum RegistryError {
     Refused { status: StatusCode, code: u32, message: String },
     #[error("{url} does not answer as a schema registry does ({status})")]
     Foreign { url: String, status: StatusCode },
+    #[error("{url} is the registry of cluster {found}, and the brokers are of cluster {expected}")]
+    OtherCluster { url: String, found: String, expected: String },
+    /// The cluster has not told where its registry is.
+    #[error("{cause}")]
+    Unlocated { cause: String, hint: Option<String> },
     /// The request cannot be made.
     #[error("{0}")]
     Impossible(String),
@@ -79,6 +84,8 @@ impl Failure for Failed {
             RegistryError::Unreachable { .. } => {
                 "--registry URL (or WEIR_REGISTRY) names the registry; Weir's own is at a node's `web.listener`"
             }
+            RegistryError::OtherCluster { .. } => "--registry URL names the registry of these brokers",
+            RegistryError::Unlocated { hint, .. } => return hint.clone(),
             RegistryError::Login { withheld, .. } => {
                 let first = withheld.unwrap_or("check --user and --password-file, or --token-file");
                 return Some(format!("{first};\n  {OWN_LOGIN}"));

@@ -2,6 +2,9 @@
 //!
 //! A request goes to the URL that answered last, then to the others. It is repeated while the registry says that it is busy,
 //! and while one that has answered before is away. So every request must be safe to repeat. No redirection is followed.
+//!
+//! The first request locates the registry, so a command that needs none asks no broker. A URL that the user has not named for
+//! the cluster must show the cluster's id before its first request, and again after each failure.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -9,6 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep};
 use weir_client::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use weir_client::http::{HttpClient, HttpError, Limits, Method, Proxies, ProxySettings, Request, StatusCode, Url};
@@ -16,7 +20,7 @@ use weir_protocol::backoff::Backoff;
 use weir_services::LocalRegistry;
 
 use super::RegistryError;
-use crate::connection::{RegistryAccess, RegistryLogin};
+use crate::connection::{RegistryAccess, RegistryChoice, RegistryLogin};
 use crate::output::remark;
 
 const LIMITS: Limits = Limits { max_body_bytes: 64 << 20, timeout: Duration::from_secs(30) };
@@ -30,10 +34,21 @@ const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 /// The client of one registry.
 #[derive(Debug)]
 pub(crate) struct Registry {
+    /// `None` if `servers` is set from the start.
+    choice: Option<RegistryChoice>,
+    servers: OnceCell<Servers>,
+    patience: Duration,
+}
+
+/// The servers of a registry that is located.
+#[derive(Debug)]
+struct Servers {
     channel: Channel,
     urls: Vec<Url>,
     login: RegistryLogin,
-    patience: Duration,
+    cluster_id: Option<String>,
+    /// For each URL, whether it has shown `cluster_id`.
+    is_confirmed: Vec<AtomicBool>,
     /// Index of the URL that is asked first.
     preferred: AtomicUsize,
     has_answered: AtomicBool,
@@ -97,19 +112,14 @@ impl Registry {
     /// Requests that a command has under way at the same time.
     pub(crate) const AT_ONCE: usize = 8;
 
-    pub(crate) fn new(access: RegistryAccess) -> Self {
-        let RegistryAccess { urls, tls, login } = access;
-        let http = HttpClient::new(tls, Proxies::new(ProxySettings::default()), LIMITS).keeping_idle(Self::AT_ONCE);
-        Self::over(Channel::Http(Box::new(http)), urls, login)
+    pub(crate) fn new(choice: RegistryChoice) -> Self {
+        Self { choice: Some(choice), servers: OnceCell::new(), patience: PATIENCE }
     }
 
     /// The registry of the node in this process. Its `url` only appears in errors.
     pub(crate) fn local(registry: LocalRegistry, url: Url) -> Self {
-        Self::over(Channel::Local(registry), vec![url], RegistryLogin::None)
-    }
-
-    fn over(channel: Channel, urls: Vec<Url>, login: RegistryLogin) -> Self {
-        Self { channel, urls, login, patience: PATIENCE, preferred: 0.into(), has_answered: false.into() }
+        let servers = Servers::new(Channel::Local(registry), vec![url], RegistryLogin::None, None);
+        Self { choice: None, servers: servers.into(), patience: PATIENCE }
     }
 
     /// Repeats each request for up to `patience`.
@@ -143,6 +153,32 @@ impl Registry {
         route: Route,
         body: Option<Bytes>,
     ) -> Result<T, RegistryError> {
+        let servers = self.servers.get_or_try_init(|| Box::pin(self.locate())).await?;
+        servers.call(method, route, body, self.patience).await
+    }
+
+    async fn locate(&self) -> Result<Servers, RegistryError> {
+        let access = self.choice.as_ref().expect("a registry without servers has a choice").access().await;
+        let RegistryAccess { urls, tls, login, cluster_id } =
+            access.map_err(|error| RegistryError::Unlocated { cause: error.to_string(), hint: error.hint() })?;
+        let http = HttpClient::new(tls, Proxies::new(ProxySettings::default()), LIMITS).keeping_idle(Self::AT_ONCE);
+        Ok(Servers::new(Channel::Http(Box::new(http)), urls, login, cluster_id))
+    }
+}
+
+impl Servers {
+    fn new(channel: Channel, urls: Vec<Url>, login: RegistryLogin, cluster_id: Option<String>) -> Self {
+        let is_confirmed = urls.iter().map(|_| false.into()).collect();
+        Self { channel, urls, login, cluster_id, is_confirmed, preferred: 0.into(), has_answered: false.into() }
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        route: Route,
+        body: Option<Bytes>,
+        patience: Duration,
+    ) -> Result<T, RegistryError> {
         let began = Instant::now();
         let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         let mut is_told = false;
@@ -150,39 +186,72 @@ impl Registry {
         loop {
             let (base, headers) = (&self.urls[index], self.headers(body.is_some())?);
             let request = Request { method: method.clone(), url: route.below(base)?, headers, body: body.clone() };
-            let error = match self.attempt(base, &request).await {
+            let error = match self.confirm(index).await {
+                // Whatever is at this address, another may be the cluster's.
+                Err(error @ (RegistryError::OtherCluster { .. } | RegistryError::Foreign { .. })) => error,
                 Err(error) if may_pass(&error) => error,
-                outcome => {
-                    self.preferred.store(index, Relaxed);
-                    return outcome;
-                }
+                Err(error) => return Err(error),
+                Ok(()) => match self.attempt(base, &request).await {
+                    Err(error) if may_pass(&error) => error,
+                    outcome => {
+                        self.has_answered.store(true, Relaxed);
+                        self.preferred.store(index, Relaxed);
+                        return outcome;
+                    }
+                },
             };
+            self.is_confirmed[index].store(false, Relaxed);
+            self.has_answered.fetch_or(error.status().is_some() && may_pass(&error), Relaxed);
             (index, untried) = ((index + 1) % self.urls.len(), untried.saturating_sub(1));
             if untried > 0 {
                 continue;
             }
-            if !self.has_answered.load(Relaxed) || began.elapsed() >= self.patience {
+            if !self.has_answered.load(Relaxed) || began.elapsed() >= patience {
                 return Err(error);
             }
             let pause = backoff.next_pause();
             if pause == LONGEST_PAUSE && !std::mem::replace(&mut is_told, true) {
-                remark(&format!(
-                    "waiting up to {} for the registry: {error}",
-                    humantime::format_duration(self.patience)
-                ));
+                remark(&format!("waiting up to {} for the registry: {error}", humantime::format_duration(patience)));
             }
             sleep(pause).await;
         }
     }
 
+    /// Checks that the server at a URL is of the expected cluster, if one is expected.
+    async fn confirm(&self, index: usize) -> Result<(), RegistryError> {
+        let expected = self.cluster_id.as_ref().filter(|_| !self.is_confirmed[index].load(Relaxed));
+        let Some(expected) = expected else { return Ok(()) };
+        let base = &self.urls[index];
+        let url = Route::to(&["v1", "metadata", "id"]).below(base)?;
+        let request = Request { method: Method::GET, url, headers: self.headers(false)?, body: None };
+        let answer: serde_json::Value = self.attempt(base, &request).await.map_err(|error| match error {
+            // Its code must not be taken for the answer to the caller's request.
+            RegistryError::Refused { status: status @ StatusCode::NOT_FOUND, .. } => {
+                RegistryError::Foreign { url: shown(base), status }
+            }
+            other => other,
+        })?;
+        match answer["scope"]["clusters"]["kafka-cluster"].as_str() {
+            Some(found) if found == expected => {
+                self.is_confirmed[index].store(true, Relaxed);
+                Ok(())
+            }
+            Some(found) => Err(RegistryError::OtherCluster {
+                url: shown(base),
+                found: found.to_owned(),
+                expected: expected.clone(),
+            }),
+            None => Err(RegistryError::Foreign { url: shown(base), status: StatusCode::OK }),
+        }
+    }
+
     async fn attempt<T: DeserializeOwned>(&self, base: &Url, request: &Request) -> Result<T, RegistryError> {
-        let url = || base.as_str().trim_end_matches('/').to_owned();
+        let url = || shown(base);
         let answer = match &self.channel {
             Channel::Http(http) => http.send(request).await,
             Channel::Local(registry) => registry.send(request).await.map_err(HttpError::Connect),
         };
         let answer = answer.map_err(|source| RegistryError::Unreachable { url: url(), source })?;
-        self.has_answered.store(true, Relaxed);
         let status = answer.status;
         let foreign = |_| RegistryError::Foreign { url: url(), status };
         if status.is_success() {
@@ -220,6 +289,10 @@ impl Registry {
         }
         Ok(headers)
     }
+}
+
+fn shown(url: &Url) -> String {
+    url.as_str().trim_end_matches('/').to_owned()
 }
 
 fn json(body: &impl Serialize) -> Bytes {

@@ -3,8 +3,9 @@
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::json;
 
-use super::Shell;
 use super::other_registry::{OtherRegistry, error};
+use super::{Shell, start};
+use crate::broker::Broker;
 
 #[test]
 fn a_registry_gets_its_own_login_or_that_of_the_cluster_that_it_belongs_to() {
@@ -12,7 +13,7 @@ fn a_registry_gets_its_own_login_or_that_of_the_cluster_that_it_belongs_to() {
     let (url, shell) = (&registry.url, Shell::with(&[("WEIR_PASSWORD", "kafka")]));
     shell.write("client", format!("schema.registry.url={url}\nbasic.auth.user.info=own:file\n"));
     shell.write("token", "abc\n");
-    // `weir schema` connects to no broker.
+    // With a named registry, `weir schema` connects to no broker.
     shell.prepare(&[
         "context set far --bootstrap kafka.invalid:9092 --user alice",
         &format!("context set tied --bootstrap kafka.invalid:9092 --user alice --registry {url}"),
@@ -60,4 +61,45 @@ fn a_password_in_a_url_is_neither_shown_nor_stored() {
 fn the_next_url_is_asked_if_one_fails() {
     let (busy, ready) = (OtherRegistry::start(|_| error(503, 50003)), OtherRegistry::start(|_| Some((200, json!([])))));
     Shell::with(&[]).weir(&format!("schema list -o json --registry {},{}", busy.url, ready.url)).printed("[]\n");
+}
+
+/// Each kind of command that uses schemas, for a cluster with the topic `t`.
+const USES: [&str; 6] = [
+    "schema list",
+    "schema delete t-value --permanent --yes",
+    r#"produce t --schema 1.avsc -v '{"id":1}'"#,
+    "consume t --from earliest -e --decode",
+    "export --schemas",
+    "apply schemas.yaml",
+];
+
+#[track_caller]
+fn assert_every_use_fails(shell: &Shell, options: &str, words: &[&str]) {
+    shell.write("schemas.yaml", "schemas: [{subject: new-value, type: avro, schema: '\"int\"'}]");
+    // A record with the schema id 1.
+    shell.write("record", b"\0\0\0\0\x01\x02\n");
+    shell.prepare(&[&format!("produce t --create --file record {options}")]);
+    for line in USES {
+        shell.weir(&format!("{line} {options}")).failed(1, words);
+    }
+}
+
+#[test]
+fn a_cluster_without_a_registry_gets_no_other_and_files_need_none() {
+    let broker = Broker::start();
+    let shell = Shell::with(&[("WEIR_BOOTSTRAP", broker.address())]);
+    assert_every_use_fails(&shell, "", &["no web listener", "--registry"]);
+    shell.prepare(&["schema diff t-value 1.avsc 2.avsc"]);
+}
+
+#[test]
+fn the_registry_in_the_environment_is_not_used_for_another_cluster() {
+    let ((first, _), (second, _)) = (start(), start());
+    let shell = Shell::with(&[("WEIR_BOOTSTRAP", first.address()), ("WEIR_REGISTRY", first.web_url())]);
+    shell.prepare(&["schema register t-value 1.avsc"]);
+    let other = format!("--bootstrap {}", second.address());
+    assert_every_use_fails(&shell, &other, &["is the registry of cluster", "--registry"]);
+    let by_another_name = first.address().replace("127.0.0.1", "localhost");
+    let listed = shell.weir(&format!("schema list -o json --bootstrap {by_another_name}")).json();
+    assert!(listed.to_string().contains("t-value") && listed.as_array().unwrap().len() == 1, "{listed}");
 }

@@ -75,7 +75,7 @@ impl Shell {
     }
 }
 
-/// A broker with its registry, and a shell whose variables name both.
+/// A broker with its registry, and a shell whose variable names the broker. Commands find the registry.
 fn start() -> (Broker, Shell) {
     let settings = [
         "web.listener=127.0.0.1:0",
@@ -87,7 +87,7 @@ fn start() -> (Broker, Shell) {
         "group.share.heartbeat.interval.ms=200",
     ];
     let broker = Broker::start_with(&settings.map(str::to_owned));
-    let shell = Shell::with(&[("WEIR_BOOTSTRAP", broker.address()), ("WEIR_REGISTRY", broker.web_url())]);
+    let shell = Shell::with(&[("WEIR_BOOTSTRAP", broker.address())]);
     (broker, shell)
 }
 

@@ -24,7 +24,7 @@ use std::str::FromStr;
 use clap::Args;
 use serde_json::json;
 
-use crate::connection::{RegistryAccess, RegistryUrl};
+use crate::connection::{RegistryChoice, RegistryUrl};
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, or_dash, remark, words};
@@ -95,7 +95,7 @@ impl Arguments {
                 usage("--region and --keep-names need glue:NAME")
             }
             Source::Url(url) => {
-                let source = Registry::new(RegistryAccess::apart(url.clone(), self.source_config.as_deref())?);
+                let source = Registry::new(RegistryChoice::apart(url.clone(), self.source_config.as_deref())?);
                 Survey::of(&source).await.map_err(unreadable_source)
             }
         }
