@@ -141,6 +141,9 @@ install_helm() { from_conda kubernetes kubernetes-helm=4.2.0; }
 part kubernetes "openssl micromamba" "the control plane of Kubernetes, and etcd (conda-forge)"
 install_kubernetes() { from_conda kubernetes kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16; }
 
+part image "root python3 openssl chroot" "busybox (on the machine, with apt-get)"
+install_image() { has busybox || { may_use_apt && from_debian busybox; }; }
+
 part docker root "Docker's engine and compose tool (on the machine, with apt-get)"
 install_docker() {
   has docker busybox ip && { has dockerd || [ -x /usr/sbin/dockerd ]; } &&

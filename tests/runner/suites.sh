@@ -201,6 +201,9 @@ run_container() {
   build_optimised dist && run_rust container
 }
 
+suite image run_image "image seaweedfs"
+run_image() { counted image python3 tests/kubernetes/image.py; }
+
 suite chart run_chart helm
 run_chart() { counted chart python3 tests/kubernetes/chart.py; }
 

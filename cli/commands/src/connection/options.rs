@@ -110,8 +110,10 @@ impl ConnectionOptions {
     /// Whether the environment names a cluster, and `--bootstrap` names other brokers.
     fn overrides_cluster_of_variables(&self) -> bool {
         let Some(typed) = &self.typed.bootstrap else { return false };
-        variable(BOOTSTRAP_VARIABLE)
-            .map_or_else(|| variable(CONTEXT_VARIABLE).is_some(), |text| text.parse().as_ref() != Ok(typed))
+        variable(BOOTSTRAP_VARIABLE).map_or_else(
+            || variable(CONTEXT_VARIABLE).is_some(),
+            |text| text.parse::<Bootstrap>().as_ref() != Ok(typed),
+        )
     }
 
     /// The settings of the cluster that the options name, or else the environment, or else the current context.
