@@ -64,6 +64,11 @@ fn run(options: &Options) -> Result<ExitCode, Box<dyn Error>> {
         None => tempfile::Builder::new().prefix("weir-bench-").tempdir()?,
     };
     let mut sheet = Sheet::default();
+    sheet.note(format!(
+        "A lone Weir node runs with {}, because Apache Kafka does not flush either. \
+         The scenario fsync and serverless mode have Weir's default.",
+        subject::WITHOUT_FLUSH
+    ));
     if !is_release()? {
         sheet.note("Without --release, Weir's own code in clients and loops is slower than users get it.".to_owned());
     }

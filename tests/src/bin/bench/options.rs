@@ -143,7 +143,7 @@ pub(crate) enum Scenario {
     Connections,
     /// Restart after kill -9 with many active segments.
     Restart,
-    /// Every acknowledgement waits for an fsync (`flush.messages=1`).
+    /// Every acknowledgement waits for an fsync, as on a lone node by default.
     Fsync,
     /// The log cleaner's speed.
     Compaction,

@@ -18,6 +18,8 @@ use crate::report::Measured;
 /// The flags of Apache Kafka's own start script.
 pub(crate) const KAFKA_JVM_FLAGS: [&str; 6] =
     ["-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"];
+/// Turns off the flush before a lone node's acknowledgements.
+pub(crate) const WITHOUT_FLUSH: &str = "log.flush.unreplicated.enable=false";
 /// How long the first metadata answer may take.
 const START_PATIENCE: Duration = Duration::from_secs(120);
 
@@ -55,7 +57,7 @@ impl Subject {
         let owned = settings.iter().map(|setting| (*setting).to_owned());
         let options = match measured {
             Measured::Weir => {
-                let mut options = WeirOptions::new(&dir)?;
+                let mut options = weir_options(&dir)?;
                 options.settings.extend(owned);
                 StoppedOptions::Weir(options)
             }
@@ -81,7 +83,7 @@ impl Subject {
         let authority = certificates.authority().to_path_buf();
         let (options, port) = match measured {
             Measured::Weir => {
-                let mut options = WeirOptions::new(&dir)?.with_ssl(certificates)?;
+                let mut options = weir_options(&dir)?.with_ssl(certificates)?;
                 options.settings.extend_from_slice(settings);
                 let port = options.ssl.as_ref().map_or(0, |(port, _)| *port);
                 (StoppedOptions::Weir(options), port)
@@ -98,10 +100,16 @@ impl Subject {
         Ok((Stopped { options, dir }.start()?, port, authority))
     }
 
+    /// Starts Weir with its default settings, with which it flushes before it acknowledges.
+    pub(crate) fn start_flushing(work_dir: &Path) -> io::Result<Subject> {
+        let dir = new_dir(work_dir)?;
+        Stopped { options: StoppedOptions::Weir(WeirOptions::new(&dir)?), dir }.start()
+    }
+
     /// Starts Weir with another listener beside the plaintext one.
     pub(crate) fn start_with_listener(work_dir: &Path, listener: &str, settings: &[&str]) -> io::Result<Subject> {
         let dir = new_dir(work_dir)?;
-        let mut options = WeirOptions::new(&dir)?;
+        let mut options = weir_options(&dir)?;
         options.settings.push(format!("listeners=PLAINTEXT://127.0.0.1:{},{listener}", options.port));
         options.settings.extend(settings.iter().map(|setting| (*setting).to_owned()));
         Stopped { options: StoppedOptions::Weir(options), dir }.start()
@@ -216,6 +224,11 @@ impl Stopped {
     pub(crate) fn discard(self) -> io::Result<()> {
         fs::remove_dir_all(&self.dir)
     }
+}
+
+/// A lone node that acknowledges from the page cache, as Apache Kafka does.
+fn weir_options(dir: &Path) -> io::Result<WeirOptions> {
+    Ok(WeirOptions::new(dir)?.with_setting(WITHOUT_FLUSH))
 }
 
 /// A directory that no other subject has.

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use super::sheet::number;
 use super::{FIGURES, Figure, Measured, Sheet};
 use crate::load::shapes::{Name, SHAPES, Setup};
+use crate::subject::WITHOUT_FLUSH;
 
 const ROW: f64 = 26.0;
 const TOP: f64 = 40.0;
@@ -44,6 +45,7 @@ pub(crate) fn table(sheet: &Sheet) -> Option<String> {
     for Row { title, unit, weir, kafka } in cpu.iter().chain(others.iter().flatten()) {
         let _ = writeln!(table, "| {title} ({unit}) | {} | {} | {:.1} |", number(*weir), number(*kafka), kafka / weir);
     }
+    let _ = writeln!(table, "\nNeither broker flushes before it acknowledges: Weir runs with `{WITHOUT_FLUSH}`.");
     (!cpu.is_empty()).then_some(table)
 }
 
