@@ -13,6 +13,7 @@ mod docs;
 mod fetch_min_bytes;
 mod fetch_sessions;
 mod floor_plan;
+mod flushes;
 mod follower_reads;
 mod foreign_directories;
 mod frozen_disk;

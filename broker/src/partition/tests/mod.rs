@@ -1,5 +1,6 @@
 //! Replicas of one partition on several brokers, without sockets or a controller: each rule of the shell on its own.
 
+mod alone;
 mod cut_off;
 mod failover;
 mod following;

@@ -51,11 +51,12 @@ const LIFE_MAX_MS: u64 = 700;
 const START_MAX_MS: u64 = 40;
 /// How long requests under way at the end may take.
 const SETTLE: Duration = Duration::from_secs(60);
-/// None of them asks for a flush. Checkpoints are frequent, so that some cuts happen during them.
-const SETTINGS: [&str; 6] = [
+/// Set for half of the seeds, so that some cuts happen during checkpoints. With the other half, the indexes stay far behind the logs.
+const FREQUENT_CHECKPOINTS: &str = "log.flush.offset.checkpoint.interval.ms=90";
+/// None of them concerns flushes.
+const SETTINGS: [&str; 5] = [
     "auto.create.topics.enable=false",
     "offsets.topic.num.partitions=4",
-    "log.flush.offset.checkpoint.interval.ms=90",
     "replica.high.watermark.checkpoint.interval.ms=70",
     "log.retention.check.interval.ms=200",
     "log.segment.delete.delay.ms=100",
@@ -68,6 +69,7 @@ pub(crate) fn main(mut arguments: env::Args, storage: Storage) -> Result<ExitCod
     let dir = TempDir::new()?;
     let (tiering, mut options) = (storage.tiering(dir.path())?, WeirOptions::new(dir.path())?);
     options.settings.extend(tiering.iter().flat_map(Tiering::settings).chain(SETTINGS.map(str::to_owned)));
+    options.settings.extend(seed.count_ones().is_multiple_of(2).then(|| FREQUENT_CHECKPOINTS.to_owned()));
     let mounted_with = MOUNT_OPTIONS[(seed % MOUNT_OPTIONS.len() as u64) as usize];
     let disk = match Disk::make(dir.path().join("disk.img"), options.data_dir(), mounted_with) {
         Ok(disk) => disk,

@@ -1,0 +1,91 @@
+//! `acks=all` means two brokers or a disk, and appends wait for a disk that is behind. The tests hold the node's flushes.
+
+use bytes::Bytes;
+use tempfile::TempDir;
+use weir_protocol::compression::Codec;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::records::BatchBuilder;
+use weir_storage::manager::MAX_UNFLUSHED_BYTES;
+use weir_tests::cluster::{Cluster, NodeOptions};
+use weir_tests::hold_points::{Hold, HoldPoints};
+use weir_tests::wire::{NewTopic, PRODUCE, Wire, produce_request};
+use weir_wait::{PATIENCE, matching, until};
+
+const TOPIC: &str = "orders";
+const ALL: i16 = -1;
+/// The timeout of a request that must wait for a flush that is held.
+const BRIEF_MS: i32 = 100;
+const LONG_MS: i32 = 30_000;
+
+/// A lone node with one partition.
+struct Lone {
+    wire: Wire,
+    points: HoldPoints,
+    _cluster: Cluster,
+    _dir: TempDir,
+}
+
+impl Lone {
+    fn start(settings: &[String]) -> Self {
+        let dir = TempDir::new().expect("a directory");
+        let points = HoldPoints::new(&dir.path().join("points")).expect("a folder");
+        let mut nodes = NodeOptions::combined(dir.path(), 1, settings).expect("free ports");
+        nodes[0].environment.push(points.variable());
+        let cluster = Cluster::of(nodes).expect("the node starts");
+        let mut wire = Wire::connect(&cluster.bootstrap()).expect("connected");
+        wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
+        until("the node leads", || matching(wire.fetch(TOPIC, 0, 0, 1)?.error_code, |code| *code == 0));
+        Self { wire, points, _cluster: cluster, _dir: dir }
+    }
+
+    fn hold_flushes(&self) -> Hold {
+        self.points.hold("before-flush").expect("held")
+    }
+
+    fn produce(&mut self, batch: &Bytes, acks: i16, timeout_ms: i32) -> ErrorCode {
+        let request = produce_request(TOPIC, 0, batch.clone()).with_acks(acks).with_timeout_ms(timeout_ms);
+        let response = self.wire.call(&request, PRODUCE).expect("an answer");
+        ErrorCode::from_code(response.responses[0].partition_responses[0].error_code)
+    }
+
+    fn high_watermark(&mut self) -> i64 {
+        self.wire.fetch(TOPIC, 0, 0, 1).expect("an answer").high_watermark
+    }
+}
+
+fn batch(value_bytes: usize) -> Bytes {
+    let mut builder = BatchBuilder::new(Codec::None);
+    builder.append(1_700_000_000_000, None, Some(&vec![7; value_bytes]), &[]).expect("it fits");
+    builder.build().expect("a batch").freeze()
+}
+
+#[test]
+fn a_lone_node_acknowledges_acks_all_only_after_a_flush() {
+    let mut node = Lone::start(&[]);
+    let hold = node.hold_flushes();
+    assert_eq!((node.produce(&batch(10), ALL, BRIEF_MS), node.high_watermark()), (ErrorCode::RequestTimedOut, 0));
+    hold.release();
+    assert_eq!((node.produce(&batch(10), ALL, LONG_MS), node.high_watermark()), (ErrorCode::None, 2));
+}
+
+#[test]
+fn a_lone_node_acknowledges_acks_1_at_once_and_flushes_afterwards() {
+    let mut node = Lone::start(&[]);
+    let hold = node.hold_flushes();
+    assert_eq!((node.produce(&batch(10), 1, BRIEF_MS), node.high_watermark()), (ErrorCode::None, 1));
+    hold.wait_until_reached(PATIENCE).expect("a flush");
+}
+
+#[test]
+fn without_the_flush_appends_wait_only_at_the_limit_of_unflushed_bytes() {
+    let mut node = Lone::start(&["log.flush.unreplicated.enable=false".to_owned()]);
+    let hold = node.hold_flushes();
+    let batch = batch(1_000_000);
+    let fitting = MAX_UNFLUSHED_BYTES.div_ceil(batch.len() as u64) as i64;
+    for _ in 0..fitting {
+        assert_eq!(node.produce(&batch, ALL, BRIEF_MS), ErrorCode::None);
+    }
+    assert_eq!((node.produce(&batch, 1, BRIEF_MS), node.high_watermark()), (ErrorCode::RequestTimedOut, fitting));
+    hold.release();
+    assert_eq!(node.produce(&batch, 1, LONG_MS), ErrorCode::None);
+}
