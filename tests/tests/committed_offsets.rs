@@ -63,6 +63,36 @@ fn assert_found_after_restart(weir: Weir, options: WeirOptions) {
 }
 
 #[test]
+fn a_group_that_starts_at_the_end_reads_an_added_partition_from_its_beginning_until_its_offset_is_deleted() {
+    let dir = TempDir::new().expect("a directory");
+    let options = WeirOptions::new(dir.path()).expect("free ports").with_setting("offsets.topic.num.partitions=1");
+    let weir = Weir::start_ready(options.clone()).expect("the broker starts");
+    let (mut wire, topic_id) = connect_with_topic(&weir);
+    let bootstrap = weir.bootstrap();
+    let run = |line: &str| {
+        let output = weir_tests::weir::command(&bootstrap, line).output().expect("weir runs");
+        assert!(output.status.success(), "{output:?}");
+    };
+    commit(&mut wire, 5, &[(topic_id, 0)]);
+    run(&format!("topic alter {TOPIC} --partitions 3"));
+    // The members have not noticed the increase, and go on committing.
+    commit(&mut wire, 5, &[(topic_id, 0)]);
+    weir.stop().expect("it stops");
+
+    let _weir = Weir::start_ready(options).expect("the broker starts again");
+    let mut wire = Wire::connect(&bootstrap).expect("connected");
+    await_coordinator(&mut wire, 5);
+    let mut offsets = || {
+        let all = OffsetFetchRequest::default().with_group_id(GroupId(group_id(5))).with_topics(None);
+        let answer = wire.call(&all, 7).expect("an answer");
+        answer.topics[0].partitions.iter().map(|it| (it.partition_index, it.committed_offset)).collect::<Vec<_>>()
+    };
+    assert_eq!(offsets(), [(0, 5), (1, 0), (2, 0)]);
+    run(&format!("group delete-offsets group-5 --topic {TOPIC}:1,2 --yes"));
+    assert_eq!(offsets(), [(0, 5)]);
+}
+
+#[test]
 fn an_unknown_topic_id_is_refused_alone() {
     let dir = TempDir::new().expect("a directory");
     let weir = Weir::start_ready(WeirOptions::new(dir.path()).expect("free ports")).expect("the broker starts");

@@ -19,9 +19,10 @@ use weir_protocol::ids::BrokerId;
 use weir_quorum::Controller;
 
 use crate::config::consumer_intervals::{ASSIGNMENT, HEARTBEAT, SESSION, heartbeat_within_session};
+use crate::config::effective::NOTHING_SET;
 use crate::config::group_settings::{GroupSettings, of_group};
 use crate::config::in_metadata::layers;
-use crate::config::{Key, Settings, key};
+use crate::config::{Key, Settings, TopicConfig, key};
 use crate::coordinators::{Coordinators, PartitionLog};
 use crate::partition::PartitionTable;
 
@@ -73,6 +74,7 @@ fn group_config(settings: &Settings) -> GroupConfig {
         max_size: settings.get(key!("group.max.size")),
         offset_metadata_max_bytes: settings.get(key!("offset.metadata.max.bytes")),
         offsets_retention_ms: settings.number(key!("offsets.retention.minutes")) * 60_000,
+        offsets_follow_topics: settings.set("offsets.retention.minutes").is_none(),
         offsets_retention_check_interval_ms: settings.number(key!("offsets.retention.check.interval.ms")),
         offset_commit_timeout_ms: settings.get(key!("offsets.commit.timeout.ms")),
         consumer: consumer_config(settings),
@@ -157,6 +159,13 @@ impl ClusterView for Cluster {
             standby_replicas: settings.number(of_group!("streams.num.standby.replicas")) as usize,
             rack_tags: tags.split(',').map(str::trim).filter(|tag| !tag.is_empty()).map(str::to_owned).collect(),
         }
+    }
+
+    fn retention_ms(&self, image: &MetadataImage, topic: &str) -> Option<i64> {
+        // Not the retention in force, which a link or a full disk changes for a while.
+        let set = image.topic_configs(topic).map_or(&NOTHING_SET, |set| set);
+        let log = TopicConfig::new(layers(self.id, &self.settings, image), set).log;
+        (log.cleanup.delete && log.retention_ms >= 0).then_some(log.retention_ms)
     }
 }
 

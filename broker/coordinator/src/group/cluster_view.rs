@@ -18,6 +18,9 @@ pub trait ClusterView: fmt::Debug + Send + Sync + 'static {
 
     /// The further settings of a streams group, likewise.
     fn streams_settings(&self, image: &MetadataImage, group_id: &str) -> StreamsSettings;
+
+    /// The age at which a topic's records are deleted; `None` if they are kept at any age.
+    fn retention_ms(&self, image: &MetadataImage, topic: &str) -> Option<i64>;
 }
 
 /// A cluster without topics or settings, which is all that classic groups need.
@@ -35,5 +38,9 @@ impl ClusterView for NoCluster {
 
     fn streams_settings(&self, _: &MetadataImage, _: &str) -> StreamsSettings {
         StreamsSettings::default()
+    }
+
+    fn retention_ms(&self, _: &MetadataImage, _: &str) -> Option<i64> {
+        None
     }
 }

@@ -22,6 +22,8 @@ pub struct GroupConfig {
     pub offset_metadata_max_bytes: usize,
     /// `offsets.retention.minutes`, in milliseconds.
     pub offsets_retention_ms: i64,
+    /// Whether `offsets.retention.minutes` is not set, so that a longer retention of a topic applies to its offsets too.
+    pub offsets_follow_topics: bool,
     /// `offsets.retention.check.interval.ms`.
     pub offsets_retention_check_interval_ms: i64,
     /// `offsets.commit.timeout.ms`: time that an answer waits for its records to be replicated.
@@ -147,6 +149,7 @@ impl Default for GroupConfig {
             new_member_join_timeout_ms: 300_000,
             offset_metadata_max_bytes: 4_096,
             offsets_retention_ms: 10_080 * 60_000,
+            offsets_follow_topics: true,
             offsets_retention_check_interval_ms: 600_000,
             offset_commit_timeout_ms: 5_000,
             consumer: ConsumerConfig::default(),

@@ -4,7 +4,9 @@ use std::sync::{Arc, Mutex};
 
 use uuid::Uuid;
 use weir_controller::image::{ConfigResource, DELETION_HOLD, DeletionHold, MetadataDelta, MetadataImage, StepBack};
-use weir_controller::record::{ConfigRecord, MetadataRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
+use weir_controller::record::{
+    ConfigRecord, ConfigResourceType, MetadataRecord, PartitionRecord, RemoveTopicRecord, TopicRecord,
+};
 use weir_coordinator::group::{ClusterView, GroupTiming, GroupType, StreamsSettings};
 use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex};
 
@@ -22,6 +24,11 @@ impl ClusterView for Cluster {
 
     fn streams_settings(&self, _: &MetadataImage, _: &str) -> StreamsSettings {
         self.0.lock().expect("unpoisoned").2.clone()
+    }
+
+    fn retention_ms(&self, image: &MetadataImage, topic: &str) -> Option<i64> {
+        let set = image.topic_configs(topic).and_then(|set| set.get("retention.ms")?.parse().ok());
+        Some(set.unwrap_or(0)).filter(|ms| *ms >= 0)
     }
 }
 
@@ -62,6 +69,13 @@ impl Cluster {
         let ConfigResource { resource_type, name: resource_name } = ConfigResource::default_broker();
         let value = Some(DeletionHold { cause: StepBack::Restore, since_ms: 0, until_ms }.to_string().into());
         self.change([ConfigRecord { resource_type, resource_name, name: DELETION_HOLD.into(), value }.into()]);
+    }
+
+    pub(crate) fn set_retention(&self, topic: &str, ms: i64) {
+        let (resource_type, value) = (ConfigResourceType::Topic, Some(ms.to_string().into()));
+        self.change([
+            ConfigRecord { resource_type, resource_name: topic.into(), name: "retention.ms".into(), value }.into()
+        ]);
     }
 
     pub(crate) fn delete(&self, topic: &str) {

@@ -31,6 +31,40 @@ fn offsets_of_a_consumer_without_a_group_expire_after_their_commit() {
 }
 
 #[test]
+fn an_offset_stays_as_long_as_its_topics_records_but_for_a_week_at_least_and_a_year_at_most() {
+    const DAY_MS: i64 = 24 * 3_600_000;
+    for (group, is_set, topic_ms, days) in [
+        ("g", false, DAY_MS, 7),
+        ("g", false, 90 * DAY_MS, 90),
+        ("g", false, 900 * DAY_MS, 365),
+        ("g", false, -1, 365),
+        ("g", true, -1, 7),
+        ("console-consumer-17", false, -1, 7),
+    ] {
+        let mut bench = Bench::with(GroupConfig { offsets_follow_topics: !is_set, ..GroupConfig::default() });
+        bench.cluster.grow("topic", 1);
+        bench.cluster.set_retention("topic", topic_ms);
+        bench.commit_simple(group, "topic", 0, 1);
+        bench.now.wall_ms += days * DAY_MS - 2 * CHECK_MS;
+        for is_kept in [true, false] {
+            bench.advance(CHECK_MS);
+            assert_eq!(bench.durable().offsets().of_group(group).is_some(), is_kept, "{group} {is_set} {topic_ms}");
+        }
+    }
+}
+
+#[test]
+fn a_commit_to_an_empty_group_gets_the_whole_retention() {
+    let mut bench = Bench::new();
+    let ids = bench.stable_group("g", 1);
+    bench.leave("g", &[(&ids[0], None)]);
+    bench.now.wall_ms += RETENTION_MS;
+    bench.commit_simple("g", "topic", 0, 1);
+    bench.advance(RETENTION_MS - CHECK_MS);
+    assert!(has_offset(&bench, "topic"));
+}
+
+#[test]
 fn no_offset_expires_while_deletions_are_on_hold() {
     let mut bench = Bench::new();
     bench.commit_simple("g", "old", 0, 1);

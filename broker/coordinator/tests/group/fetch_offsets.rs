@@ -105,6 +105,7 @@ pub(crate) fn transactional(bench: &mut Bench, producer: i64, offset: i64) {
             metadata: text(""),
             commit_timestamp_ms: 1,
             is_copied: false,
+            known_partitions: None,
             expire_timestamp_ms: None,
             topic_id: Uuid::nil(),
         }),

@@ -69,6 +69,7 @@ fn offset_record(group: &str, offset: i64) -> CoordinatorRecord {
             metadata: text(""),
             commit_timestamp_ms: 1,
             is_copied: false,
+            known_partitions: None,
             expire_timestamp_ms: None,
             topic_id: uuid::Uuid::nil(),
         }),

@@ -19,6 +19,7 @@ use weir_protocol::messages::describe_groups_response::DescribedGroup;
 use weir_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use weir_protocol::messages::leave_group_request::MemberIdentity;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use weir_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use weir_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use weir_protocol::messages::{
     GroupId, HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, OffsetCommitRequest, StrBytes,
@@ -357,6 +358,16 @@ impl Bench {
     pub(crate) fn commit_simple(&mut self, group: &str, topic: &str, partition: i32, offset: i64) {
         let request = commit_request(group, topic, partition, offset);
         assert_eq!(self.commit(&request, 9), [ErrorCode::None]);
+    }
+
+    /// The offsets that an OffsetFetch returns for the first partitions of a topic.
+    pub(crate) fn fetched(&mut self, group: &str, topic: &str, partitions: i32) -> Vec<i64> {
+        self.run(|shard, now, effects| shard.begin_added_offsets(now, group, effects));
+        let topic = OffsetFetchRequestTopics::default()
+            .with_name(TopicName(text(topic)))
+            .with_partition_indexes((0..partitions).collect());
+        let request = OffsetFetchRequestGroup::default().with_group_id(group_id(group)).with_topics(Some(vec![topic]));
+        self.shard.fetch_offsets(&request, true).topics[0].partitions.iter().map(|it| it.committed_offset).collect()
     }
 
     pub(crate) fn describe(&self, group: &str) -> DescribedGroup {

@@ -91,7 +91,7 @@ pub(super) static KEYS: &[Definition] = &[
     key("offsets.retention.check.interval.ms", Long(1, MAX_LONG), Some("600000"), ReadOnly,
         "Interval between checks for expired offsets, in milliseconds."),
     key("offsets.retention.minutes", Int(1, MAX_INT), Some("10080"), ReadOnly,
-        "Time for which the offsets of an empty group are kept, in minutes."),
+        "Time for which the offsets of an empty group are kept, in minutes. Unless it is set, a longer retention of their topic applies, up to a year."),
     key("offsets.topic.compression.codec", Int(0, 4), Some("0"), ReadOnly,
         "Codec of the offsets topic.").without_effect("the offsets topic is not compressed"),
     key("offsets.topic.num.partitions", Int(1, MAX_INT), Some("50"), ReadOnly,

@@ -64,7 +64,8 @@ impl GroupCoordinator {
     ) -> Reply<OffsetFetchResponseGroup> {
         let partition = self.runtime.partition_of(request.group_id.as_str());
         // Not a plain read, which could show offsets that the log may still lose.
-        let reply = match self.runtime.run(partition, |shard, _, _| shard.fetch_offsets(&request, require_stable)) {
+        let fetch = |()| self.runtime.run(partition, |shard, _, _| shard.fetch_offsets(&request, require_stable));
+        let reply = match self.begin_added_offsets(&request.group_id).and_then(fetch) {
             // Exactly once depends on these being the latest. Others, such as lag monitors, are spared the round trip.
             Ok(completed) if require_stable => self.runtime.release_confirmed(partition, completed),
             Ok(completed) => self.runtime.release(completed.barrier, Ok(completed.value), |_, code| Err(code)),

@@ -65,6 +65,12 @@ impl GroupCoordinator {
         }
     }
 
+    /// Writes a group's offsets in added partitions. The answer of the next operation waits for their replication.
+    pub(super) fn begin_added_offsets(&self, group_id: &str) -> Result<(), ErrorCode> {
+        let partition = self.runtime.partition_of(group_id);
+        self.runtime.run(partition, |shard, now, effects| shard.begin_added_offsets(now, group_id, effects)).map(drop)
+    }
+
     /// OffsetDelete v0. The caller has removed, and answers for, topics that may not be read or do not exist.
     pub fn offset_delete(&self, request: &OffsetDeleteRequest) -> Reply<OffsetDeleteResponse> {
         let refuse = |code: ErrorCode| OffsetDeleteResponse::default().with_error_code(code.code());
@@ -72,8 +78,9 @@ impl GroupCoordinator {
             return Reply::Ready(refuse(ErrorCode::InvalidGroupId));
         }
         let partition = self.runtime.partition_of(request.group_id.as_str());
-        let completed = self.runtime.run(partition, |shard, now, effects| shard.delete_offsets(now, request, effects));
-        match completed {
+        let delete =
+            |()| self.runtime.run(partition, |shard, now, effects| shard.delete_offsets(now, request, effects));
+        match self.begin_added_offsets(&request.group_id).and_then(delete) {
             Err(code) => Reply::Ready(refuse(code)),
             Ok(completed) => match completed.value {
                 Err(error) => Reply::Ready(refuse(error.code())),

@@ -44,7 +44,7 @@ pub struct AssignmentBasis {
 pub struct TargetEpoch {
     /// The epoch.
     pub epoch: i32,
-    /// Wall-clock time of the computation; 0 if the next one need not wait.
+    /// Wall-clock time of the computation, or at which the last member left; 0 if the next one need not wait.
     pub timestamp_ms: i64,
 }
 

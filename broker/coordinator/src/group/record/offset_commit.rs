@@ -3,7 +3,8 @@
 //! ```text
 //! key:    type i16 (1)  group string  topic string  partition i32
 //! v4:     version i16 (4)  offset i64  leader_epoch i32  metadata compact string  commit_timestamp i64
-//!         tags: { 0: topic_id uuid, absent when zero; 10000, Weir's own: empty, present if a link has copied it }
+//!         tags: { 0: topic_id uuid, absent when zero;
+//!                 Weir's own: 10000: empty, present if a link has copied it; 10001: known_partitions i32 }
 //! v3:     version i16 (3)  offset i64  leader_epoch i32  metadata string  commit_timestamp i64
 //! v1:     version i16 (1)  offset i64  metadata string  commit_timestamp i64  expire_timestamp i64
 //! v0, v2: version i16      offset i64  metadata string  commit_timestamp i64
@@ -47,11 +48,14 @@ pub struct OffsetCommitValue {
     pub topic_id: Uuid,
     /// Whether a link has copied it from another cluster.
     pub is_copied: bool,
+    /// The number of the topic's partitions that the group knew. It begins later ones at offset 0.
+    pub known_partitions: Option<i32>,
 }
 
 const LATEST_VERSION: i16 = 4;
 const TAG_TOPIC_ID: u32 = 0;
 const TAG_COPIED: u32 = 10_000;
+const TAG_KNOWN_PARTITIONS: u32 = 10_001;
 
 impl OffsetCommitKey {
     /// The key's type, which leads its bytes.
@@ -84,7 +88,7 @@ impl OffsetCommitKey {
 
 impl OffsetCommitValue {
     pub(super) fn size_bound_bytes(&self) -> usize {
-        2 + 8 + 4 + 3 + self.metadata.len() + 8 + 19 + 3
+        2 + 8 + 4 + 3 + self.metadata.len() + 8 + 19 + 3 + 7
     }
 
     pub(super) fn encode(&self) -> Bytes {
@@ -106,11 +110,10 @@ impl OffsetCommitValue {
                 out.i32(self.leader_epoch);
                 out.string(&self.metadata);
                 out.i64(self.commit_timestamp_ms);
-                out.tags().with(TAG_TOPIC_ID, Some(&self.topic_id).filter(|id| !id.is_nil()), Writer::uuid).with(
-                    TAG_COPIED,
-                    self.is_copied.then_some(()),
-                    |_, ()| {},
-                );
+                out.tags()
+                    .with(TAG_TOPIC_ID, Some(&self.topic_id).filter(|id| !id.is_nil()), Writer::uuid)
+                    .with(TAG_COPIED, self.is_copied.then_some(()), |_, ()| {})
+                    .with(TAG_KNOWN_PARTITIONS, self.known_partitions, Writer::i32);
                 out.freeze()
             }
         }
@@ -125,9 +128,12 @@ impl OffsetCommitValue {
         let commit_timestamp_ms = reader.i64()?;
         let expire_timestamp_ms = if version == 1 { Some(reader.i64()?).filter(|at| *at != -1) } else { None };
         let (mut topic_id, mut is_copied) = (Uuid::nil(), false);
+        let mut known_partitions = None;
         reader.tags(|tag, field| {
             if tag == TAG_TOPIC_ID {
                 topic_id = field.uuid()?;
+            } else if tag == TAG_KNOWN_PARTITIONS {
+                known_partitions = Some(field.i32()?).filter(|known| *known >= 0);
             }
             is_copied |= tag == TAG_COPIED;
             Ok(())
@@ -140,6 +146,7 @@ impl OffsetCommitValue {
             expire_timestamp_ms,
             topic_id,
             is_copied,
+            known_partitions,
         })
     }
 }

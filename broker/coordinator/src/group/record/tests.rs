@@ -20,6 +20,7 @@ fn offset_value() -> OffsetCommitValue {
         metadata: StrBytes::from_static_str("meta"),
         commit_timestamp_ms: 1_700_000_000_000,
         is_copied: false,
+        known_partitions: None,
         expire_timestamp_ms: None,
         topic_id: Uuid::nil(),
     }

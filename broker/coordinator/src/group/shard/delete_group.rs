@@ -39,6 +39,7 @@ impl GroupCoordinatorShard {
         let departure = self.unrecorded_departure(now, group_id, effects);
         effects.records.extend(departure);
         self.soft.timeline.forget(group_id);
+        self.soft.known_partitions.remove(group_id);
         let group_id = GroupId::from(group_id);
         // Member ids that were handed out and not used become invalid; their sessions end without effect.
         if self.soft.classic.remove(&group_id).is_some() {

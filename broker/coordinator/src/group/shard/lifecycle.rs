@@ -33,6 +33,7 @@ impl GroupCoordinatorShard {
             self.soft.start_group(now, group_id.clone(), stored);
         }
         with_epochs.iter().for_each(|group_id| self.restore_deadlines(now, group_id));
+        self.restore_known_partitions();
         self.soft.timers.schedule(
             Timer::OffsetExpiry,
             now.monotonic_ms.saturating_add(self.config.offsets_retention_check_interval_ms),

@@ -10,6 +10,7 @@
 //! and expects no member is dropped at the end of the operation; each parked ticket is answered exactly once, at the
 //! latest when the shard is unloaded; when a soft group is stable and its record replayed, both halves agree.
 
+mod added_partitions;
 mod consumer;
 mod delete_group;
 mod describe;
@@ -81,6 +82,7 @@ struct SoftState {
     classic: AHashMap<GroupId, Box<ClassicGroup>>,
     watches: AHashMap<GroupId, epochs::Watch>,
     applications: AHashMap<GroupId, Box<streams::Application>>,
+    known_partitions: added_partitions::KnownPartitions,
     timers: Timers,
     timeline: Timeline,
 }

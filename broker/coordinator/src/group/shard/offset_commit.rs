@@ -106,12 +106,13 @@ impl GroupCoordinatorShard {
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
             let mut partitions = Vec::with_capacity(topic.partitions.len());
+            let known_partitions = self.known_at_commit(&group_id, &topic.name);
             for partition in &topic.partitions {
                 let is_kept = || self.keeps_own_offset(&group_id, topic, partition.partition_index);
                 let refusal = group_error.or_else(|| is_kept().then_some(ErrorCode::UnknownMemberId));
                 let code = refusal.unwrap_or_else(|| self.check_metadata(partition));
                 if code == ErrorCode::None {
-                    effects.records.push(offset_record(&group_id, now, request, topic, partition));
+                    effects.records.push(offset_record(&group_id, now, request, topic, partition, known_partitions));
                 }
                 partitions.push(
                     OffsetCommitResponsePartition::default()
@@ -208,6 +209,7 @@ fn offset_record(
     request: &OffsetCommitRequest,
     topic: &OffsetCommitRequestTopic,
     partition: &OffsetCommitRequestPartition,
+    known_partitions: Option<i32>,
 ) -> CoordinatorRecord {
     let retention_ms = request.retention_time_ms;
     let expire_timestamp_ms =
@@ -228,6 +230,7 @@ fn offset_record(
             expire_timestamp_ms,
             topic_id: if has_expiry { uuid::Uuid::nil() } else { topic.topic_id },
             is_copied: !has_expiry && copied_since_ms(topic).is_some(),
+            known_partitions: known_partitions.filter(|_| !has_expiry),
         }),
     }
 }

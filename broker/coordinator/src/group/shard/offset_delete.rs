@@ -1,5 +1,7 @@
 //! OffsetDelete v0: removes offsets of topics that no member of the group subscribes to.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use thiserror::Error;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::OffsetDeleteRequest;
@@ -49,12 +51,14 @@ impl GroupCoordinatorShard {
         effects.records.extend(departure);
         let group_id = GroupId::from(request.group_id.as_str());
         let mut topics = Vec::with_capacity(request.topics.len());
+        let mut deleted: BTreeMap<&str, BTreeSet<i32>> = BTreeMap::new();
         for topic in &request.topics {
             let subscribed = view.is_subscribed_to(&topic.name);
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for partition in topic.partitions.iter().map(|partition| partition.partition_index) {
                 if !subscribed && self.has_offset(&group_id, &topic.name, partition) {
                     effects.records.push(CoordinatorRecord::offset_tombstone(&group_id, &topic.name, partition));
+                    deleted.entry(topic.name.as_str()).or_default().insert(partition);
                 }
                 let code = if subscribed { ErrorCode::GroupSubscribedToTopic } else { ErrorCode::None };
                 partitions.push(
@@ -64,6 +68,9 @@ impl GroupCoordinatorShard {
                 );
             }
             topics.push(OffsetDeleteResponseTopic::default().with_name(topic.name.clone()).with_partitions(partitions));
+        }
+        for (topic, partitions) in deleted {
+            self.know_all_partitions(&group_id, topic, &partitions, effects);
         }
         Ok(topics)
     }

@@ -61,7 +61,12 @@ impl GroupCoordinatorShard {
             }
             let offset = self.durable.offsets().get(group_id, &topic.name, *partition);
             let offset = offset.filter(|offset| !has_outlived_its_topic(image, &topic.name, offset));
-            answer(*partition, offset.filter(|offset| exists && !offset.is_of_another_topic(topic.topic_id)))
+            match offset.filter(|offset| exists && !offset.is_of_another_topic(topic.topic_id)) {
+                None if self.is_being_added(image, group_id, &topic.name, *partition) => {
+                    answer(*partition, None).with_committed_offset(0)
+                }
+                offset => answer(*partition, offset),
+            }
         });
         OffsetFetchResponseTopics::default()
             .with_name(topic.name.clone())

@@ -1,5 +1,6 @@
 //! Groups of the consumer protocol (KIP-848): one module per transition, and random histories in `model`.
 
+mod added_partitions;
 mod client;
 mod downgrade;
 mod epochs;

@@ -82,6 +82,11 @@ fn offsets_of_subscribed_topics_are_neither_deleted_nor_expired() {
     bench.pass(bench.config.offsets_retention_check_interval_ms, &[&a]);
     let kept = |bench: &Bench| [TOPIC, "old"].map(|topic| bench.durable().offsets().get(GROUP, topic, 0).is_some());
     assert_eq!(kept(&bench), [true, false]);
+    // The member's session ends. However old the commit is, the retention counts from then.
     bench.advance(bench.config.offsets_retention_check_interval_ms);
+    bench.fail_over();
+    bench.advance(bench.config.offsets_retention_check_interval_ms);
+    assert_eq!(kept(&bench), [true, false]);
+    bench.advance(bench.config.offsets_retention_ms);
     assert_eq!((kept(&bench), bench.group_type()), ([false, false], None));
 }

@@ -42,7 +42,18 @@ fn offsets_stay_while_the_group_has_members_and_then_expire_with_it() {
     bench.advance(20_000);
     assert!(bench.durable().offsets().of_group(GROUP).is_some());
     client.leave(&mut bench, -1);
+    bench.advance(bench.config.offsets_retention_ms - 1);
+    assert!(bench.durable().offsets().of_group(GROUP).is_some());
     bench.advance(bench.config.offsets_retention_check_interval_ms);
     assert_eq!(bench.durable(), &Default::default());
     bench.check_compacted();
+}
+
+#[test]
+fn a_group_that_has_not_committed_begins_an_added_partition_at_0() {
+    let mut bench = bench(1, 0);
+    Client::new("a").joined(&mut bench);
+    assert_eq!(bench.fetched(GROUP, SOURCE, 1), [-1]);
+    bench.cluster.grow(SOURCE, 2);
+    assert_eq!(bench.fetched(GROUP, SOURCE, 2), [-1, 0]);
 }

@@ -35,4 +35,8 @@ impl ClusterView for OneTopic {
     fn streams_settings(&self, _: &MetadataImage, _: &str) -> StreamsSettings {
         StreamsSettings { initial_delay_ms: 200, standby_replicas: 1, rack_tags: Vec::new() }
     }
+
+    fn retention_ms(&self, _: &MetadataImage, _: &str) -> Option<i64> {
+        Some(0)
+    }
 }

@@ -40,11 +40,12 @@ impl<K: Kind> Draft<K> {
         self.write(GroupRecord::GroupEpoch(Some(GroupEpoch { epoch, metadata_hash, cause, basis })));
     }
 
-    /// Whether the present targets are old enough to be replaced.
+    /// Whether the present targets are old enough to be replaced, or there are none.
     pub(crate) fn may_assign(&self) -> bool {
         // A clock that was set back gives a negative age, which holds nothing up.
         let age_ms = self.now.wall_ms.saturating_sub(self.group.target_epoch().timestamp_ms);
         !(0..i64::from(self.watch.timing.assignment_interval_ms)).contains(&age_ms)
+            || self.group.members().all(|(_, member)| member.target.is_none())
     }
 
     /// Writes those targets that have changed. They are given in the order of the members.

@@ -31,7 +31,9 @@ impl GroupCoordinatorShard {
         draft.begin_epoch(cause);
         if draft.group.is_empty() {
             let epoch = draft.group.epoch().epoch;
-            draft.write(GroupRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp_ms: 0 })));
+            // The retention of the group's offsets counts from this time.
+            let timestamp_ms = draft.now.wall_ms;
+            draft.write(GroupRecord::TargetEpoch(Some(TargetEpoch { epoch, timestamp_ms })));
         }
         self.emit(draft, effects);
     }

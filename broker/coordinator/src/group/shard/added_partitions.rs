@@ -1,0 +1,181 @@
+//! Gives a group the offset 0 in the partitions that are added to a topic which it reads. Without an offset its members would
+//! apply `auto.offset.reset`, and skip the records that arrived before they noticed the partition (KAFKA-12261).
+//!
+//! A group *knows* the partitions that a topic had when the group began to read it, and those that it was given since. Each
+//! offset stores their number, which a commit takes over from the offset of the group's last partition. So an increase is
+//! noticed that happened while no broker ran the shard. The number is in memory for a group that has not committed yet, and for
+//! offsets that lack it.
+//!
+//! The offsets are written before a group's offsets are fetched or deleted, and by the periodic check. They are ordinary ones:
+//! once an operator has deleted them, `auto.offset.reset` applies. Share groups follow the same rule with their states.
+
+use std::collections::BTreeSet;
+
+use ahash::AHashMap;
+use uuid::Uuid;
+use weir_controller::image::{MetadataImage, Topic};
+use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
+use weir_protocol::own_topics::DELIVERY_GROUP_PREFIX;
+
+use super::{Effects, GroupCoordinatorShard, GroupView, Now};
+use crate::group::epochs::Kind;
+use crate::group::ids::GroupId;
+use crate::group::record::{CoordinatorRecord, EmbeddedAssignment, OffsetCommitKey, OffsetCommitValue};
+
+/// The numbers of known partitions that no offset stores, by group and topic id.
+pub(super) type KnownPartitions = AHashMap<GroupId, AHashMap<Uuid, i32>>;
+
+impl GroupCoordinatorShard {
+    /// Emits the offset 0 for each partition that the group does not know and has no offset in.
+    pub fn begin_added_offsets(&mut self, now: Now, group_id: &str, effects: &mut Effects) {
+        // A delivery keeps its own positions. Its offsets are receipts.
+        if group_id.starts_with(DELIVERY_GROUP_PREFIX) {
+            return;
+        }
+        let image = self.cluster.image();
+        for topic in self.topics_read_by(&image, group_id) {
+            match self.known_partitions(group_id, topic) {
+                Some(known) if known < count(topic) => self.begin_from(now, group_id, topic, known, effects),
+                Some(_) => {}
+                None => self.note_known(group_id, topic, count(topic)),
+            }
+        }
+    }
+
+    fn begin_from(&self, now: Now, group_id: &str, topic: &Topic, known: i32, effects: &mut Effects) {
+        let newest = self.offsets_in(group_id, topic).map(|(_, it)| it).max_by_key(|it| it.commit_timestamp_ms);
+        let with_offset = self.offsets_in(group_id, topic).map(|(partition, _)| partition).into_set();
+        let is_pending = |partition| self.durable.pending().holds(group_id, &topic.name, partition);
+        for partition in (known..count(topic)).filter(|it| !with_offset.contains(it) && !is_pending(*it)) {
+            let value = OffsetCommitValue {
+                offset: 0,
+                leader_epoch: -1,
+                metadata: StrBytes::new(),
+                // It expires with the others, and a link replaces it like them.
+                commit_timestamp_ms: newest.map_or(now.wall_ms, |it| it.commit_timestamp_ms),
+                is_copied: newest.is_some_and(|it| it.is_copied),
+                expire_timestamp_ms: None,
+                topic_id: topic.id,
+                // The log may keep only the first batches of an operation.
+                known_partitions: Some(partition + 1),
+            };
+            effects.records.push(record(group_id, topic, partition, value));
+        }
+    }
+
+    /// The number of known partitions for a commit.
+    pub(super) fn known_at_commit(&self, group_id: &str, topic: &str) -> Option<i32> {
+        let image = self.cluster.image();
+        let topic = image.topic_by_name(topic)?;
+        Some(self.known_partitions(group_id, topic).unwrap_or_else(|| count(topic)))
+    }
+
+    /// Makes a group know all partitions of a topic, so that it is not given the offsets again that are being `deleted`.
+    pub(super) fn know_all_partitions(
+        &mut self,
+        group_id: &str,
+        topic: &str,
+        deleted: &BTreeSet<i32>,
+        effects: &mut Effects,
+    ) {
+        let image = self.cluster.image();
+        let Some(topic) = image.topic_by_name(topic) else { return };
+        if let Some(noted) = self.soft.known_partitions.get_mut(group_id) {
+            noted.remove(&topic.id);
+        }
+        // A later record would win over the offset of an open transaction.
+        if let Some((partition, last)) = self.offsets_in(group_id, topic).rfind(|(it, _)| !deleted.contains(it))
+            && last.known_partitions.is_some_and(|known| known < count(topic))
+            && !self.durable.pending().holds(group_id, &topic.name, partition)
+        {
+            let value = OffsetCommitValue { known_partitions: Some(count(topic)), ..last.clone() };
+            effects.records.push(record(group_id, topic, partition, value));
+        }
+    }
+
+    /// Whether a member asks for a partition that was added so recently that this broker's metadata lack it.
+    pub(super) fn is_being_added(&self, image: &MetadataImage, group_id: &str, topic: &str, partition: i32) -> bool {
+        image.topic_by_name(topic).is_some_and(|topic| partition >= count(topic))
+            && matches!(self.view(group_id), Some(GroupView::Live(group)) if group.is_subscribed_to(topic))
+    }
+
+    /// Notes the known partitions of the groups that were loaded. The members of a classic group may take minutes to notice an
+    /// increase, so their assignments count instead of the metadata.
+    pub(super) fn restore_known_partitions(&mut self) {
+        let image = self.cluster.image();
+        let groups: Vec<_> = self.durable.groups().map(|(group_id, _)| group_id.clone()).collect();
+        for group_id in groups {
+            let mut topics = self.topics_read_by(&image, &group_id);
+            topics.retain(|topic| self.known_partitions(&group_id, topic).is_none());
+            let assigned = if topics.is_empty() { AHashMap::new() } else { self.last_assigned(&group_id) };
+            for topic in topics {
+                let last = assigned.get(topic.name.as_bytes());
+                self.note_known(&group_id, topic, last.map_or(count(topic), |last| last.saturating_add(1)));
+            }
+        }
+    }
+
+    /// Drops the notes of deleted topics, and of groups without members and offsets.
+    pub(super) fn tidy_known_partitions(&mut self, image: &MetadataImage) {
+        let mut notes = std::mem::take(&mut self.soft.known_partitions);
+        notes.retain(|group_id, topics| {
+            topics.retain(|id, _| image.topic(*id).is_some());
+            self.durable.offsets().of_group(group_id).is_some() || self.view(group_id).is_some_and(|it| !it.is_empty())
+        });
+        self.soft.known_partitions = notes;
+    }
+
+    fn known_partitions(&self, group_id: &str, topic: &Topic) -> Option<i32> {
+        let stored = self.offsets_in(group_id, topic).next_back().and_then(|(_, last)| last.known_partitions);
+        stored.or_else(|| self.soft.known_partitions.get(group_id)?.get(&topic.id).copied())
+    }
+
+    fn note_known(&mut self, group_id: &str, topic: &Topic, known: i32) {
+        self.soft.known_partitions.entry(GroupId::from(group_id)).or_default().insert(topic.id, known);
+    }
+
+    /// A group's offsets in a topic, by ascending partition.
+    fn offsets_in(&self, group_id: &str, topic: &Topic) -> impl DoubleEndedIterator<Item = (i32, &OffsetCommitValue)> {
+        let offsets = self.durable.offsets().of_group(group_id).and_then(|it| it.get(topic.name.as_bytes()));
+        let own = offsets.into_iter().flatten().filter(|(_, offset)| !offset.is_of_another_topic(topic.id));
+        own.map(|(partition, offset)| (*partition, &offset.value))
+    }
+
+    /// The topics in which a group has offsets, or to which its members subscribe.
+    fn topics_read_by<'a>(&self, image: &'a MetadataImage, group_id: &str) -> Vec<&'a Topic> {
+        let Some(view) = self.view(group_id) else { return Vec::new() };
+        let mut names = match &view {
+            GroupView::Live(group) => group.subscribed_topics().into_iter().flatten().into_set(),
+            GroupView::Consumer(group) => group.topics().into_set(),
+            GroupView::Streams(group) => group.own().topics().into_set(),
+            GroupView::Stored(_) | GroupView::Share(_) => BTreeSet::new(),
+        };
+        names.extend(self.durable.offsets().of_group(group_id).into_iter().flat_map(|topics| topics.keys()));
+        let topics = names.into_iter().filter_map(|name| image.topic_by_name(name)).map(|topic| &**topic);
+        topics.filter(|it| self.offsets_in(group_id, it).next().is_some() || view.is_subscribed_to(&it.name)).collect()
+    }
+
+    /// The highest partition of each topic in the stored generation of a classic group.
+    fn last_assigned(&self, group_id: &str) -> AHashMap<StrBytes, i32> {
+        let members = self.durable.classic(group_id).into_iter().flat_map(|stored| &stored.members);
+        let assignments = members.filter_map(|member| EmbeddedAssignment::decode(&member.assignment).ok());
+        let mut last = AHashMap::new();
+        for (topic, partitions) in assignments.flat_map(|assignment| assignment.partitions) {
+            if let Some(highest) = partitions.into_iter().max().filter(|highest| *highest >= 0) {
+                last.entry(topic).and_modify(|it: &mut i32| *it = highest.max(*it)).or_insert(highest);
+            }
+        }
+        last
+    }
+}
+
+fn count(topic: &Topic) -> i32 {
+    topic.partition_count() as i32
+}
+
+fn record(group_id: &str, topic: &Topic, partition: i32, value: OffsetCommitValue) -> CoordinatorRecord {
+    let topic = StrBytes::from_string(topic.name.to_string());
+    let key = OffsetCommitKey { group: GroupId::from(group_id), topic, partition };
+    CoordinatorRecord::OffsetCommit { key, value: Some(value) }
+}
