@@ -48,7 +48,7 @@ pub struct LocalRetention {
 pub struct LogConfig {
     /// `segment.bytes`: a segment is closed before it grows past this.
     pub segment_bytes: u32,
-    /// `segment.ms`: a segment is closed once the records in it span this much time.
+    /// `segment.ms`: a segment is closed once its records' timestamps, or their arrivals, span this much time.
     pub segment_ms: i64,
     /// `segment.jitter.ms`: the largest random reduction of `segment_ms`, drawn for each segment.
     pub segment_jitter_ms: i64,

@@ -14,7 +14,7 @@ use std::ops::Range;
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::io::Errno;
 use weir_os::budget::{self, SLICE_BYTES, disk};
@@ -225,10 +225,25 @@ impl DataFile {
         self.file.sync_all()
     }
 
+    /// The time of the last write, rounded up to a millisecond.
+    pub(crate) fn modified_ms(&self) -> io::Result<i64> {
+        Ok(ms_of(self.file.metadata()?.modified()? + Duration::from_nanos(999_999)))
+    }
+
+    /// The time of its creation, if the file system tells it.
+    pub(crate) fn created_ms(&self) -> Option<i64> {
+        self.file.metadata().and_then(|metadata| metadata.created()).ok().map(ms_of).filter(|ms| *ms > 0)
+    }
+
     /// Sets the time of the last write.
     pub(crate) fn set_modified(&self, time: SystemTime) -> io::Result<()> {
         self.file.set_modified(time)
     }
+}
+
+/// A file's time in milliseconds since 1970.
+pub(crate) fn ms_of(time: SystemTime) -> i64 {
+    i64::try_from(time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ STALL_S = 2
 MONTH_MS = 30 * 86_400_000
 
 TOPICS = {
-    # Its records are a month old, and only `log.retention.ms` in the nodes' settings keeps them.
+    # Its records have timestamps of a month ago, and it takes `log.retention.ms` from the nodes' settings.
     "archive": {"remote.storage.enable": "true", "local.retention.ms": 1000},
     "payments": TIERED,
     "clicks": TIERED,

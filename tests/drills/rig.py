@@ -15,6 +15,7 @@ DRILLS_KEEP=1 keeps the folders with the nodes' logs, and prints where they are.
 """
 
 import os
+import os
 import shutil
 import socket
 import struct
@@ -288,6 +289,24 @@ class Cluster(harness.Cluster):
             producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: errors.append(error), **fields)
         assert producer.flush(PATIENCE_S) == 0 and not any(errors), next(filter(None, errors), "no answer")
         return values
+
+    def create_aged(self, topic, settings, values, age_s):
+        """Creates a topic whose first records arrived `age_s` ago, and returns them."""
+        written = self.write_aged(self.create(topic, {"retention.ms": -1}), values, age_s)
+        unset = [] if "retention.ms" in settings else ["--unset=retention.ms"]
+        self.weir("topic", "alter", topic, *(f"--set={key}={value}" for key, value in settings.items()), *unset)
+        self.settle()
+        return written
+
+    def write_aged(self, topic, values, age_s):
+        """Writes the values with a timestamp of `age_s` ago, and gives that time to the partition's segments."""
+        then = time.time() - age_s
+        written = self.write(topic, values, timestamp=int(then * 1000))
+        for node in self.nodes.values():
+            for path in node.data.glob(f"{topic}-0/*.log"):
+                with suppress(FileNotFoundError):
+                    os.utime(path, (then, then))
+        return written
 
     def scan(self, topic, partition=0, start=OFFSET_BEGINNING, isolation="read_committed", stalls_after=None, settings=None):
         """Returns the messages from `start` on, and whether the end was reached.

@@ -86,8 +86,7 @@ def test_one_setting_covers_all_topics_and_a_topic_can_opt_out(site):
 
 def test_a_restore_keeps_the_retention_of_the_former_files(site):
     former = site.start(settings={"log.retention.ms": -1})
-    former.create("ledger", {"remote.storage.enable": "true", "local.retention.ms": 1000})
-    written = former.write("ledger", values("old", 100), timestamp=MONTH_AGO_MS)
+    written = former.create_aged("ledger", {"remote.storage.enable": "true", "local.retention.ms": 1000}, values("old", 100), 30 * 86_400)
     former.until_uploaded("ledger", off_disk=True)
     former.stop()
 

@@ -334,14 +334,13 @@ def test_a_rebuilt_manifest_has_no_abort_that_a_restore_has_written(site):
 
 
 def test_retention_makes_no_gap_and_the_age_of_the_uploads_explains_none(site):
-    old_ms = int(time.time() * 1000) - 7_200_000
     cluster = site.start()
     for topic in ("expiring", "ledger"):
-        cluster.write(cluster.create(topic, TIERED), values("uploaded", 10), timestamp=old_ms)
+        cluster.create_aged(topic, TIERED, values("uploaded", 10), 7200)
         cluster.until_uploaded(topic, off_disk=True)
     settings = ["local.retention.ms=-2", "remote.log.copy.disable=true", "retention.ms=1h"]
     cluster.weir("topic", "alter", "expiring", *(f"--set={setting}" for setting in settings))
-    cluster.write("expiring", values("on disk", 10), timestamp=old_ms)
+    cluster.write_aged("expiring", values("on disk", 10), 7200)
     eventually(lambda: not cluster.nodes[1].segments("expiring"))
     cluster.kill()
     # Only a step back in time makes such a gap. Its records may be young.
@@ -431,7 +430,7 @@ def test_a_skipped_copy_aborts_only_the_transactions_that_ended_in_it(site):
 
 def test_a_gap_that_the_retention_of_an_earlier_release_has_left_ends(site):
     cluster = site.start()
-    cluster.write(cluster.create("ledger", TIERED), values("old", 10), timestamp=int(time.time() * 1000) - 7_200_000)
+    cluster.create_aged("ledger", TIERED, values("old", 10), 7200)
     cluster.until_uploaded("ledger", off_disk=True)
     cluster.stop()
     folder = cluster.nodes[1].data / "ledger-0"

@@ -142,8 +142,8 @@ def test_a_trim_is_undone_in_place_and_later_records_stay(cluster, bucket):
 
 
 def test_a_retention_that_would_delete_the_records_again_is_named(cluster, bucket):
-    topic = cluster.create(unique("orders"), TIERED)
-    written = cluster.write(topic, values("order", 20), timestamp=int(time.time() * 1000) - 7_200_000)
+    topic = unique("orders")
+    written = cluster.create_aged(topic, TIERED, values("order", 20), 7200)
     cluster.until_uploaded(topic)
     bucket.until_backups()
     cluster.weir("topic", "alter", topic, "--set", "retention.ms=1h")

@@ -1,5 +1,6 @@
 """Clients that nothing else protects: producers without idempotence, and consumers that take a stand-in for the leader."""
 
+import os
 import socket
 import struct
 from contextlib import suppress
@@ -40,6 +41,14 @@ def uneven(tmp_path_factory):
             node.settings["log.retention.ms"] = 86_400_000 if node.id == 2 else -1
         with region:
             yield region
+
+
+def write_expired(region, topic):
+    """Writes a record that only node 2 deletes."""
+    region.produce(topic.name, [{"value": b"expired", "timestamp": 1}])
+    segment = region.nodes[2].folder / "data" / f"{topic.name}-0" / f"{0:020}.log"
+    eventually(lambda: segment.exists() and segment.stat().st_size > 0)
+    os.utime(segment, (1, 1))
 
 
 def test_acks_0_loses_nothing_when_the_client_closes_behind_a_full_pipeline(region, topic):
@@ -118,7 +127,7 @@ def test_the_end_of_a_brokers_session_fails_no_write(uneven):
 def test_a_consumer_starts_where_retention_has_left_its_stand_in(uneven):
     topic = uneven.relayed()
     topic.until_leaders([2])
-    uneven.produce(topic.name, [{"value": b"expired", "timestamp": 1}])
+    write_expired(uneven, topic)
     eventually(lambda: topic.read(2) == [[]])
     topic.write(topic.producer())
     eventually(lambda: topic.read(2) == topic.expected)
@@ -128,7 +137,7 @@ def test_a_consumer_starts_where_retention_has_left_its_stand_in(uneven):
 def test_a_consumer_keeps_an_offset_that_only_the_leader_has(uneven):
     topic = uneven.relayed()
     topic.until_leaders([2])
-    uneven.produce(topic.name, [{"value": b"expired", "timestamp": 1}])
+    write_expired(uneven, topic)
     with Connection(topic) as stand_in:
         eventually(lambda: stand_in.fetch(0) or stand_in.fetched()[0] != 0)
     with topic.consumer(2, {"auto.offset.reset": "error"}) as consumer:

@@ -36,6 +36,7 @@ mod registry;
 mod repeated_partitions;
 mod rest;
 mod restore;
+mod retention;
 mod rot;
 mod serverless;
 mod setting_bounds;

@@ -196,6 +196,6 @@ fn retention_waits_for_a_group_with_a_not_before_header_on_all_replicas_and_in_t
 
     nodes.start_at("on-disk", 1, RECORDS);
     nodes.until("finished records go", || Ok(nodes.copies("on-disk") == 0));
-    nodes.set(group(), "share.not.before.max.ms", "60000");
+    nodes.set(group(), "share.not.before.max.ms", "1000");
     nodes.await_expiry("uploaded", "on-disk");
 }

@@ -10,13 +10,15 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 use weir_client::ClientError;
 use weir_os::budget;
+use weir_private::numbers::ARRIVAL_TAG;
 use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 use weir_protocol::messages::fetch_response::PartitionData;
 use weir_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use weir_protocol::messages::{BrokerId as WireBrokerId, FetchResponse, ListOffsetsRequest, StrBytes, TopicName};
-use weir_storage::log::AppendError;
+use weir_protocol::records::batches;
+use weir_storage::log::{AppendError, Log};
 
 use super::fetcher::Fetcher;
 use super::followed::Followed;
@@ -91,6 +93,9 @@ impl Fetcher {
             Ok(Done::Nothing) => {}
             Ok(Done::Appended { bytes, flush_to }) => {
                 self.shared.metrics.fetched_bytes.fetch_add(bytes, Ordering::Relaxed);
+                if let Some(arrival) = data.unknown_tagged_fields.get(&ARRIVAL_TAG).filter(|_| bytes > 0) {
+                    keep_arrival(&log, sent.fetch_offset, &records, arrival);
+                }
                 followed.knows_lag = true;
                 followed.has_caught_up = answer.high_watermark <= log_end_of(&followed.partition);
                 if bytes > 0 && followed.partition.is_throttled(ReplicaSide::Follower) {
@@ -203,6 +208,13 @@ impl Fetcher {
             }
         }
         Ok(offsets)
+    }
+}
+
+/// Gives the `records` that were appended at `from` the age that they have at the leader.
+fn keep_arrival(log: &Log, from: Offset, records: &[u8], field: &[u8]) {
+    if let (Some((last, _)), Ok(field)) = (batches(records).map_while(Result::ok).last(), field.try_into()) {
+        log.set_arrival(from..Offset(last.next_offset()), i64::from_be_bytes(field).min(now_ms()));
     }
 }
 

@@ -143,6 +143,9 @@ tags! {
     /// In the request of a follower that accepts records through the bucket: a boolean, false while its downloads fail. In
     /// a partition of the response: the pieces of the broker's relay, instead of records.
     RELAY_TAG = 10_000 in Fetch;
+    /// In a partition of the response to a follower that lacks committed records: a time by which the records had arrived at
+    /// the leader, in milliseconds, as an int64. Their retention counts from it.
+    ARRIVAL_TAG = 10_001 in Fetch;
 
     /// Asks for the next record from an offset on: see [`crate::next_record`].
     NEXT_RECORD_TAG = 20_000 in ListOffsets;

@@ -44,7 +44,7 @@ impl Limits {
         if config.cleanup.delete && config.retention_ms >= 0 {
             let retention_ms = config.retention_ms;
             let period_ms = config.segment_ms.clamp(retention_ms / MOST_PARTS, retention_ms / LEAST_PARTS).max(1);
-            periods = log.largest_timestamps()?;
+            periods = log.retention_starts()?;
             periods.values_mut().for_each(|largest_ms| *largest_ms /= period_ms);
         }
         Ok(Self { most_bytes, periods })

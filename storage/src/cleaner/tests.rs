@@ -106,6 +106,7 @@ impl Compacted {
     fn put_bytes(&self, batch: &mut [u8]) {
         patch::set_base_offset(batch, self.log.log_end_offset().0);
         self.log.append_as_follower(batch, LeaderEpoch(i32::MAX), NOW).unwrap();
+        crate::log::tests::arrive_on_time(&self.log, batch);
     }
 
     /// Ends the transaction of a producer.

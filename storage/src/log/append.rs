@@ -244,9 +244,12 @@ impl Log {
         {
             self.take_fresh_key(state, keyring, now_ms)?;
         }
-        if config.preallocate && state.active.size == 0 {
-            let reserved = state.active.preallocate(&state.dir, &self.context, config.segment_bytes);
-            reserved.map_err(|error| self.fail("preallocation", error))?;
+        if state.active.size == 0 {
+            state.active.begun_ms = now_ms;
+            if config.preallocate {
+                let reserved = state.active.preallocate(&state.dir, &self.context, config.segment_bytes);
+                reserved.map_err(|error| self.fail("preallocation", error))?;
+            }
         }
         self.write(state, records)?;
         let log_end_before = state.log_end;

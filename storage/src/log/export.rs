@@ -24,6 +24,8 @@ pub struct Export {
     pub end: Offset,
     /// The aborted transactions with records among them, as far as their markers are in the log.
     pub aborted: Vec<AbortedTransaction>,
+    /// A time by which all of them had arrived.
+    pub arrived_ms: i64,
 }
 
 impl Log {
@@ -43,6 +45,7 @@ impl Log {
     ) -> Result<Option<Export>, ReadError> {
         self.with_stable_segments(|log| {
             let (mut end, epochs) = (from, log.lock_to_read()?.epochs.clone());
+            let mut arrived_ms = i64::MIN;
             buffer.clear();
             loop {
                 let room = max_bytes.saturating_sub(buffer.len() as u32);
@@ -50,6 +53,7 @@ impl Log {
                 let Some(slice) = read.slice else { break };
                 let (at, start) = (buffer.len(), end);
                 append(buffer, &slice)?;
+                arrived_ms = arrived_ms.max(slice.arrived_ms()?);
                 let length = check_batches(&buffer[at..], &mut end, upper)?;
                 buffer.truncate(at + length);
                 if !is_regular(&buffer[at..], start, &epochs) {
@@ -60,7 +64,7 @@ impl Log {
                 return Ok(None);
             }
             let aborted = log.find_aborted(from, end)?;
-            Ok(Some(Export { batches: buffer.split().freeze(), end, aborted }))
+            Ok(Some(Export { batches: buffer.split().freeze(), end, aborted, arrived_ms }))
         })
     }
 
@@ -78,15 +82,6 @@ impl Log {
             }
             Ok(log_end)
         })
-    }
-
-    /// The end of the sealed segments, from the one that holds `from` on, whose records are all older than `oldest_ms`.
-    pub fn end_of_older(&self, from: Offset, oldest_ms: i64) -> Offset {
-        let Ok(state) = self.lock_to_read() else { return from };
-        let sealed: Vec<_> = state.sealed.iter().skip(state.segment_index(from)).cloned().collect();
-        let (dir, end) = (std::sync::Arc::clone(&state.dir), state.active.base_offset());
-        drop(state);
-        sealed.iter().find(|it| !self.is_older_than(oldest_ms, it, &dir)).map_or(end, |newer| newer.base_offset())
     }
 
     /// The base offset of the fewest last segments that hold `bytes`; that of the first if the log is smaller.

@@ -30,6 +30,11 @@ impl FileSlice {
         self.file.read_exact_at(out, self.position)
     }
 
+    /// A time by which all its records had arrived: that of the last write to their segment.
+    pub fn arrived_ms(&self) -> io::Result<i64> {
+        self.file.modified_ms()
+    }
+
     /// Reads the whole slice.
     pub fn to_bytes(&self) -> io::Result<Bytes> {
         let mut bytes = vec![0; self.length as usize];

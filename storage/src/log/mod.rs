@@ -26,6 +26,7 @@
 //! `close` leaves the files of a clean stop.
 
 mod admission;
+mod age;
 mod append;
 mod append_info;
 mod checkpointed;
@@ -44,7 +45,6 @@ mod read;
 mod recall;
 mod recompress;
 mod record_rules;
-mod record_times;
 mod replace;
 mod replay;
 mod retention;

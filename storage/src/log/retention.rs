@@ -1,4 +1,4 @@
-//! Deletes segments because of their age, the log's size, or the log start (Kafka's `deleteOldSegments`).
+//! Deletes segments because of their age (`age.rs`), the log's size, or the log start (Kafka's `deleteOldSegments`).
 //!
 //! Segments are deleted whole, from the front, and never beyond the high watermark. Their files are renamed to
 //! `.deleted` and queued at the directory's context. A log that is only compacted loses only the segments below its log
@@ -63,11 +63,9 @@ impl Log {
         let oldest_ms = now_ms.saturating_sub(local.ms);
         let is_tight = self.context.is_tight();
         let is_surplus = |front: &Front, log_bytes| {
-            // The time of the file counts too, or one record with a future timestamp would pin the disk.
-            let is_old = || {
-                front.segment.segment.last_write_ms(&front.dir).is_ok_and(|written_ms| written_ms < oldest_ms)
-                    || self.is_older_than(oldest_ms, &front.segment, &front.dir)
-            };
+            // Only the arrival counts, or one record with a future timestamp would pin the disk.
+            let is_old =
+                || front.segment.segment.last_write_ms(&front.dir).is_ok_and(|written_ms| written_ms < oldest_ms);
             front.is_beyond(local.bytes, log_bytes) || (local.ms >= 0 && is_old())
         };
         let file_delete_delay_ms = if is_tight { 0 } else { config.file_delete_delay_ms };

@@ -56,6 +56,13 @@ impl std::ops::Deref for TestLog {
     }
 }
 
+/// Lets the batch that was just appended arrive at its own timestamp, or at [`NOW`], instead of by the real clock.
+pub(crate) fn arrive_on_time(log: &Log, batch: &[u8]) {
+    let told = batches(batch).map_while(Result::ok).map(|(header, _)| header.max_timestamp).max();
+    let end = log.log_end_offset();
+    log.set_arrival(end + -1..end, told.filter(|time| *time >= 0).unwrap_or(NOW));
+}
+
 pub(crate) fn keep_all() -> LogConfig {
     LogConfig { retention_ms: -1, ..LogConfig::default() }
 }
@@ -111,6 +118,9 @@ impl TestLog {
     fn try_append(&self, mut bytes: Vec<u8>) -> Result<AppendInfo, AppendError> {
         let info = self.log.append_as_leader(&mut bytes, EPOCH, AppendOrigin::Client, NOW)?;
         self.log.set_high_watermark(self.log.log_end_offset());
+        if !info.duplicate {
+            arrive_on_time(&self.log, &bytes);
+        }
         Ok(info)
     }
 

@@ -42,15 +42,14 @@ impl Log {
         self.with_stable_segments(Self::try_max_timestamp_offset)
     }
 
-    /// The time from which retention counts for each sealed segment, by base offset: its largest timestamp or, without
-    /// one, the time of its last write.
-    pub(crate) fn largest_timestamps(&self) -> Result<BTreeMap<Offset, i64>, ReadError> {
+    /// The time from which retention counts for each sealed segment, by base offset: its largest timestamp or its
+    /// last write, whichever is later.
+    pub(crate) fn retention_starts(&self) -> Result<BTreeMap<Offset, i64>, ReadError> {
         self.with_stable_segments(|log| {
             let sealed = log.views_with_largest_timestamps()?.into_iter().filter(|(view, _)| !view.active);
             let time_of = |(view, largest): (View, TimestampOffset)| {
-                let is_told = largest.timestamp != NO_TIMESTAMP;
-                let time_ms = if is_told { largest.timestamp } else { view.segment.last_write_ms(view.dir())? };
-                Ok((view.segment.base_offset, time_ms))
+                let arrived_ms = if view.size > 0 { view.segment.last_write_ms(view.dir())? } else { NO_TIMESTAMP };
+                Ok((view.segment.base_offset, largest.timestamp.max(arrived_ms)))
             };
             sealed.map(time_of).collect()
         })
@@ -128,11 +127,6 @@ impl Log {
         let at = state.sealed.partition_point(|sealed| sealed.base_offset() < segment.base_offset);
         if let Some(sealed) = state.sealed.get_mut(at).filter(|sealed| sealed.segment.is_same(segment)) {
             sealed.largest_timestamp = Some(largest);
-        } else if state.active.segment.is_same(segment) && state.active.size > 0 {
-            // Offsets ascend in the time index. An entry says that no record up to its offset is later, which is true
-            // at the log end.
-            let offset = state.log_end + -1;
-            state.active.raise_largest_timestamp(TimestampOffset { offset, ..largest });
         }
     }
 

@@ -70,9 +70,13 @@ fn last_write(folder: &Path) -> Option<SystemTime> {
 }
 
 /// The time at which a folder's log last advanced; `None` if it never has. A log whose records have all expired, or are
-/// only in the bucket, shows that by an empty segment at its end.
+/// only in the bucket, shows that by an empty segment at its end. Copied segments have the times of their originals, so
+/// the replica's creation counts too.
 fn last_advance(folder: &Path) -> Option<SystemTime> {
-    last_modified(folder, |base_offset, size_bytes| size_bytes > 0 || base_offset > Offset(0))
+    let advanced = last_modified(folder, |base_offset, size_bytes| size_bytes > 0 || base_offset > Offset(0))?;
+    let created =
+        fs::metadata(folder.join(partition_metadata::PARTITION_METADATA_FILE)).and_then(|file| file.modified());
+    Some(created.map_or(advanced, |created| created.max(advanced)))
 }
 
 /// The latest modification among the segments that `counts` accepts by their base offset and size.

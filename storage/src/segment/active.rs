@@ -86,7 +86,8 @@ pub(crate) struct ActiveSegment {
     /// The max timestamp of the first batch, from which rolling by time counts; -1 if there is none.
     rolling_timestamp: i64,
     bytes_since_index_entry: u32,
-    created_ms: i64,
+    /// The time at which the first batch was appended. After a start, the file's creation stands for it.
+    pub(crate) begun_ms: i64,
     recent: RecentBatches,
     pub(crate) transaction_index: Option<Box<TransactionIndex>>,
     /// Whether the folder has been fsynced since the data file was created in it.
@@ -112,7 +113,7 @@ impl ActiveSegment {
             largest_timestamp: TimestampOffset { timestamp: -1, offset: base_offset },
             rolling_timestamp: -1,
             bytes_since_index_entry: 0,
-            created_ms: now_ms,
+            begun_ms: now_ms,
             recent: RecentBatches::default(),
             transaction_index: None,
             folder_synced: false,
@@ -140,7 +141,7 @@ impl ActiveSegment {
     }
 
     /// Notes a timestamp if it is the largest so far.
-    pub(crate) fn raise_largest_timestamp(&mut self, found: TimestampOffset) {
+    fn raise_largest_timestamp(&mut self, found: TimestampOffset) {
         if found.timestamp > self.largest_timestamp.timestamp {
             self.largest_timestamp = found;
         }
@@ -200,11 +201,11 @@ impl ActiveSegment {
         if self.size == 0 {
             return last_offset - self.base_offset() > i64::from(i32::MAX);
         }
-        let waited = if max_timestamp >= 0 && self.rolling_timestamp >= 0 {
-            max_timestamp.saturating_sub(self.rolling_timestamp)
-        } else {
-            now_ms.saturating_sub(self.created_ms)
-        };
+        // Timestamps may stand still, as seconds in place of milliseconds nearly do. The segment must still age and expire.
+        let mut waited = now_ms.saturating_sub(self.begun_ms);
+        if max_timestamp >= 0 && self.rolling_timestamp >= 0 {
+            waited = waited.max(max_timestamp.saturating_sub(self.rolling_timestamp));
+        }
         let segment_bytes = config.segment_bytes.min(i32::MAX as u32);
         self.size > segment_bytes.saturating_sub(bytes)
             || waited > config.segment_ms.saturating_sub(jitter_ms)

@@ -114,6 +114,7 @@ pub(crate) fn load(
         cut_index_files(&active, dir)?;
         return Ok(LoadedSegment { active, next_offset: base_offset });
     }
+    active.begun_ms = file.created_ms().map_or(how.now_ms, |created_ms| created_ms.min(how.now_ms));
     let extent = Extent { file: &file, base_offset, size, access: Access::MayWait };
     let indexed = if how.has_indexes { adopt_indexes(&mut active, dir, extent, how)? } else { None };
     let from = first_position(&active, dir, extent, indexed, how)?;

@@ -19,7 +19,7 @@ use weir_protocol::ids::Offset;
 
 use crate::absent::if_there;
 use crate::context::StorageContext;
-use crate::data_file::DataFile;
+use crate::data_file::{DataFile, ms_of};
 use crate::encryption::Salt;
 use crate::faults::{self, Operation};
 use crate::file_cache::HandleSlots;
@@ -168,9 +168,7 @@ impl Segment {
 
     /// Time of the last write to the data file, according to the file system. No record in it was appended later.
     pub(crate) fn last_write_ms(&self, dir: &Path) -> io::Result<i64> {
-        let modified = std::fs::metadata(self.path(dir, SegmentFile::Log))?.modified()?;
-        let since = modified.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-        Ok(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+        Ok(ms_of(std::fs::metadata(self.path(dir, SegmentFile::Log))?.modified()?))
     }
 
     /// Opens an index file for writing, and creates it if it is missing. The handle is not cached.

@@ -316,6 +316,7 @@ fn retention_runs_with_the_clock() {
     let config = Arc::new(LogConfig { segment_bytes: 1_000, retention_ms: 100_000, ..LogConfig::default() });
     let log = manager.create(&partition("t", 0), TOPIC, config, None).unwrap();
     append_times(&log, 3, 600);
+    log.set_arrival(Offset(0)..Offset(3), NOW_MS);
     log.set_high_watermark(Offset(3));
     assert_eq!(log.segments_count(), 3);
     manager.housekeep(node.advance(30_000));

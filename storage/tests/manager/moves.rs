@@ -202,8 +202,12 @@ fn the_folder_that_was_moved_to_is_still_believed_when_a_failed_disk_is_back_wit
 
 /// Sets the time of the last write to a partition's records an hour back.
 fn age(folder: &Path) {
-    let segment = fs::File::open(folder.join("00000000000000000000.log")).unwrap();
-    segment.set_modified(SystemTime::now() - Duration::from_secs(3_600)).unwrap();
+    for name in ["00000000000000000000.log", "partition.metadata"] {
+        fs::File::open(folder.join(name))
+            .unwrap()
+            .set_modified(SystemTime::now() - Duration::from_secs(3_600))
+            .unwrap();
+    }
 }
 
 /// Starts with metadata that registers this directory, and knows only the topic id `TOPIC`.
@@ -279,9 +283,19 @@ fn a_log_that_ends_at_zero_does_not_displace_a_folder_with_records() {
 #[test]
 fn an_emptied_log_does_not_displace_records_that_were_written_later() {
     let (node, name) = emptied_beside_a_backup(Offset(5));
-    let segment = fs::File::open(node.path(1).join("orders-0/00000000000000000005.log")).unwrap();
-    segment.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    for name in ["00000000000000000005.log", "partition.metadata"] {
+        fs::File::open(node.path(1).join("orders-0").join(name)).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    }
     assert!(matches!(start_registered(&node, 1).status(&name), LogStatus::Failed(_)));
+}
+
+#[test]
+fn a_replica_that_was_created_later_displaces_a_folder_although_its_segments_have_their_originals_times() {
+    let (node, name) = emptied_beside_a_backup(Offset(10));
+    let segment = fs::File::open(node.path(1).join("orders-0/00000000000000000010.log")).unwrap();
+    segment.set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    let manager = start_registered(&node, 1);
+    assert_eq!(end_in(&manager, &name), (Some(directory(&manager, 1)), Offset(10)));
 }
 
 #[test]

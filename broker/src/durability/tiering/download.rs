@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt};
+use weir_bucket::layout::Entry;
 use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::Extent;
 
@@ -41,9 +42,13 @@ pub(super) async fn download(
         })?;
         let partition = partition.clone();
         let log = log.clone();
+        let Entry { start, end, newest_ms, .. } = *entry;
         let append = move || {
             let appended = partition.append_from_backup(pointer.start.offset, &batches);
             let goes_on = appended.map_err(|error| error.message.unwrap_or_default())?;
+            if goes_on {
+                log.set_arrival(start..end, newest_ms);
+            }
             log.write_back(batches.len() as u64).map(|()| goes_on).map_err(|error| error.to_string())
         };
         if !on_disk(append).await.unwrap_or(Ok(false))? {

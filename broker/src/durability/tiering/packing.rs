@@ -53,11 +53,11 @@ pub(crate) fn new_object_id(sweep: u32) -> ObjectId {
 
 impl Packing {
     /// Fills an object of about `max_bytes`. Each partition takes as much as fits, and then goes to the end of the queue.
-    pub(super) fn fill(&mut self, buffer: &mut BytesMut, max_bytes: u32, now_ms: i64) -> DataObject {
+    pub(super) fn fill(&mut self, buffer: &mut BytesMut, max_bytes: u32) -> DataObject {
         let mut object = DataObject::new(new_object_id(self.sweep));
         while let Some(mut packed) = self.unfinished.pop_front() {
             let room = max_bytes.saturating_sub(object.size());
-            match packed.add_part(&mut object, buffer, room, now_ms) {
+            match packed.add_part(&mut object, buffer, room) {
                 Ok(true) => {
                     self.unfinished.push_back(packed);
                     break;
@@ -79,13 +79,7 @@ impl Packing {
 
 impl Packed {
     /// Returns whether the partition has more to upload.
-    fn add_part(
-        &mut self,
-        object: &mut DataObject,
-        buffer: &mut BytesMut,
-        room: u32,
-        now_ms: i64,
-    ) -> Result<bool, String> {
+    fn add_part(&mut self, object: &mut DataObject, buffer: &mut BytesMut, room: u32) -> Result<bool, String> {
         let Target { partition, leader_epoch, upper } = &self.target;
         // The controller would refuse the upload of a leadership that has ended.
         let Ok((log, _)) = partition.log_as_leader(*leader_epoch) else { return Ok(false) };
@@ -102,7 +96,8 @@ impl Packed {
             first_offset: it.first_offset,
             last_offset: it.last_offset,
         });
-        let part = Part::new(from, export.batches, aborted.collect(), now_ms).map_err(|error| error.to_string())?;
+        let part =
+            Part::new(from, export.batches, aborted.collect(), export.arrived_ms).map_err(|error| error.to_string())?;
         self.draft.note(&part);
         self.parts.push((object.id(), part.end));
         self.draft.manifest.producers = producers;

@@ -118,8 +118,11 @@ impl Search<'_> {
     /// The first record at or after a time. Moves `from` past the chunks without one, so that they are not needed again.
     fn first_at(&self, timestamp_ms: i64, from: &mut Offset) -> Result<Option<TimestampAndOffset>, Miss> {
         let (mut walk, start) = (self.walk()?, *from);
-        let may_hold =
-            |entry: &Entry| entry.end > start && entry.start < self.offsets.end && entry.newest_ms >= timestamp_ms;
+        let may_hold = |entry: &Entry| {
+            // The records of a backfill are much older than their arrival.
+            let newest_ms = if entry.max_timestamp == NO_TIMESTAMP { entry.newest_ms } else { entry.max_timestamp };
+            entry.end > start && entry.start < self.offsets.end && newest_ms >= timestamp_ms
+        };
         while let Some(part) = self.loader.next_part(&mut walk, Asker::TASK, may_hold)? {
             for (chunk, at) in self.loader.index(&part, Asker::TASK)?.extents(&part) {
                 if chunk.end > *from && chunk.newest_ms >= timestamp_ms {

@@ -44,7 +44,7 @@ impl TestLog {
         let mut manifest = Manifest::new(KEY.0, KEY.1);
         for (start, batches) in parts {
             let mut object = DataObject::new(Self::object_at(start));
-            object.append(&mut manifest, Part::new(Offset(start), batches.into(), aborted.to_vec(), 0).unwrap());
+            object.append(&mut manifest, Part::new(Offset(start), batches.into(), aborted.to_vec(), 1 << 40).unwrap());
             store.put(&store.name(Folder::Data, object.id()), object.finish()).await.unwrap();
         }
         let (manifest, object) = (manifest.encode(), ObjectId { sweep: 0, random: u64::MAX });

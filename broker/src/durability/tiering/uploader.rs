@@ -199,7 +199,7 @@ impl Uploader {
             }
             let max_bytes = self.wait_for_quota(tiering).await;
             let own = tiering.clone();
-            let fill = move || (own.store.buffers().with(|buffer| packing.fill(buffer, max_bytes, now_ms())), packing);
+            let fill = move || (own.store.buffers().with(|buffer| packing.fill(buffer, max_bytes)), packing);
             let object;
             (object, packing) = on_disk(fill).await.ok_or(UploadError::Ended)?;
             if !tiering.store.is_own() {
@@ -305,11 +305,7 @@ fn due_end(log: &Log, copying: Copying, from: Offset) -> Option<Offset> {
     }
     let by_age = match copying.lag_ms {
         ..0 => from,
-        lag_ms => {
-            // The time of the file counts too, or a timestamp in the future would hold the uploads up.
-            let oldest_ms = now_ms().saturating_sub(lag_ms);
-            log.first_written_since(oldest_ms).ok()?.max(log.end_of_older(from, oldest_ms))
-        }
+        lag_ms => log.first_written_since(now_ms().saturating_sub(lag_ms)).ok()?,
     };
     let by_size = u64::try_from(copying.lag_bytes).map_or(from, |bytes| log.start_of_last(bytes));
     Some(by_age.max(by_size))

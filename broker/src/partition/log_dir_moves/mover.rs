@@ -202,6 +202,7 @@ fn copy_chunk(shared: &Shared, partition: &Partition, future: &Arc<Log>, max_byt
         future.truncate_fully_and_start_at(start, now_ms())?;
         append()
     })?;
+    future.set_arrival(from..info.log_end_offset, slice.arrived_ms()?);
     // A log keeps each transaction in memory until the high watermark has passed its marker.
     future.set_high_watermark(high_watermark);
     Ok(Copied::Bytes(info.bytes))

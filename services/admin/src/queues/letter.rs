@@ -125,8 +125,8 @@ impl<'a> Letter<'a> {
         }
     }
 
-    /// `record` as it is written again, without the headers of this kind of letter. It gets a new timestamp, so that retention
-    /// does not delete it at once. It is a copy, which does not keep the memory of a whole fetch alive.
+    /// `record` as it is written again, without the headers of this kind of letter. It gets a new timestamp, so that Kafka's
+    /// retention does not delete it at once. It is a copy, which does not keep the memory of a whole fetch alive.
     pub(super) fn revived(&self, record: &Record) -> NewRecord {
         let copy = |bytes: &Bytes| Bytes::copy_from_slice(bytes);
         let is_own = |name: &Bytes| !self.dialect.prefixes.iter().any(|prefix| name.starts_with(prefix.as_bytes()));

@@ -93,9 +93,9 @@ impl DataObject {
     ///
     /// If the part is empty, or if the object would reach 4 GiB.
     pub fn add_part(&mut self, topic_id: TopicId, partition: PartitionIndex, part: Part) -> Entry {
+        let newest_ms = part.newest_ms();
         let Part { batches, index, is_flagged, start, end, first_epoch, max_timestamp, .. } = part;
         assert!(start < end, "an empty part at {start}");
-        let newest_ms = index.chunks.iter().map(|chunk| chunk.newest_ms).max().unwrap_or(max_timestamp);
         let at = self.add(batches);
         let index_length = self.add(index.encode()).length;
         self.contents.push(Contained { topic_id, partition, level: 0, end, position: at.position, length: at.length });

@@ -57,6 +57,7 @@ impl Entry {
     }
 
     /// The entry of a part in the table of contents of `object`. `bytes` begin with its batches, and include its index.
+    /// An object does not tell when its records arrived.
     pub fn recovered(object: ObjectId, part: &Contained, bytes: &Bytes) -> Result<Self, LayoutError> {
         require(bytes.len() > part.length as usize, "a part ends before its index")?;
         let batches = bytes.slice(..part.length as usize);

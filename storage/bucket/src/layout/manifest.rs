@@ -35,7 +35,7 @@ pub struct Entry {
     pub first_epoch: LeaderEpoch,
     /// The largest timestamp of the records, -1 if none has one.
     pub max_timestamp: i64,
-    /// The time from which retention counts: the same, but a record without a timestamp has that of its upload.
+    /// The time from which retention counts: the same, or the arrival of the last record if that is later.
     pub newest_ms: i64,
     /// The size of the batches.
     pub bytes: u64,

@@ -36,8 +36,7 @@ impl Part {
         let first = batches(&rest).next().and_then(Result::ok).map(|(header, _)| Offset(header.base_offset).min(start));
         let Some(first) = first.filter(|first| cut > 0 && *first > self.start) else { return self };
         let aborted = self.index.aborted.iter().filter(|it| it.last_offset >= first).copied().collect();
-        let newest_ms = self.index.chunks.iter().map(|chunk| chunk.newest_ms).max().unwrap_or(self.max_timestamp);
-        Self::new(first, rest, aborted, newest_ms).unwrap_or(self)
+        Self::new(first, rest, aborted, self.arrived_ms).unwrap_or(self)
     }
 
     /// Whether `next` can become one part with this one, without any change for a reader.
@@ -74,6 +73,7 @@ impl Part {
             merged.end = part.end;
             merged.last_epoch = part.last_epoch;
             merged.max_timestamp = merged.max_timestamp.max(part.max_timestamp);
+            merged.arrived_ms = merged.arrived_ms.max(part.arrived_ms);
         }
         if !later.is_empty() {
             merged.batches = parts.iter().map(|part| &part.batches[..]).collect::<Vec<_>>().concat().into();

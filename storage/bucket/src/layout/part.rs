@@ -71,11 +71,13 @@ pub struct Part {
     pub last_epoch: LeaderEpoch,
     /// The largest timestamp in its batches' headers.
     pub max_timestamp: i64,
+    /// A time by which all its records had arrived.
+    pub(super) arrived_ms: i64,
 }
 
 impl Part {
-    /// Indexes whole batches that continue a log at `start`. A batch without a timestamp counts as written at `now_ms`.
-    pub fn new(start: Offset, bytes: Bytes, mut aborted: Vec<Aborted>, now_ms: i64) -> Result<Self, BatchError> {
+    /// Indexes whole batches that continue a log at `start`, and had arrived by `arrived_ms`.
+    pub fn new(start: Offset, bytes: Bytes, mut aborted: Vec<Aborted>, arrived_ms: i64) -> Result<Self, BatchError> {
         aborted.sort_unstable_by_key(|transaction| transaction.first_offset);
         let mut chunks: Vec<Chunk> = Vec::new();
         let (mut first_epoch, mut last_epoch, mut max_timestamp) = (None, LeaderEpoch::NONE, NO_TIMESTAMP);
@@ -84,7 +86,7 @@ impl Part {
             last_epoch = LeaderEpoch(header.partition_leader_epoch);
             first_epoch.get_or_insert(last_epoch);
             max_timestamp = max_timestamp.max(header.max_timestamp);
-            let newest_ms = if header.max_timestamp == NO_TIMESTAMP { now_ms } else { header.max_timestamp };
+            let newest_ms = if header.max_timestamp == NO_TIMESTAMP { arrived_ms } else { header.max_timestamp };
             let (end, length) = (Offset(header.next_offset()), batch.len() as u32);
             match chunks.last_mut().filter(|chunk| chunk.length + length <= CHUNK_BYTES) {
                 Some(chunk) => {
@@ -95,7 +97,22 @@ impl Part {
         }
         let end = chunks.last().map_or(start, |chunk| chunk.end);
         let (index, first_epoch) = (PartIndex { chunks, aborted }, first_epoch.unwrap_or(LeaderEpoch::NONE));
-        Ok(Self { batches: bytes, index, is_flagged: false, start, end, first_epoch, last_epoch, max_timestamp })
+        Ok(Self {
+            batches: bytes,
+            index,
+            is_flagged: false,
+            start,
+            end,
+            first_epoch,
+            last_epoch,
+            max_timestamp,
+            arrived_ms,
+        })
+    }
+
+    /// The time from which its retention counts.
+    pub(super) fn newest_ms(&self) -> i64 {
+        self.max_timestamp.max(self.arrived_ms)
     }
 
     /// Its batches.

@@ -110,13 +110,19 @@ fn a_large_part_is_read_in_chunks_that_end_with_a_batch_and_a_small_one_whole() 
 }
 
 #[test]
-fn a_batch_without_a_timestamp_is_retained_from_its_upload_on() {
-    let mut untimed = batch(0, 1);
-    untimed[35..43].copy_from_slice(&(-1_i64).to_be_bytes());
-    let mut manifest = Manifest::new(TOPIC, PARTITION);
-    let part = Part::new(Offset(0), untimed.into(), Vec::new(), 5_000).unwrap();
-    DataObject::new(ObjectId { sweep: 0, random: 0 }).append(&mut manifest, part);
-    assert_eq!((manifest.entries[0].max_timestamp, manifest.newest_ms()), (-1, 5_000));
+fn a_part_is_retained_from_its_arrival_or_its_timestamp_on_and_a_merge_keeps_that() {
+    let part = |offset, timestamp: i64, arrived_ms| {
+        let mut bytes = batch(offset, 1);
+        bytes[35..43].copy_from_slice(&timestamp.to_be_bytes());
+        Part::new(Offset(offset), bytes.into(), Vec::new(), arrived_ms).unwrap()
+    };
+    let times = |part| {
+        let entry = DataObject::new(ObjectId { sweep: 0, random: 0 }).add_part(TOPIC, PARTITION, part);
+        (entry.max_timestamp, entry.newest_ms)
+    };
+    assert_eq!([-1, 7, 9_000].map(|time| times(part(0, time, 5_000))), [(-1, 5_000), (7, 5_000), (9_000, 9_000)]);
+    let merged = Part::merged(&[part(0, 7, 5_000), part(1, 8, 6_000)]).unwrap();
+    assert_eq!(times(merged.without_batches_before(Offset(1))), (8, 6_000));
 }
 
 #[test]

@@ -60,7 +60,7 @@ fn records_are_found_by_their_own_time_and_live_as_long_as_it_says() {
 }
 
 #[test]
-fn what_an_earlier_release_stored_is_read_before_retention_deletes_it() {
+fn what_an_earlier_release_stored_lives_from_its_arrival_on() {
     for shutdown in [None, Some(Shutdown::Clean), Some(Shutdown::SameBoot), Some(Shutdown::Unclean)] {
         for sealed in [false, true] {
             for claimed in [-1, NOW - 9 * HOUR] {
@@ -75,25 +75,13 @@ fn what_an_earlier_release_stored_is_read_before_retention_deletes_it() {
                     log.close().unwrap();
                     log.reopen(shutdown);
                 }
-                touch(&log, NOW + 1);
+                touch(&log, NOW);
                 let case = format!("{shutdown:?}, sealed {sealed}, claimed {claimed}");
                 assert_eq!(log.delete_expired_segments(NOW + HOUR).unwrap(), 0, "{case}");
                 assert_eq!(log.delete_expired_segments(NOW + HOUR + 1).unwrap(), 1, "{case}");
             }
         }
     }
-}
-
-#[test]
-fn a_file_that_was_not_written_to_lately_is_not_read_for_retention() {
-    let log = new_log(LogConfig { retention_ms: HOUR, ..LogConfig::default() });
-    store_as_before(&log, claiming(NOW - 9 * HOUR, NOW, None));
-    touch(&log, NOW - HOUR);
-    assert_eq!(log.delete_expired_segments(NOW).unwrap(), 0);
-    let log = new_log(LogConfig { retention_ms: HOUR, ..LogConfig::default() });
-    store_as_before(&log, claiming(NOW - 9 * HOUR, NOW, None));
-    touch(&log, NOW - HOUR - 1);
-    assert_eq!(log.delete_expired_segments(NOW).unwrap(), 1);
 }
 
 #[test]
@@ -178,56 +166,10 @@ fn each_producer_lives_as_long_as_the_file_with_its_last_batch_says() {
 }
 
 #[test]
-fn a_time_that_was_read_from_records_is_in_the_index_from_then_on() {
-    let mut log = new_log(LogConfig { retention_ms: HOUR, ..LogConfig::default() });
-    store_as_before(&log, claiming(NOW - 9 * HOUR, NOW, None));
-    touch(&log, NOW);
-    assert_eq!(log.delete_expired_segments(NOW + 1).unwrap(), 0, "the records are read");
-    log.roll(NOW).unwrap();
-    log.append(stamped(1, 1, NOW));
-    log.close().unwrap();
-    // A copied file may have an older time than its records.
-    touch(&log, NOW - 9 * HOUR);
-    log.reopen(Shutdown::Clean);
-    let newest = log.max_timestamp_offset().unwrap().unwrap();
-    assert_eq!((newest.offset, newest.timestamp), (Offset(0), NOW));
-    assert_eq!(log.delete_expired_segments(NOW + HOUR).unwrap(), 0);
-    assert_eq!(log.delete_expired_segments(NOW + HOUR + 1).unwrap(), 2);
-}
-
-#[test]
 fn a_record_is_found_by_its_time_though_no_header_has_one() {
     let log = new_log(keep_all());
     store_as_before(&log, claiming(-1, NOW, None));
     assert_eq!((offset_at(&log, NOW), offset_at(&log, NOW + 1)), (Some(0), None));
-}
-
-#[test]
-fn a_time_that_was_read_from_records_outlives_a_restart_though_the_segment_goes_on() {
-    let batch = |claimed, timestamp| claiming(NOW - 9 * HOUR + claimed, timestamp, None);
-    // Every second batch gets an index entry.
-    let index_interval_bytes = batch(0, NOW).len() as u32;
-    let mut log = new_log(LogConfig { retention_ms: HOUR, index_interval_bytes, ..LogConfig::default() });
-    store_as_before(&log, batch(0, NOW));
-    (1..4).for_each(|later_ms| store_as_before(&log, batch(later_ms, NOW - 9 * HOUR + later_ms)));
-    touch(&log, NOW);
-    assert_eq!(log.delete_expired_segments(NOW + 1).unwrap(), 0, "the records are read");
-    store_as_before(&log, batch(4, NOW - 9 * HOUR + 4));
-    log.close().unwrap();
-    touch(&log, NOW - 9 * HOUR);
-    log.reopen(Shutdown::Clean);
-    assert_eq!(log.delete_expired_segments(NOW + HOUR).unwrap(), 0);
-    assert_eq!(log.delete_expired_segments(NOW + HOUR + 1).unwrap(), 1);
-}
-
-#[test]
-fn of_records_that_share_the_newest_time_the_first_is_told() {
-    let log = new_log(LogConfig { retention_ms: HOUR, ..LogConfig::default() });
-    (0..2).for_each(|_| store_as_before(&log, claiming(NOW - 9 * HOUR, NOW, None)));
-    log.roll(NOW).unwrap();
-    touch(&log, NOW);
-    assert_eq!(log.delete_expired_segments(NOW + 1).unwrap(), 0, "the records are read");
-    assert_eq!(log.max_timestamp_offset().unwrap().unwrap().offset, Offset(0));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use super::claims::{HOUR, claiming};
+use super::claims::HOUR;
 use super::*;
 use crate::faults::{Operation, amid};
 
@@ -15,13 +15,9 @@ fn shared_log(config: LogConfig) -> (tempfile::TempDir, Arc<Log>) {
 }
 
 fn append(log: &Log, timestamp: i64) {
-    log.append_as_leader(&mut stamped(1, 10, timestamp), EPOCH, AppendOrigin::Client, NOW).unwrap();
-    log.set_high_watermark(log.log_end_offset());
-}
-
-/// Stores a record as earlier releases did: its header claims that it is older. Retention therefore reads it.
-fn store_as_before(log: &Log) {
-    log.append_as_follower(&claiming(NOW - 9 * HOUR, NOW, None), EPOCH, NOW).unwrap();
+    let mut batch = stamped(1, 10, timestamp);
+    log.append_as_leader(&mut batch, EPOCH, AppendOrigin::Client, NOW).unwrap();
+    arrive_on_time(log, &batch);
     log.set_high_watermark(log.log_end_offset());
 }
 
@@ -117,26 +113,4 @@ fn a_segment_that_changes_while_retention_reads_it_stays() {
         assert_eq!(changed_before(Operation::Read, &log, change, delete), 0, "{case}");
         assert_eq!(log.log_start_offset(), Offset(0), "{case}");
     }
-}
-
-#[test]
-fn the_time_of_a_record_that_was_deleted_while_retention_read_it_is_dropped() {
-    let (_root, log) = shared_log(LogConfig { retention_ms: HOUR, ..LogConfig::default() });
-    store_as_before(&log);
-    log.roll(NOW).unwrap();
-    append(&log, NOW - 1);
-    append(&log, NOW - 2);
-    changed_before(Operation::Read, &log, delete_first_record, |log| log.delete_expired_segments(NOW).unwrap());
-    assert_eq!(log.max_timestamp_offset().unwrap().unwrap().offset, Offset(1));
-}
-
-#[test]
-fn a_log_that_is_truncated_while_retention_reads_it_goes_on_without_the_old_times() {
-    let (_root, log) = shared_log(LogConfig { retention_ms: HOUR, ..LogConfig::default() });
-    store_as_before(&log);
-    let truncate = |log: &Log| assert_eq!(log.truncate_to(Offset(0), NOW).unwrap(), Offset(0));
-    changed_before(Operation::Read, &log, truncate, |log| log.delete_expired_segments(NOW).unwrap());
-    append(&log, NOW - 1);
-    log.roll(NOW).unwrap();
-    assert_eq!(log.max_timestamp_offset().unwrap().unwrap().timestamp, NOW - 1);
 }

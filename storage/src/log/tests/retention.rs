@@ -23,6 +23,42 @@ fn retention_by_time_goes_by_records_and_spares_compacted_topics() {
     assert!(gone[0].files.iter().all(|file| file.exists() && file.to_str().unwrap().ends_with(".deleted")));
 }
 
+#[test]
+fn old_timestamps_expire_only_a_retention_after_their_arrival_also_over_a_restart() {
+    for shutdown in [Shutdown::Clean, Shutdown::SameBoot, Shutdown::Unclean] {
+        let mut log = new_log(LogConfig { retention_ms: 1000, ..LogConfig::default() });
+        for offset in 0..2 {
+            log.roll(NOW).unwrap();
+            log.append(stamped(1, 1, NOW / 1000));
+            log.set_arrival(Offset(offset)..Offset(offset + 1), NOW + offset);
+        }
+        log.close().unwrap();
+        log.reopen(shutdown);
+        assert_eq!([1000, 1001, 1002].map(|ms| log.delete_expired_segments(NOW + ms).unwrap()), [0, 1, 1]);
+    }
+}
+
+#[test]
+fn the_arrival_of_copied_records_counts_for_the_segments_that_end_with_them() {
+    let log = new_log(keep_all());
+    for _ in 0..4 {
+        log.roll(NOW).unwrap();
+        log.append(stamped(2, 1, NOW));
+    }
+    log.set_arrival(Offset(2)..Offset(7), 5);
+    let arrival = |from| log.export(Offset(from), Offset(from + 2), u32::MAX).unwrap().unwrap().arrived_ms;
+    assert_eq!([0, 2, 4, 6].map(arrival), [NOW, 5, 5, NOW]);
+}
+
+#[test]
+fn a_segment_rolls_by_the_arrival_of_its_first_record_if_timestamps_stand_still() {
+    let log = new_log(LogConfig { segment_ms: 1000, ..keep_all() });
+    for (later_ms, segments) in [(5000, 1), (6000, 1), (6001, 2)] {
+        log.append_as_leader(&mut stamped(1, 1, NOW / 1000), EPOCH, AppendOrigin::Client, NOW + later_ms).unwrap();
+        assert_eq!(log.segments_count(), segments);
+    }
+}
+
 /// Four segments of two records that are as old as the retention, and these holds as `(from, extra_ms)`.
 fn held_log(holds: &[(i64, i64)]) -> TestLog {
     let log = new_log(LogConfig { retention_ms: 1000, ..LogConfig::default() });

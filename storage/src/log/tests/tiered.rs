@@ -242,9 +242,3 @@ fn an_active_segment_beyond_the_local_retention_goes_although_uploads_never_reac
         assert_eq!(start_after(&log, &uploaded_to(uploaded), NOW), start);
     }
 }
-
-#[test]
-fn old_segments_end_at_the_first_with_a_newer_record_or_at_the_active_one() {
-    let log = with_segments(keep_all(), &[NOW - 5_000, NOW, NOW - 5_000, NOW - 5_000]);
-    assert_eq!([0, 4].map(|from| log.end_of_older(Offset(from), NOW - 1_000).get()), [2, 6]);
-}

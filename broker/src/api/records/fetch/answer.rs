@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use weir_private::numbers::RELAY_TAG;
+use weir_private::numbers::{ARRIVAL_TAG, RELAY_TAG};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::fetch_response;
 use weir_protocol::messages::fetch_response::{
@@ -179,12 +179,19 @@ fn partition_data(
     params: &FetchParams,
     leaders: &mut Vec<Leader>,
 ) -> (PartitionData, Option<Chunk>) {
-    let data = PartitionData::default()
+    let mut data = PartitionData::default()
         .with_partition_index(wanted.partition.get())
         .with_preferred_read_replica(BrokerId(-1))
         .with_aborted_transactions(None);
     match result {
         PartitionResult::Read(partition, mut read) => {
+            // A follower that is in sync gets its records as they arrive.
+            if params.is_follower()
+                && wanted.fetch_offset < read.high_watermark
+                && let Some(Ok(arrived_ms)) = read.slice.as_ref().map(|slice| slice.arrived_ms())
+            {
+                data.unknown_tagged_fields.insert(ARRIVAL_TAG, arrived_ms.to_be_bytes().to_vec().into());
+            }
             let records = read.slice.take().map(|slice| Chunk::Records(FileSlice::from(slice)));
             with_read(data, call, params, (&partition, &read), records)
         }

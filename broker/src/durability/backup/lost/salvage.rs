@@ -198,7 +198,7 @@ impl Salvage<'_, '_> {
             let Offer { entry, copy, .. } = offers[number];
             let is_whole = offsets.end == entry.end && (entry.level == 0 || offsets.start == entry.start);
             let found = if copy.is_none() && is_whole && self.may_name(&loss) {
-                Some(Entry { start: offsets.start, ..entry })
+                Some(Entry { start: offsets.start, newest_ms: entry.newest_ms.max(loss.newest_ms), ..entry })
             } else if entry.level == 0 {
                 self.copy(entry, copy.zip(tail), offsets.clone(), loss.newest_ms).await?
             } else {

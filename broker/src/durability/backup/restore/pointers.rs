@@ -357,6 +357,8 @@ impl<'a> Writer<'a> {
                 let at = self.output.add_copies(self.name.number, markers).await?;
                 entries.push(copy_entry(start..last.last_offset + 1, at));
             }
+            // A backup does not tell when its records arrived, but they had by its cut.
+            entries.iter_mut().for_each(|entry| entry.newest_ms = self.name.cut_ms);
             manifests.push(Manifest { entries, ..Manifest::new(saved.topic_id, saved.partition) });
         }
         let places = self.output.finish(manifests.iter().map(Manifest::encode).collect()).await?;

@@ -4,11 +4,10 @@
 //! share stops the restore: the retention is then probably the cause of the loss.
 
 use weir_bucket::BucketError;
-use weir_bucket::layout::{Entry, Folder, Manifest, Step, Walk};
+use weir_bucket::layout::{Entry, Manifest, Step, Walk};
 use weir_controller::record::BucketPointer;
 use weir_protocol::clock::now_ms;
 use weir_protocol::ids::Offset;
-use weir_protocol::records::{NO_TIMESTAMP, batches};
 use weir_storage::config::LogConfig;
 
 use super::Restorer;
@@ -56,8 +55,7 @@ impl Restorer {
             for log in logs {
                 let mut manifest = log.manifest.clone();
                 if config.local_retention.is_none() {
-                    let oldest_ms = (ms >= 0).then(|| now_ms().saturating_sub(ms));
-                    manifest.entries = self.as_segments(manifest.entries, config, oldest_ms).await?;
+                    manifest.entries = as_segments(manifest.entries, config);
                 }
                 let expiry = Expiry::new(log.pointer, ms, bytes, 0, now_ms()).over(&manifest);
                 expiring += log.restored_before(self.first_kept(manifest, expiry).await?);
@@ -83,45 +81,19 @@ impl Restorer {
             }
         }
     }
+}
 
-    /// Joins the entries of copies as a replica puts them into segments, which expire whole. A head has no times, so with
-    /// `oldest_ms` the copies are read, up to the first that is not older.
-    async fn as_segments(
-        &self,
-        copies: Vec<Entry>,
-        config: &LogConfig,
-        mut oldest_ms: Option<i64>,
-    ) -> Result<Vec<Entry>, BucketError> {
-        let mut segments = Vec::<Entry>::new();
-        let mut first_ms = i64::MAX;
-        for mut copy in copies {
-            copy.newest_ms = if oldest_ms.is_some() { self.newest_ms(&copy).await? } else { i64::MAX };
-            let is_in_time = oldest_ms.is_none() || copy.newest_ms.saturating_sub(first_ms) <= config.segment_ms;
-            oldest_ms.take_if(|oldest_ms| copy.newest_ms >= *oldest_ms);
-            match segments
-                .last_mut()
-                .filter(|it| is_in_time && it.bytes + copy.bytes <= u64::from(config.segment_bytes))
-            {
-                Some(segment) => {
-                    segment.end = copy.end;
-                    segment.bytes += copy.bytes;
-                    segment.newest_ms = segment.newest_ms.max(copy.newest_ms);
-                }
-                None => {
-                    first_ms = copy.newest_ms;
-                    segments.push(copy);
-                }
+/// Joins the entries of copies as a replica puts them into segments, which expire whole.
+fn as_segments(copies: Vec<Entry>, config: &LogConfig) -> Vec<Entry> {
+    let mut segments = Vec::<Entry>::new();
+    for copy in copies {
+        match segments.last_mut().filter(|it| it.bytes + copy.bytes <= u64::from(config.segment_bytes)) {
+            Some(segment) => {
+                segment.end = copy.end;
+                segment.bytes += copy.bytes;
             }
+            None => segments.push(copy),
         }
-        Ok(segments)
     }
-
-    async fn newest_ms(&self, copy: &Entry) -> Result<i64, BucketError> {
-        let bytes = match self.get(Folder::Copies, copy.at).await {
-            Err(error) if is_lost(&error) => Default::default(),
-            bytes => bytes?,
-        };
-        let newest_ms = batches(&bytes).map_while(Result::ok).map(|(header, _)| header.max_timestamp).max();
-        Ok(newest_ms.filter(|ms| *ms != NO_TIMESTAMP).unwrap_or(i64::MAX))
-    }
+    segments
 }

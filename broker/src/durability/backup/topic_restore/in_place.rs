@@ -144,7 +144,7 @@ impl Restorer {
                 None => None,
             };
             let obstacle = if former.end.offset < trimmed_to { gap } else { Obstacle::Mismatch(key.1) };
-            let part = seam(&self.load(lower).await?, upper.as_ref(), trimmed_to, now_ms()).ok_or(obstacle)?;
+            let part = seam(&self.load(lower).await?, upper.as_ref(), trimmed_to).ok_or(obstacle)?;
             let bounds = (part.end, part.last_epoch);
             let mut object = DataObject::new(new_object_id(sweep));
             object.append(&mut manifest, part);

@@ -16,7 +16,7 @@ pub(super) struct Loaded {
 
 /// One part with the batches of `lower` that begin below `start`, and then those of `upper` that continue them. `None`
 /// if offsets would be missing below `start`, or if the two disagree on the bounds of a batch.
-pub(super) fn seam(lower: &Loaded, upper: Option<&Loaded>, start: Offset, now_ms: i64) -> Option<Part> {
+pub(super) fn seam(lower: &Loaded, upper: Option<&Loaded>, start: Offset) -> Option<Part> {
     let mut bytes = Vec::new();
     let mut end = lower.entry.start.get();
     for batch in batches(&lower.batches) {
@@ -46,7 +46,8 @@ pub(super) fn seam(lower: &Loaded, upper: Option<&Loaded>, start: Offset, now_ms
         let later: Vec<_> = later.copied().collect();
         aborted.extend(later);
     }
-    let part = Part::new(lower.entry.start, bytes.into(), aborted, now_ms).ok()?;
+    let arrived_ms = upper.map_or(lower.entry.newest_ms, |upper| upper.entry.newest_ms.max(lower.entry.newest_ms));
+    let part = Part::new(lower.entry.start, bytes.into(), aborted, arrived_ms).ok()?;
     let is_whole = upper.map_or(part.end >= start, |upper| part.end == upper.entry.end);
     (is_whole && part.start < part.end).then_some(part)
 }
@@ -89,7 +90,7 @@ mod tests {
 
     /// The base offsets of the joined batches.
     fn joined(lower: &[i64], upper: Option<&[i64]>, start: i64) -> Option<Vec<i64>> {
-        let part = seam(&loaded(lower), upper.map(loaded).as_ref(), Offset(start), 0)?;
+        let part = seam(&loaded(lower), upper.map(loaded).as_ref(), Offset(start))?;
         Some(batches(part.batches()).map(|batch| batch.unwrap().0.base_offset).collect())
     }
 

@@ -183,6 +183,7 @@ impl Replica {
     pub(super) fn append(&mut self, mut sent: Sent, now_ms: i64) -> Option<AppendInfo> {
         let appended = self.log.append_as_leader(&mut sent.bytes, self.leads_in()?, sent.origin, now_ms);
         let info = appended.expect("a batch that fits its producer");
+        note_write(&self.log, now_ms);
         self.with_leader(|state| state.on_append(info.log_end_offset, now_ms));
         Some(info)
     }
@@ -265,6 +266,9 @@ impl Replica {
                     log.truncate_fully_and_start_at(start, now_ms).expect(DISK);
                     append().expect("a batch at the start of an empty log");
                 }
+                if !answer.records.is_empty() {
+                    note_write(log, now_ms);
+                }
                 let committed = log.set_high_watermark(high_watermark);
                 log.advance_log_start_offset(log_start_offset.min(committed)).expect(DISK);
                 return Ok(());
@@ -282,11 +286,20 @@ impl Replica {
             FollowerStep::Wait { .. } | FollowerStep::Stop | FollowerStep::Ignore => return Ok(()),
         };
         match restart {
-            Restart::TruncateTo(to) => log.truncate_to(to, now_ms).map(drop).expect(DISK),
+            Restart::TruncateTo(to) => {
+                log.truncate_to(to, now_ms).expect(DISK);
+                note_write(log, now_ms);
+            }
             Restart::StartOverAt(at) => log.truncate_fully_and_start_at(at, now_ms).expect(DISK),
             Restart::FetchAgain => return Ok(()),
         }
         self.compare_with_bucket();
         Ok(())
     }
+}
+
+/// Gives the segment that was just written to the simulated time, in place of the file system's.
+fn note_write(log: &Log, now_ms: i64) {
+    let end = log.log_end_offset();
+    log.set_arrival(end + -1..end, now_ms);
 }

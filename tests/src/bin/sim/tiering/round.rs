@@ -43,14 +43,13 @@ impl Round {
         sweep: u32,
         store: &Store,
         random: &mut SmallRng,
-        now_ms: i64,
     ) -> Option<Self> {
         let mut uploads: Vec<_> = replicas.values().filter_map(|replica| Upload::begin(replica, store)).collect();
         let mut unwritten = VecDeque::new();
         for _ in 0..random.random_range(1..=MAX_OBJECTS) {
             let mut object = DataObject::new(ObjectId { sweep, random: random.random() });
             for upload in &mut uploads {
-                upload.add_part(&replicas[&upload.topic], &mut object, random.random_range(0..MAX_PART_BYTES), now_ms);
+                upload.add_part(&replicas[&upload.topic], &mut object, random.random_range(0..MAX_PART_BYTES));
             }
             if !object.is_empty() {
                 unwritten.push_back(((Folder::Data, object.id()), object.finish().concat().into()));
@@ -96,7 +95,7 @@ impl Upload {
         Some(Self { topic, leader_epoch, draft: Draft::new(pointer, from, manifest) })
     }
 
-    fn add_part(&mut self, replica: &Replica, object: &mut DataObject, max_bytes: u32, now_ms: i64) {
+    fn add_part(&mut self, replica: &Replica, object: &mut DataObject, max_bytes: u32) {
         let (Replica { log, settings, .. }, draft) = (replica, &mut self.draft);
         let upper = if settings.has(Bug::UploadUncommitted) { log.log_end_offset() } else { log.last_stable_offset() };
         if draft.end() >= upper {
@@ -112,7 +111,7 @@ impl Upload {
             first_offset: it.first_offset,
             last_offset: it.last_offset,
         });
-        let part = Part::new(draft.end(), export.batches, aborted.collect(), now_ms).expect("whole batches");
+        let part = Part::new(draft.end(), export.batches, aborted.collect(), export.arrived_ms).expect("whole batches");
         draft.note(&part);
         draft.manifest.producers = producers.expect("whole batches");
         object.append(&mut draft.manifest, part);

@@ -438,7 +438,7 @@ impl World {
     pub(super) fn upload(&mut self, at: usize) -> Result<(), String> {
         let Node { round, replicas, image, .. } = &mut self.nodes[at];
         let sweep = image.bucket().state().sweep;
-        let begin = || Round::begin(replicas, sweep, &self.store, &mut self.random, self.now_ms);
+        let begin = || Round::begin(replicas, sweep, &self.store, &mut self.random);
         let Some(mut round) = round.take().or_else(begin) else { return Ok(()) };
         while !self.fails_one_in(6) {
             let Some((name, bytes)) = round.unwritten.pop_front() else {

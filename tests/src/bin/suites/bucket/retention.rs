@@ -44,16 +44,10 @@ pub(super) fn a_trim_deep_in_the_bucket_outlasts_uploads_and_restarts(place: &Pl
 pub(super) fn records_expire_by_time_in_both_tiers(place: &Place<'_>) -> Outcome {
     let site = Site::start(place, 1, &[SWEEPS])?;
     let mut topic = site.create("aging", &format!("{ONLY_IN_BUCKET} retention.ms={}", i64::MAX))?;
-    let young = topic.write_batch(&Topic::batch(&[now_ms() - 2 * HOUR_MS], 100))?;
-    topic.wait_until_uploaded()?;
     topic.upload(100)?;
     let objects = site.data_objects();
     site.let_rounds_pass()?;
     topic.assert_holds_from(0)?;
-
-    site.alter(&topic, &format!("retention.ms={HOUR_MS}"))?;
-    topic.wait_until("without its old record", |tiers| tiers.start > 0)?;
-    topic.assert_holds_from(young)?;
     // The topic is silent, and loses its last records all the same.
     site.alter(&topic, "retention.ms=1")?;
     let end = topic.wait_until("empty", |tiers| tiers.start == tiers.end)?.end;
@@ -61,7 +55,19 @@ pub(super) fn records_expire_by_time_in_both_tiers(place: &Place<'_>) -> Outcome
     site.alter(&topic, "retention.ms=-1")?;
     topic.write(100)?;
     topic.wait_until_only_in_bucket()?;
-    Ok(topic.assert_holds_from(end)?)
+    topic.assert_holds_from(end)?;
+
+    let mut mixed = site.create("mixed", &format!("{ONLY_IN_BUCKET} retention.ms={HOUR_MS}"))?;
+    let early = mixed.write_batch(&Topic::batch(&[now_ms() - 2 * HOUR_MS], 100))?;
+    mixed.wait_until_only_in_bucket()?;
+    site.let_rounds_pass()?;
+    // Its age counts from its arrival.
+    mixed.assert_holds_from(0)?;
+    mixed.write_batch(&Topic::batch(&[now_ms() + HOUR_MS / 2], 100))?;
+    mixed.wait_until_uploaded()?;
+    site.alter(&mixed, "retention.ms=1")?;
+    mixed.wait_until("without its first record", |tiers| tiers.start > 0)?;
+    Ok(mixed.assert_holds_from(early)?)
 }
 
 pub(super) fn the_size_of_a_log_counts_each_record_once(place: &Place<'_>) -> Outcome {
