@@ -212,10 +212,7 @@ impl Broker {
         }
         let certain = tokio::time::timeout_at(deadline, self.lifecycle.presence().until_certain());
         certain.await.map_err(|_| PartitionError::from(ErrorCode::RequestTimedOut))?;
-        match partition.check_leadership(LeaderEpoch::NONE)? {
-            epoch if epoch == leader_epoch => Ok(()),
-            _ => Err(ErrorCode::NotLeaderOrFollower.into()),
-        }
+        if partition.leads_since(leader_epoch) { Ok(()) } else { Err(ErrorCode::NotLeaderOrFollower.into()) }
     }
 
     /// Creates topics that clients asked for by name: internal topics as their coordinators need them, others with

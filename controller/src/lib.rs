@@ -13,6 +13,7 @@ pub mod autoscale;
 pub mod balance;
 pub mod balancer;
 pub mod decide;
+pub mod hand_over;
 pub mod image;
 pub mod liveness;
 pub mod moves;

@@ -113,7 +113,12 @@ impl CoordinatorLog for PartitionLog {
             Err(code) => return callback(Err(code)),
         };
         self.runtime.spawn(async move {
-            let committed = partition.until(None, || partition.is_committed(end, leader_epoch)).await;
+            // A shard ends with its leader epoch, even if this broker leads on.
+            let is_committed = || match partition.check_leadership(LeaderEpoch::NONE)? {
+                epoch if epoch == leader_epoch => partition.is_committed(end, leader_epoch),
+                _ => Err(ErrorCode::NotLeaderOrFollower.into()),
+            };
+            let committed = partition.until(None, is_committed).await;
             callback(committed.map_err(|error| error.code));
         });
     }

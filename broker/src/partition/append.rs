@@ -124,6 +124,9 @@ impl Partition {
         let held = self.hold()?;
         if origin == ProduceOrigin::Client {
             self.refuse_if_cut_off_in(held.tenure())?;
+            if held.tenure().hand_over().is_some() {
+                self.pass_gate(held.tenure(), records)?;
+            }
         }
         let leader_epoch = held.tenure().check_leadership(LeaderEpoch::NONE)?;
         self.refuse_if_copy()?;

@@ -275,7 +275,7 @@ impl Partition {
         let changed = self.replica.change_tenure(CHANGE_PATIENCE, |tenure| {
             self.check_copying(tenure, leader_epoch)?;
             let log = self.opened_log().ok_or(ErrorCode::NotLeaderOrFollower)?;
-            tenure.forget_leader_state();
+            tenure.start_over();
             self.cut_epoch.store(leader_epoch.get(), Ordering::SeqCst);
             let changed = change(&log);
             self.compare_with_bucket(tenure.role(), &log);

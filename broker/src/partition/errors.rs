@@ -9,6 +9,7 @@ use weir_storage::producer_state::ProducerStateError;
 
 /// The code of [`AppendError::HeldBack`], which no other error of an append has. No client gets it.
 const HELD_BACK: ErrorCode = ErrorCode::PolicyViolation;
+const IN_HAND_OVER: &str = "the partition is being handed over";
 const STARTS_FROM_BUCKET: &str = "the replica starts from the bucket";
 
 /// An error code, and a message where the protocol has room for one.
@@ -36,6 +37,16 @@ impl PartitionError {
     /// Whether it is that error. The partition cannot tell: its wait may be over by now.
     pub(crate) fn is_awaiting_bucket(&self) -> bool {
         self.message.as_deref() == Some(STARTS_FROM_BUCKET)
+    }
+
+    /// The error of an append that a hand-over holds. The caller waits, and tries again.
+    pub(super) fn in_hand_over() -> Self {
+        Self::new(ErrorCode::NotLeaderOrFollower, IN_HAND_OVER)
+    }
+
+    /// Whether it is that error.
+    pub(crate) fn is_in_hand_over(&self) -> bool {
+        self.message.as_deref() == Some(IN_HAND_OVER)
     }
 
     /// Whether an append has failed only because of its screen.

@@ -30,8 +30,9 @@
 //!
 //! # Invariants
 //!
-//! - A role lasts as long as its leader epoch and the broker's registration. Nothing is written or acknowledged after
-//!   its end.
+//! - A role lasts as long as its leader epoch and the broker's registration. Nothing is written after its end, and
+//!   only what was committed by then is acknowledged.
+//! - A planned change of leader begins with a hand-over (`hand_over.rs`), in which no client's write is appended.
 //! - Registrations of a partition can arrive out of order. The one with the larger partition epoch wins.
 //! - Code that acts on a log under a role calls `Partition::hold`. Meanwhile the role does not change, and no move
 //!   between directories replaces the log. Such a move begins, is cancelled and takes its last step under the
@@ -50,6 +51,7 @@ pub mod decide;
 mod errors;
 pub mod fetch_session;
 mod follow;
+mod hand_over;
 mod isr;
 mod leader_work;
 mod local;
@@ -96,6 +98,7 @@ pub(crate) use acknowledge::until_flushed;
 pub use append::{Append, Appended, ProduceOrigin};
 pub use errors::{PartitionError, append_error, read_error};
 pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};
+pub(crate) use hand_over::Counted;
 pub(crate) use leader_work::{LeaderWork, LeaderWorkers};
 pub use local::LocalBroker;
 pub use log_ref::LogRef;
@@ -150,6 +153,7 @@ pub struct Partition {
     /// The leader epoch that ends because a link has truncated the log in it.
     cut_epoch: AtomicI32,
     unconfirmed: Unconfirmed,
+    unfinished: hand_over::Counters,
     traffic: Traffic,
     rates: PartitionRates,
     tier: Tier,
@@ -184,6 +188,7 @@ impl Partition {
             path_switches: AtomicU32::new(0),
             cut_epoch: AtomicI32::new(LeaderEpoch::NONE.get()),
             unconfirmed: Unconfirmed::default(),
+            unfinished: hand_over::Counters::default(),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),
             tier: Tier::default(),
@@ -424,16 +429,23 @@ impl Partition {
         self.replica.with_tenure(|tenure| tenure.check_leadership(believed))
     }
 
-    /// Whether everything below `required`, which was appended in `leader_epoch`, is committed. Fails once this broker
-    /// no longer leads in that epoch: other records may lie at those offsets by then.
+    /// Whether this broker has led without a break since it appended in `leader_epoch`.
+    pub(crate) fn leads_since(&self, leader_epoch: LeaderEpoch) -> bool {
+        self.replica.with_tenure(|tenure| tenure.leads_since(leader_epoch))
+    }
+
+    /// Whether everything below `required`, which was appended in `leader_epoch`, is committed. Fails if this broker's
+    /// leadership has ended before that: other records may lie at those offsets by then.
     pub fn is_committed(&self, required: Offset, leader_epoch: LeaderEpoch) -> Result<bool, PartitionError> {
         // The high watermark is read first: only this leadership moves it while it lasts.
-        let log = self.log()?;
-        let high_watermark = log.high_watermark();
+        let log = self.log();
+        let high_watermark = log.as_ref().map_or(Offset::NONE, |log| log.high_watermark());
         self.replica.with_tenure(|tenure| {
-            if tenure.check_leadership(LeaderEpoch::NONE)? != leader_epoch {
-                return Err(ErrorCode::NotLeaderOrFollower.into());
+            if !tenure.leads_since(leader_epoch) {
+                let had_committed = tenure.had_committed(required, leader_epoch);
+                return if had_committed { Ok(true) } else { Err(ErrorCode::NotLeaderOrFollower.into()) };
             }
+            let log = log?;
             if high_watermark < required {
                 return Ok(false);
             }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use weir_controller::image::{MetadataImage, PartitionRegistration};
+use weir_protocol::ids::Offset;
 
+use super::tenure::Tenure;
 use super::{Partition, PartitionError};
 use crate::partition::decide::{LeaderSettings, Role, RoleChange, RollCall};
 
@@ -25,11 +27,14 @@ impl Partition {
         if self.is_relayed() {
             self.expect_retries();
         }
+        let mut ends_hold = false;
         let change = self.replica.change_tenure(patience, |tenure| {
+            ends_hold = tenure.hand_over().is_some_and(|it| it.has_ended(registration.leader_epoch));
             if tenure.registration().leader_epoch < registration.leader_epoch {
                 self.local.recent_markers.on_leader_change(self.key());
             }
-            let change = tenure.take(registration, self.local.role_holder(image, self.is_gone()));
+            let holder = self.local.role_holder(image, self.is_gone());
+            let change = tenure.take(registration, holder, self.committed_end(tenure));
             if let Some(log) = self.opened_log().filter(|_| change != RoleChange::None) {
                 self.compare_with_bucket(tenure.role(), &log);
             }
@@ -40,11 +45,18 @@ impl Partition {
         }
         self.refresh_leadership(image);
         self.local.transaction_news().notify_one();
-        if change.ends_role() {
-            // Waiting requests find that this broker no longer leads.
+        if change.ends_role() || ends_hold {
+            // Waiting requests find the new role.
             self.wake_all();
         }
         Some(change)
+    }
+
+    /// The end of the records that a leader may acknowledge.
+    fn committed_end(&self, tenure: &Tenure) -> Offset {
+        let Some(log) = self.opened_log() else { return Offset::NONE };
+        let high_watermark = log.high_watermark();
+        if self.lacks_flush(tenure, &log, high_watermark) { log.flushed_offset() } else { high_watermark }
     }
 
     /// The role since the partition was created, and the registration it follows from.
@@ -55,7 +67,7 @@ impl Partition {
     /// Ends the role of a replica that is no longer here, and wakes the requests that wait on it. Returns false if
     /// running appends last longer than `patience`.
     pub(crate) fn leave(&self, patience: Duration) -> bool {
-        let left = self.replica.change_tenure(patience, |tenure| tenure.end()).is_some();
+        let left = self.replica.change_tenure(patience, |tenure| tenure.end(self.committed_end(tenure))).is_some();
         self.wake_all();
         left
     }

@@ -170,7 +170,7 @@ impl Partition {
                     write_markers(pointer, &log, &aborted, tenure.registration().leader_epoch)?;
                 }
             }
-            tenure.forget_leader_state();
+            tenure.start_over();
             self.set_awaits_start(self.lacks_uploaded(tenure.role(), &log));
             Ok(())
         });

@@ -360,10 +360,10 @@ fn lane(request: &ControllerRequest) -> Lane {
     match request {
         ControllerRequest::RegisterBroker(_)
         | ControllerRequest::BrokerHeartbeat(_)
-        | ControllerRequest::AlterPartition(_)
         | ControllerRequest::AssignReplicasToDirs(_)
         | ControllerRequest::AllocateProducerIds(_)
         | ControllerRequest::ReportLogs(_) => Lane::Life,
+        ControllerRequest::AlterPartition(_) => Lane::Isr,
         _ => Lane::Changes,
     }
 }

@@ -65,8 +65,8 @@ impl Relay {
         let direct = Plan::Direct { until: None, reason: Direct::Behind };
         let registration = partition.registration();
         let (Ok(epoch), Ok(log)) = (partition.check_leadership(epoch), partition.log()) else { return direct };
-        // A leader that is about to hand over leaves as few uncommitted records as it can.
-        if !registration.isr.contains(&follower) || !image.is_active(registration.leader) {
+        // A hand-over waits for the followers, so they get the records by the shortest way.
+        if !registration.isr.contains(&follower) || partition.is_in_hand_over() {
             return direct;
         }
         let log_end = log.log_end_offset();

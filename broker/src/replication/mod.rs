@@ -27,6 +27,8 @@
 //! 5. The same fetch may propose the follower for the ISR. A check every half `replica.lag.time.max.ms` proposes
 //!    removals. `isr.rs` sends all proposals, in one AlterPartition request at a time.
 //!
+//! Before a planned change of leader, `hand_over.rs` has the leader hold new writes until its followers have the log.
+//!
 //! Without new records, the leader visits no partition for a fetch: it confirms the session as a whole
 //! (`partition/decide/pulse.rs`).
 //!
@@ -45,6 +47,7 @@ mod fetcher;
 mod fetchers;
 pub(crate) mod files;
 mod followed;
+mod hand_over;
 mod isr;
 mod lane;
 mod log_reports;
@@ -66,6 +69,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerEpoch;
+use weir_quorum::LocalReplicas;
 
 use crate::partition::presence::Presence;
 use crate::partition::{LeaderWorkers, Partition, PartitionTable, TableChange};
@@ -74,6 +78,7 @@ use crate::peers::{ImageSource, Peers};
 use crate::replication::files::FileTask;
 
 pub(crate) use cleaned::OtherReplicas;
+use hand_over::{HandOvers, PendingElections};
 use lane::Lane;
 pub(crate) use lost_leaders::LostLeaders;
 pub(crate) use metrics::ReplicaMetrics;
@@ -120,6 +125,7 @@ pub(crate) struct Replicas {
     partitions: Arc<PartitionTable>,
     metrics: Arc<ReplicaMetrics>,
     lost_leaders: Arc<LostLeaders>,
+    elections: Arc<PendingElections>,
     relay: RelaySlot,
     workers: Weak<LeaderWorkers>,
     control: Mutex<Option<JoinHandle<()>>>,
@@ -145,7 +151,8 @@ impl Replicas {
         let control =
             control::Control::new(dependencies, tasks.clone(), metrics.clone(), lost_leaders.clone(), relay.clone());
         let thread = std::thread::Builder::new().name("weir-replicas".into()).spawn(move || control.run(&queue))?;
-        Ok(Self { tasks, partitions, metrics, lost_leaders, relay, workers, control: Mutex::new(Some(thread)) })
+        let control = Mutex::new(Some(thread));
+        Ok(Self { tasks, partitions, metrics, lost_leaders, elections: Arc::default(), relay, workers, control })
     }
 
     /// Passes on a change of the metadata. Does not wait.
@@ -220,6 +227,16 @@ impl Replicas {
     /// Leaders that cannot be reached.
     pub(crate) fn lost_leaders(&self) -> &LostLeaders {
         &self.lost_leaders
+    }
+
+    /// The elections that a hand-over has announced.
+    pub(crate) fn pending_elections(&self) -> &PendingElections {
+        &self.elections
+    }
+
+    /// The handle by which the active controller takes these replicas through hand-overs.
+    pub(crate) fn for_hand_overs(&self) -> Box<dyn LocalReplicas> {
+        Box::new(HandOvers { partitions: Arc::downgrade(&self.partitions), elections: self.elections.clone() })
     }
 
     /// Stops fetching. When this returns, no follower's log is written any more.

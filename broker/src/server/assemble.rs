@@ -104,6 +104,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
     let leader_workers = Arc::new(LeaderWorkers(vec![coordinators.clone(), queues.clone()]));
     let (files, file_tasks) = mpsc::channel();
     let replicas = node.replicas(replica_settings, &peers, &partitions, &leader_workers, &files)?;
+    controller.set_replicas(replicas.for_hand_overs());
     let lifecycle = node.register(&replicas)?;
     let moves = Arc::new(LogDirMoves::new(logs.clone(), copy_bytes_per_second(Layers::of_settings(&config.settings))));
     let departures = Arc::new(Departures::new(config.node_id, lifecycle.epoch(), Instant::now()));

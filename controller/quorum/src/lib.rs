@@ -56,7 +56,7 @@ pub use handle::requests::{QuorumRequest, QuorumResponse};
 pub use handle::{Controller, ControllerStats, StartAbort, StartingController};
 pub use membership::queue::VoterChangeError;
 pub use peers::rpc::MAX_PEER_RPC_BYTES;
-pub use peers::service::PeerService;
+pub use peers::service::{LocalReplicas, PeerService};
 pub use peers::transport::{PeerAddress, PeerError, PeerFuture, PeerRpcKind, PeerTransport};
 pub use publisher::MetadataPublisher;
 pub use raft::timing::QuorumTiming;

@@ -18,6 +18,7 @@ mod elect_leaders;
 mod eligible_leaders;
 mod fence_broker;
 mod form_cluster;
+mod hand_over;
 mod incremental_alter_configs;
 mod internal_replication;
 mod invariants;

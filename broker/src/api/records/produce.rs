@@ -6,10 +6,11 @@
 //! validator must judge waits in the same way. `answer` makes the response, and `rejection` notes its errors.
 //! `relayed` forwards the batches for which this broker stands in for the leader, and `staged` uploads its own.
 //! `early` lets a request with acks=0 wait for the metadata of a new partition, and `unflushed` lets any request wait for
-//! a disk that is behind.
+//! a disk that is behind. `held` lets it wait for a hand-over.
 
 mod answer;
 mod early;
+mod held;
 mod rejection;
 mod relayed;
 mod staged;
@@ -42,13 +43,15 @@ use crate::api::zones::Transfer;
 use crate::coordinators::transactions::Enlistment;
 use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Frame, Response};
-use crate::partition::{Append, Appended, Partition, PartitionError, Placement, ProduceOrigin};
+use crate::partition::decide::hand_over::{Stage, Write};
+use crate::partition::{Append, Appended, Counted, Partition, PartitionError, Placement, ProduceOrigin};
 use crate::relay::decide::Direct;
 use crate::relay::pieces::Extent;
 use crate::security::refusals::Fault;
 use crate::security::{Operation, Resource};
 use crate::validation::Verdict;
 use answer::{Awaited, Pending, acknowledged, name_leaders, partition_answer, unanswered};
+use held::Held;
 
 /// First version that names topics by id (KIP-516).
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
@@ -96,16 +99,10 @@ fn locate_and_append(call: Call, mut request: ProduceRequest, frame: Frame) -> D
     if let Some(refusal) = refusal {
         topics.iter_mut().flat_map(|topic| &mut topic.parts).for_each(|part| part.partition = Err(refusal.clone()));
     }
-    let partitions = topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.partition.as_ref().ok());
-    let old_routes = call.node.relay.get().and_then(|relay| call.note_batches(relay, partitions));
-    call.connection.state.activity.borrow_mut().acks = Some(acks);
     let arrived = call.node.relay.get().filter(|_| transactional_id.is_some()).map(|_| relayed::arrival(&call));
-    let (response, pending, forwarded) = Default::default();
-    let appends = Appends { call, topics, frame, acks, timeout_ms, arrived, response, pending, forwarded, turn: None };
-    match old_routes {
-        Some(old_routes) => appends.begin_after(old_routes, transactional_id),
-        None => appends.begin(transactional_id),
-    }
+    let (response, pending, forwarded, in_relay) = Default::default();
+    Appends { call, topics, frame, acks, timeout_ms, arrived, response, pending, forwarded, in_relay, turn: None }
+        .route(transactional_id)
 }
 
 /// A request whose parts are appended in their order. The parts that have an answer in `response` are done.
@@ -120,6 +117,8 @@ struct Appends {
     response: ProduceResponse,
     pending: Vec<Pending>,
     forwarded: Vec<relayed::Forwarded>,
+    /// Kept until its relayed batches are in their leaders' logs: a hand-over waits for that.
+    in_relay: Vec<Counted>,
     turn: Option<Box<staged::Turn>>,
 }
 
@@ -129,11 +128,25 @@ enum Obstacle {
     Coordinator(Enlistment),
     /// The validator must judge the batch in this range of the frame.
     Validator(Arc<Partition>, Range<usize>),
+    /// A hand-over holds the batch.
+    HandOver(Held),
     /// A slice of the frame was kept, which is a bug.
     SharedFrame,
 }
 
 impl Appends {
+    /// Begins at once, or after the batches that the client has sent to other brokers.
+    fn route(self, transactional_id: Option<StrBytes>) -> Dispatch {
+        let Self { call, topics, acks, .. } = &self;
+        let partitions = topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.partition.as_ref().ok());
+        let old_routes = call.node.relay.get().and_then(|relay| call.note_batches(relay, partitions));
+        call.connection.state.activity.borrow_mut().acks = Some(*acks);
+        match old_routes {
+            Some(old_routes) => self.begin_after(old_routes, transactional_id),
+            None => self.begin(transactional_id),
+        }
+    }
+
     fn begin(self, transactional_id: Option<StrBytes>) -> Dispatch {
         if self.call.node.partitions.local().is_at_unflushed_limit() {
             return self.begin_when_flushed(transactional_id);
@@ -142,6 +155,11 @@ impl Appends {
     }
 
     fn forward_and_append(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
+        if self.call.node.relay.get().is_some()
+            && let Err(held) = self.enter_relay()
+        {
+            return self.route_after(held, transactional_id);
+        }
         let Self { call, topics, frame, acks, timeout_ms, arrived, forwarded, .. } = &mut self;
         if let Some(relay) = call.node.relay.get() {
             let id = transactional_id.clone().map(TransactionalId);
@@ -229,6 +247,10 @@ impl Appends {
                         part.is_judged = true;
                         return Err(Obstacle::Validator(partition.clone(), part.records.clone().unwrap_or_default()));
                     }
+                    (Err(refused), Ok(partition)) if refused.error.is_in_hand_over() => {
+                        let write = Write::new(&bytes[part.records.clone().unwrap_or_default()], Stage::Append);
+                        return Err(Obstacle::HandOver(Held { partition: partition.clone(), write }));
+                    }
                     (Err(refused), _) => rejection::note(call, name.as_str(), topic.id, part, &refused.error),
                     _ => {}
                 }
@@ -248,6 +270,7 @@ impl Appends {
         let turn = self.call.connection.hold_later_requests();
         Dispatch::Waiting(Box::pin(async move {
             loop {
+                let mut _counted = None;
                 let verdict = match obstacle {
                     Obstacle::Coordinator(enlistment) => {
                         produce_in_transaction::confirm(&self.call, enlistment, &mut self.topics, &self.frame).await;
@@ -255,6 +278,10 @@ impl Appends {
                     }
                     Obstacle::Validator(partition, batch) => {
                         Some(judge(&self.call, &partition, &self.frame.as_slice()[batch]).await)
+                    }
+                    Obstacle::HandOver(held) => {
+                        _counted = self.wait_for(&held).await;
+                        None
                     }
                     Obstacle::SharedFrame => {
                         tracing::error!("a produce request's frame is still shared");
@@ -270,11 +297,11 @@ impl Appends {
     }
 
     fn answer(self) -> Dispatch {
-        let Self { call, acks, timeout_ms, mut response, pending, forwarded, turn, .. } = self;
+        let Self { call, acks, timeout_ms, mut response, pending, forwarded, in_relay, turn, .. } = self;
         drop(turn);
         let deadline = || Instant::now() + Duration::from_millis(timeout_ms.max(0) as u64);
         if !forwarded.is_empty() {
-            return relayed::answer(call, acks, (response, pending), forwarded, deadline());
+            return relayed::answer(call, acks, (response, pending), (forwarded, in_relay), deadline());
         }
         if acks == 0 {
             return unanswered(&call, &response);

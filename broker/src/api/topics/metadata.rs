@@ -100,14 +100,16 @@ fn is_repeated_request(call: &Call, image: &MetadataImage, asked: Option<&[Asked
 }
 
 /// The time until which an answer waits because it would soon be outdated: this broker has just started and is not in
-/// service yet, or it has just lost its connection to a leader, and the controller may not have reacted yet.
+/// service yet, a hand-over is about to change leaders, or this broker has just lost its connection to a leader, and the
+/// controller may not have reacted yet.
 fn outdated_until(call: &Call, image: &MetadataImage, asked: Option<&[Asked]>) -> Option<Instant> {
     let lost = call.node.replicas.lost_leaders();
     let now = Instant::now();
     if let Some(until) = call.node.departures.wait_until(now.into_std()) {
         return Some(until.into());
     }
-    lost.wait_until(image, leaders_of(image, asked), now)
+    let for_elections = call.node.replicas.pending_elections().wait_until(image, now);
+    for_elections.or_else(|| lost.wait_until(image, leaders_of(image, asked), now))
 }
 
 /// The leaders of the requested topics, or of all topics.

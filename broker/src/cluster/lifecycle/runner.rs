@@ -29,8 +29,8 @@ use crate::process::{StartError, StartInterrupt};
 const REGISTRATION_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Longest time that a stopping broker waits for its leaderships to move. The remaining ones move when it is found
-/// dead.
-const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+/// dead. It covers two hand-overs at their limits: another may be running when the stop begins.
+const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Longest time that a stopping broker waits for any answer of an active controller.
 const CONTROLLED_SHUTDOWN_SILENCE: Duration = Duration::from_millis(1_500);

@@ -9,6 +9,7 @@
 mod cleaned;
 mod follower;
 mod follower_progress;
+pub mod hand_over;
 mod in_sync;
 mod leader;
 mod pulse;

@@ -4,6 +4,7 @@ mod alone;
 mod cut_off;
 mod failover;
 mod following;
+mod handing_over;
 mod leading;
 mod moving;
 mod rewinding;

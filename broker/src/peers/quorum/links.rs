@@ -36,8 +36,12 @@ pub(crate) enum Lane {
     Raft,
     /// Snapshots, and other slow calls between members.
     Bulk,
-    /// Requests that brokers make for themselves: registrations, heartbeats, ISR changes.
+    /// Requests that brokers make for themselves: registrations, heartbeats, reports.
     Life,
+    /// ISR changes. One that ends a move can wait for a hand-over, which no heartbeat may.
+    Isr,
+    /// The steps of hand-overs, from the active controller.
+    HandOver,
     /// Changes of the metadata that clients ask for.
     Changes,
     /// Questions about the quorum, scaling and the balancer. Their time limits are short, and a timeout closes the

@@ -88,5 +88,6 @@ fn lane(kind: PeerRpcKind) -> Lane {
             Lane::Raft
         }
         PeerRpcKind::SnapshotChunk | PeerRpcKind::Probe | PeerRpcKind::Join | PeerRpcKind::Features => Lane::Bulk,
+        PeerRpcKind::HandOver => Lane::HandOver,
     }
 }

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt;
 use tokio::sync::oneshot;
 use weir_controller::decide::{AlterPartitionReassignmentsRequest, internal_replication_raises};
 
@@ -63,13 +64,19 @@ pub(super) async fn raise_internal_topics(active: &mut ActiveController) {
     let request =
         AlterPartitionReassignmentsRequest { partitions, allow_replication_factor_change: true, is_planned: true };
     active.serve(VecDeque::from([Submission { request: request.into(), answer }])).await;
-    match answered.await {
-        Ok(Ok(_)) => {
-            tracing::info!(partitions = count, brokers, "internal topics get more replicas: more brokers serve")
+    // The answer may follow a hand-over, which needs the loop.
+    let log = async move {
+        match answered.await {
+            Ok(Ok(_)) => {
+                tracing::info!(partitions = count, brokers, "internal topics get more replicas: more brokers serve")
+            }
+            Ok(Err(error)) => tracing::warn!(%error, "internal topics could not be given more replicas"),
+            Err(_) => {
+                tracing::error!("the request to give internal topics more replicas was dropped without an answer")
+            }
         }
-        Ok(Err(error)) => tracing::warn!(%error, "internal topics could not be given more replicas"),
-        Err(_) => tracing::error!("the request to give internal topics more replicas was dropped without an answer"),
-    }
+    };
+    tokio::spawn(log.boxed());
 }
 
 #[cfg(test)]

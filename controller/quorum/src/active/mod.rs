@@ -16,6 +16,7 @@
 //! | `term`, `first_records` | when this node may decide, and whether it still leads; the first records of a cluster |
 //! | `broker_watch`, `fencing` | liveness of brokers, with a clock and dials; fencing of dead ones |
 //! | `rebalance`, `leaderless` | return of leaderships to preferred replicas; elections for partitions without a leader |
+//! | `hand_overs` | the calls to brokers that precede a planned change of leader |
 //! | `internal_topics` | more replicas for internal topics |
 //! | `feature_survey`, `finalizing` | the features that the other controllers support; features that are finalized without a request |
 //! | `log_reports`, `mutation_quotas` | soft state of decisions: the logs that brokers report; the use of mutation rates |
@@ -26,6 +27,7 @@ pub(super) mod feature_survey;
 mod fencing;
 mod finalizing;
 pub(super) mod first_records;
+pub(super) mod hand_overs;
 mod internal_topics;
 mod leaderless;
 mod log_reports;
@@ -59,6 +61,7 @@ use weir_storage::identity::random_uuid;
 use self::broker_watch::BrokerWatch;
 use self::feature_survey::FeatureSurvey;
 use self::finalizing::{Finalizing, finalize_features};
+use self::hand_overs::{Callers, HandOvers};
 use self::internal_topics::{InternalTopics, raise_internal_topics};
 use self::leaderless::{LeaderlessElections, elect_leaderless};
 use self::log_reports::LogReports;
@@ -159,6 +162,8 @@ pub(crate) struct ActiveController {
     mutation_quotas: MutationQuotas,
     /// Log directories without room for clients.
     full_log_dirs: FullLogDirs,
+    /// The requests that wait for a hand-over.
+    hand_overs: HandOvers,
 }
 
 /// Requests decided together.
@@ -209,11 +214,14 @@ impl ActiveController {
             log_reports: LogReports::default(),
             mutation_quotas: MutationQuotas::new(config.defaults.mutation_window),
             full_log_dirs: FullLogDirs::default(),
+            hand_overs: HandOvers::default(),
         }
     }
 
-    /// Has `survey` ask the other controllers before a feature is finalized.
-    pub(super) fn use_survey(&mut self, survey: FeatureSurvey) {
+    /// Has `survey` ask the other controllers before a feature is finalized, and `callers` the brokers before a planned
+    /// change of leader.
+    pub(super) fn use_peers(&mut self, survey: FeatureSurvey, callers: Callers) {
+        self.hand_overs = HandOvers::with_peers(callers);
         self.finalizing = Finalizing::with_peers(survey);
     }
 
@@ -250,6 +258,10 @@ impl ActiveController {
                 }
                 watch = due(self.watch.clone()) => {
                     fencing::fence_due_brokers(&mut self, &watch).await;
+                    continue;
+                }
+                prepared = self.hand_overs.next_prepared() => {
+                    hand_overs::elect(&mut self, prepared).await;
                     continue;
                 }
                 () = until(self.rebalance.due()) => {
@@ -302,7 +314,7 @@ impl ActiveController {
         self.serve(waiting).await;
     }
 
-    /// Decides, proposes and answers until `waiting` is empty.
+    /// Decides, proposes and answers until `waiting` is empty. A request that needs a hand-over is answered by a later call.
     pub(crate) async fn serve(&mut self, mut waiting: VecDeque<Submission>) {
         // Requests still to be proposed one by one, because together they were too large.
         let mut alone = 0usize;
@@ -369,7 +381,7 @@ impl ActiveController {
         batch
     }
 
-    fn decide_one(&self, batch: &mut Batch, submission: Submission, payer: Option<Payer>, next_offset: Offset) {
+    fn decide_one(&mut self, batch: &mut Batch, submission: Submission, payer: Option<Payer>, next_offset: Offset) {
         let mut fresh = random_uuid;
         let mut context = Context {
             next_offset,
@@ -383,6 +395,7 @@ impl ActiveController {
         if let Some(payer) = payer {
             payer.pay(&mut decision.response);
         }
+        let Some((submission, decision)) = self.hand_overs.admit(&batch.image, submission, decision) else { return };
         let mut image = batch.image.clone();
         for record in &decision.records {
             if let Err(error) = image.apply(record) {

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt;
 use tokio::sync::oneshot;
 use weir_controller::decide::{ElectLeadersRequest, ElectionType, returnable_leaderships};
 
@@ -64,11 +65,15 @@ pub(super) async fn return_leaderships(active: &mut ActiveController) {
     let (answer, answered) = oneshot::channel();
     let request = ElectLeadersRequest::new(ElectionType::Preferred, Some(partitions));
     active.serve(VecDeque::from([Submission { request: request.into(), answer }])).await;
-    match answered.await {
-        Ok(Ok(_)) => tracing::info!(returned, "returned leaderships to their preferred replicas"),
-        Ok(Err(error)) => tracing::warn!(%error, "leaderships could not be returned to their preferred replicas"),
-        Err(_) => tracing::error!("the request to return leaderships got no answer"),
-    }
+    // The answer follows a hand-over, which needs the loop.
+    let log = async move {
+        match answered.await {
+            Ok(Ok(_)) => tracing::info!(returned, "returned leaderships to their preferred replicas"),
+            Ok(Err(error)) => tracing::warn!(%error, "leaderships could not be returned to their preferred replicas"),
+            Err(_) => tracing::error!("the request to return leaderships got no answer"),
+        }
+    };
+    tokio::spawn(log.boxed());
 }
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ use super::config::ControllerConfig;
 use super::disk::metadata_log::MetadataLog;
 use super::disk::quorum_state::QuorumStateFile;
 use super::failure::{ControllerFailure, SubmitError};
-use super::peers::service::PeerService;
+use super::peers::service::{LocalReplicas, PeerService};
 use super::peers::transport::PeerAddress;
 use super::publisher::{MetadataPublisher, Publication};
 use super::raft::RaftNode;
@@ -351,6 +351,13 @@ impl Controller {
             }
             answer
         })
+    }
+
+    /// Lets the active controller take this node's replicas through hand-overs. Called once, before the broker serves.
+    pub fn set_replicas(&self, replicas: Box<dyn LocalReplicas>) {
+        if let Some(peers) = &self.peers {
+            peers.service.set_replicas(replicas);
+        }
     }
 
     /// The current metadata.

@@ -6,8 +6,8 @@
 //! for room on its disk, every call is refused, because none could be carried out. A refusal is encoded as an answer
 //! too.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -19,13 +19,14 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use weir_controller::decide::SupportedFeatures;
+use weir_controller::hand_over::{Notice, Step};
 
 use super::client::PeerIdentity;
 use super::rpc::{
-    self, AppendEntries, Features, Join, PeerRefusal, PreVote, Probe, ProbeAnswer, RequestHeader, RequestVote, Rpc,
-    SnapshotChunk, SnapshotChunkAnswer, TransferLeader,
+    self, AppendEntries, Features, HandOver, Join, PeerRefusal, PreVote, Probe, ProbeAnswer, RequestHeader,
+    RequestVote, Rpc, SnapshotChunk, SnapshotChunkAnswer, TransferLeader,
 };
-use super::transport::PeerRpcKind;
+use super::transport::{PeerFuture, PeerRpcKind};
 use crate::active::broker_watch::BrokerWatch;
 use crate::disk::snapshot_receiver::{Received, SnapshotReceiver};
 use crate::disk::space::DiskSpace;
@@ -38,6 +39,13 @@ use crate::raft::types::{LogId, RaftTypes};
 
 /// Most calls that are answered at the same time. Further ones are refused as unavailable.
 const MAX_CALLS_IN_PROGRESS: usize = 4_096;
+
+/// The replicas of this node's broker, as hand-overs need them.
+pub trait LocalReplicas: Send + Sync {
+    /// Takes a step of a hand-over. Returns whether all replicas have finished it within its limit. Runs on the controller's
+    /// thread, and must not block.
+    fn hand_over(&self, step: Step, notices: Vec<Notice>) -> PeerFuture<bool>;
+}
 
 /// Answers peers. Clones share everything.
 #[derive(Clone)]
@@ -62,11 +70,23 @@ pub(crate) struct Inner {
     /// Feature levels that this build supports.
     pub(crate) supported: SupportedFeatures,
     pub(crate) in_progress: AtomicUsize,
+    /// Set once the broker is assembled; never on a node that is only a controller.
+    pub(crate) replicas: OnceLock<Box<dyn LocalReplicas>>,
 }
 
 impl PeerService {
     pub(crate) fn new(inner: Inner) -> Self {
         Self { inner: Arc::new(inner) }
+    }
+
+    pub(crate) fn set_replicas(&self, replicas: Box<dyn LocalReplicas>) {
+        // Called once, by the start.
+        let _ = self.inner.replicas.set(replicas);
+    }
+
+    /// See [`LocalReplicas::hand_over`].
+    pub(crate) async fn hand_over(&self, step: Step, notices: Vec<Notice>) -> bool {
+        self.inner.hand_over(step, notices).await
     }
 
     /// Answers one call. The future owns all it needs and may be awaited on any runtime.
@@ -139,6 +159,9 @@ impl Inner {
             PeerRpcKind::SnapshotChunk => self.handle(body, async |chunk, _| self.take_chunk(chunk).await).await,
             PeerRpcKind::Probe => self.handle(body, async |Probe, _| self.describe().await).await,
             PeerRpcKind::Features => self.handle(body, async |Features, _| Ok(self.supported.clone())).await,
+            PeerRpcKind::HandOver => {
+                self.handle(body, async |HandOver { step, notices }, _| Ok(self.hand_over(step, notices).await)).await
+            }
             PeerRpcKind::Join => {
                 let join =
                     async |request: Join, header: RequestHeader| Ok(self.membership.join(header.sender, request).await);
@@ -146,6 +169,14 @@ impl Inner {
             }
         };
         answer.unwrap_or_else(|refusal| self.refuse(&refusal))
+    }
+
+    async fn hand_over(&self, step: Step, notices: Vec<Notice>) -> bool {
+        match self.replicas.get() {
+            Some(replicas) => replicas.hand_over(step, notices).await,
+            // A broker that is not assembled has accepted no write.
+            None => true,
+        }
     }
 
     /// Fails, for good, if the log of the present leader contradicts what this node has applied. Raft rules that out, so

@@ -37,11 +37,13 @@ pub enum PeerRpcKind {
     Join = 6,
     /// Ask which feature levels the peer supports.
     Features = 7,
+    /// Ask a broker to take a step of a hand-over of partitions.
+    HandOver = 8,
 }
 
 impl PeerRpcKind {
     /// Every kind.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::AppendEntries,
         Self::Vote,
         Self::PreVote,
@@ -50,6 +52,7 @@ impl PeerRpcKind {
         Self::Probe,
         Self::Join,
         Self::Features,
+        Self::HandOver,
     ];
 
     /// Whether the call belongs to the consensus: a node that makes or answers it acts as a member of the quorum.

@@ -19,9 +19,9 @@ pub(super) mod formation;
 pub(super) mod sole_voter;
 
 use std::fs::{self, File};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::mpsc::SyncSender;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -34,6 +34,7 @@ use self::alone::lead_alone;
 use self::error::StartError;
 use super::active::feature_survey::FeatureSurvey;
 use super::active::first_records::form_cluster;
+use super::active::hand_overs::Callers;
 use super::active::{ActiveController, Intake};
 use super::config::{ControllerConfig, PeerConfig};
 use super::disk::identity::{Member, determine_member, record_of};
@@ -252,9 +253,10 @@ async fn serve_with_peers(
         may_vote: peers.may_vote,
         supported: config.defaults.supported_features.clone(),
         in_progress: AtomicUsize::new(0),
+        replicas: OnceLock::new(),
     });
     let survey = FeatureSurvey { raft: raft.clone(), client: client.clone() };
-    active.use_survey(survey.clone());
+    active.use_peers(survey.clone(), Callers { raft: raft.clone(), client: client.clone(), service: service.clone() });
     let identity = Arc::clone(&client.identity);
     let access = PeerAccess { service, changes: queue, survey, identity, quorum_loss: peers.timing.quorum_loss() };
     let launched = Launched { raft: raft.clone(), runtime: Handle::current(), peers: Some(access) };

@@ -23,7 +23,7 @@ use super::{Part, Topic};
 use crate::api::call::Call;
 use crate::api::relay::inlets::Unanswered;
 use crate::net::{Dispatch, Frame, Response};
-use crate::partition::{Appended, Partition, PartitionError};
+use crate::partition::{Appended, Counted, Partition, PartitionError};
 use crate::relay::decide::{Direct, Sequence};
 use crate::relay::pieces::Extent;
 use crate::relay::{Channel, Outgoing, Relay, Source};
@@ -199,7 +199,7 @@ pub(super) fn answer(
     call: Call,
     acks: i16,
     (response, pending): (ProduceResponse, Vec<Pending>),
-    forwarded: Vec<Forwarded>,
+    (forwarded, in_relay): (Vec<Forwarded>, Vec<Counted>),
     deadline: Instant,
 ) -> Dispatch {
     let is_congested = call.node.relay.get().is_some_and(|relay| relay.is_congested());
@@ -208,7 +208,7 @@ pub(super) fn answer(
         let of_leaders = join_all(forwarded.into_iter().map(|forwarded| forwarded.answers(&call)));
         let (mut response, of_leaders) =
             tokio::join!(acknowledged(call.clone(), response, pending, deadline), of_leaders);
-        drop(turn);
+        drop((turn, in_relay));
         for (throttle_time_ms, answers) in of_leaders {
             // Only the leader knows a partition's debt in serverless mode.
             response.throttle_time_ms = response.throttle_time_ms.max(throttle_time_ms);

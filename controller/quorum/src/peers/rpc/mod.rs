@@ -20,6 +20,7 @@
 
 mod append_entries;
 mod features;
+mod hand_over;
 mod join;
 mod probe;
 mod snapshot_chunk;
@@ -34,6 +35,7 @@ use uuid::Uuid;
 
 pub(crate) use append_entries::AppendEntries;
 pub(crate) use features::Features;
+pub(crate) use hand_over::HandOver;
 pub(crate) use join::{Join, JoinAnswer};
 pub(crate) use probe::{Probe, ProbeAnswer};
 pub(crate) use snapshot_chunk::{SnapshotChunk, SnapshotChunkAnswer};

@@ -5,6 +5,8 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::vote::RaftLeaderId;
+use weir_controller::hand_over::{Fate, Notice, Step};
+use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
 
 use super::*;
 use crate::disk::entry_batch::log_id;
@@ -116,6 +118,15 @@ fn every_call_survives_the_round_trip_and_no_cut_of_one_is_a_call() {
     check(&Join { endpoints: leader().endpoints, to_vote: true }, &answers);
     let supported = [("group.version".into(), (0, 1)), ("metadata.version".into(), (7, 27))];
     check(&Features, &[supported.into(), [].into()]);
+    for (step, fate) in [(Step::Finish, Fate::Stays), (Step::Drain, Fate::StandsIn), (Step::Resume, Fate::Leaves)] {
+        check(&hand_over(step, fate), &[true, false]);
+    }
+}
+
+fn hand_over(step: Step, fate: Fate) -> HandOver {
+    let notice =
+        Notice { topic_id: Uuid::from_u128(9), partition: PartitionIndex(4), leader_epoch: LeaderEpoch(5), fate };
+    HandOver { step, notices: vec![notice] }
 }
 
 fn node_bytes(id: u8, directory: u8) -> Vec<u8> {
@@ -165,8 +176,9 @@ fn the_numbers_of_the_calls_never_change() {
         Probe::KIND,
         Join::KIND,
         Features::KIND,
+        HandOver::KIND,
     ];
-    assert_eq!(kinds.map(|kind| kind as i16), [0, 1, 2, 3, 4, 5, 6, 7]);
+    assert_eq!(kinds.map(|kind| kind as i16), [0, 1, 2, 3, 4, 5, 6, 7, 8]);
 }
 
 #[test]
@@ -227,6 +239,9 @@ fn the_bytes_of_probes_joins_and_features_never_change() {
 
     check_request_bytes(&Features, &[]);
     check_answer_bytes::<Features>([("f".into(), (7, 27))].into(), &[&[0, 0, 0, 1], b"\0\0\0\x01f", &[0, 7, 0, 27]]);
+
+    let notice = [&[0; 15][..], &[9], &[0, 0, 0, 4], &[0, 0, 0, 5], &[2]].concat();
+    check_request_bytes(&hand_over(Step::Release, Fate::Leaves), &[&[2], &[0, 0, 0, 1], &notice]);
 }
 
 #[test]

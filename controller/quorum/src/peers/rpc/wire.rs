@@ -67,13 +67,17 @@ pub(super) fn get_i16(input: &mut Bytes) -> Result<i16, RpcDecodeError> {
     Ok(i16::from_be_bytes(take(input)?))
 }
 
+pub(super) fn get_i32(input: &mut Bytes) -> Result<i32, RpcDecodeError> {
+    Ok(i32::from_be_bytes(take(input)?))
+}
+
 pub(super) fn get_u64(input: &mut Bytes) -> Result<u64, RpcDecodeError> {
     Ok(u64::from_be_bytes(take(input)?))
 }
 
 /// Reads a count of items that take at least one byte each, so it cannot exceed the number of remaining bytes.
 pub(super) fn get_count(input: &mut Bytes) -> Result<usize, RpcDecodeError> {
-    let count = i32::from_be_bytes(take(input)?);
+    let count = get_i32(input)?;
     match usize::try_from(count) {
         Ok(count) if count <= input.len() => Ok(count),
         _ => Err(RpcDecodeError::InvalidCount(count)),
@@ -112,7 +116,7 @@ pub(super) fn put_uuid(out: &mut BytesMut, id: &Uuid) {
 }
 
 pub(super) fn get_node_id(input: &mut Bytes) -> Result<RaftNodeId, RpcDecodeError> {
-    let node_id = BrokerId(i32::from_be_bytes(take(input)?));
+    let node_id = BrokerId(get_i32(input)?);
     Ok(RaftNodeId { node_id, directory_id: get_uuid(input)? })
 }
 
