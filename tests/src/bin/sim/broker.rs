@@ -4,6 +4,7 @@
 //! replica whose disk does not answer does nothing until the disk answers again; one whose directory has failed does
 //! nothing more in this life.
 
+mod hand_over;
 mod roles;
 
 use std::collections::VecDeque;
@@ -11,6 +12,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_broker::config::catalog::Catalog;
+use weir_broker::partition::decide::hand_over::Gate;
 use weir_broker::partition::decide::{
     Candidate, FetchedPartition, FollowerFetch, FollowerStep, IsrProposal, LocalLog, Restart, RollCall,
 };
@@ -18,6 +20,7 @@ use weir_controller::decide::{
     AlteredPartition, AssignReplicasToDirsRequest, ConfigCatalog, LogReport, LogState, ReplicaDirectory,
     ReportLogsRequest, awaits_reports,
 };
+use weir_controller::hand_over::{Notice, Step};
 use weir_controller::image::{DIRECTORY_LOST, MetadataImage};
 use weir_controller::record::MetadataRecord;
 use weir_protocol::error_code::ErrorCode;
@@ -26,6 +29,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEp
 use crate::coordination::records::Records;
 use crate::directories::{DIRECTORIES, Directory};
 use crate::group::coordinator::Groups;
+use crate::maintenance::has_acks_1;
 use crate::message::{Address, Commit, Message};
 use crate::model_log::{Entry, ModelLog};
 use crate::planted::Bug;
@@ -75,6 +79,10 @@ pub(crate) struct Broker {
     pub(crate) groups: Groups,
     /// Present if this world has transactions.
     pub(crate) transactions: Option<Box<Transactions>>,
+    /// Whether some writes of this world have `acks=1`.
+    pub(crate) has_acks_1: bool,
+    /// The step of a hand-over that is not answered yet.
+    step: Option<(Step, Vec<Notice>)>,
     next_fetch_id: u64,
     last_lag_check_ms: i64,
     last_checkpoint_ms: i64,
@@ -111,6 +119,8 @@ impl Broker {
             groups: Groups::new(group_records.clone(), incarnation, bug),
             group_records,
             transactions: None,
+            has_acks_1: false,
+            step: None,
             next_fetch_id: 0,
             last_lag_check_ms: i64::MIN / 2,
             last_checkpoint_ms: i64::MIN / 2,
@@ -366,6 +376,7 @@ impl Broker {
                 }
             }
             Message::Produce { partition, value } => self.on_produce(now_ms, partition, value, out),
+            Message::HandOver { step, notices } => self.take_step(step, notices, now_ms),
             Message::AskGroups(question) if self.answers(COORDINATOR_PARTITION, now_ms) => {
                 self.groups.ask(&self.replicas[COORDINATOR_PARTITION], now_ms, question, out);
             }
@@ -374,6 +385,7 @@ impl Broker {
             }
             _ => {}
         }
+        self.settle_hand_over(now_ms, out);
         self.with_transactions(now_ms, out, Transactions::settle);
         if partition.is_none_or(|partition| partition == COORDINATOR_PARTITION) {
             self.settle_groups(now_ms, out);
@@ -576,6 +588,11 @@ impl Broker {
     fn on_produce(&mut self, now_ms: i64, partition: usize, value: u64, out: &mut Outbox) {
         let replica = &mut self.replicas[partition];
         let refuse = |code| (Address::Client, Message::Produced { partition, value, outcome: Err(code) });
+        match replica.gate(value, now_ms) {
+            Gate::Open => {}
+            Gate::Held { .. } => return replica.held.push(value),
+            Gate::Closed => return out.push(refuse(ErrorCode::NotLeaderOrFollower)),
+        }
         let Role::Leader { state, waiting, .. } = &mut replica.role else {
             return out.push(refuse(ErrorCode::NotLeaderOrFollower));
         };
@@ -592,6 +609,8 @@ impl Broker {
                 Address::Client,
                 Message::Produced { partition, value, outcome: Ok((state.leader_epoch(), end + -1)) },
             ));
+        } else if self.has_acks_1 && has_acks_1(value) {
+            out.push((Address::Client, Message::Written { partition, value }));
         } else {
             waiting.push((end, value));
         }

@@ -23,6 +23,7 @@ use weir_controller::record::{
 };
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
+use crate::maintenance::Postponed;
 use crate::message::{Address, Commit, Message};
 use crate::registration::Applicant;
 use crate::topics::{PARTITIONS, Partition, TOPICS, number};
@@ -67,6 +68,8 @@ pub(crate) struct Controller {
     /// Send time of the last proposal that came over a broker's connection, by partition and broker, by the broker's
     /// clock.
     last_proposals: BTreeMap<(usize, BrokerId), i64>,
+    /// Present if planned changes of leader wait for hand-overs in this world.
+    pub(crate) postponed: Option<Postponed>,
     catalog: Arc<Catalog>,
     defaults: Defaults,
 }
@@ -91,6 +94,7 @@ impl Controller {
             dies_over_parts: false,
             is_interrupted: false,
             last_proposals: BTreeMap::new(),
+            postponed: None,
             catalog,
             defaults: Defaults { supported_features, ..Defaults::default() },
         };
@@ -148,8 +152,8 @@ impl Controller {
         }
     }
 
-    /// Decides a request and commits the records. Returns no answer if the request is too large, or if the controller
-    /// dies between two parts of a change.
+    /// Decides a request and commits the records. Returns no answer if the request is too large or waits for a hand-over, or if
+    /// the controller dies between two parts of a change.
     pub(crate) fn decide(&mut self, request: impl Into<ControllerRequest>) -> Option<ControllerResponse> {
         let request = request.into();
         if let ControllerRequest::BrokerHeartbeat(heartbeat) = &request {
@@ -165,6 +169,9 @@ impl Controller {
             full_log_dirs: &self.full_log_dirs,
         };
         let mut decision = decide(&self.image, &request, &mut context);
+        if self.postponed.as_mut().is_some_and(|it| it.takes(&self.image, &request, &decision.records)) {
+            return None;
+        }
         if !request.is_divisible() && decision.records.len() > MAX_CHANGE_RECORDS {
             // Refused as too large.
             return None;

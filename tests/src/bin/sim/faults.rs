@@ -117,6 +117,7 @@ impl Faults {
         let is_chosen = |(fault, _): &&(Fault, u32)| match load {
             Load::Groups => fault.deposes(),
             Load::Transactions => fault.loses_nothing() && random.random_range(0..4) > 0,
+            Load::Maintenance => false,
             Load::Records => random.random_range(0..3) > 0,
         };
         let chosen = ALL.iter().filter(is_chosen);
@@ -219,7 +220,7 @@ impl World {
         }
     }
 
-    fn stop(&mut self, index: usize, for_ms: i64) {
+    pub(crate) fn stop(&mut self, index: usize, for_ms: i64) {
         let Machine { broker, alive: true, .. } = &mut self.machines[index] else { return };
         broker.stop();
         let (id, epoch) = (broker.id, broker.epoch());
@@ -271,7 +272,7 @@ impl World {
     /// Moves a partition to other brokers, or cancels such a move. A move is not cancelled where none of the remaining
     /// replicas is in sync: with unclean elections allowed, the cluster would give up committed records (as Kafka does)
     /// without a trace that a rule could check.
-    fn move_partition(&mut self) {
+    pub(crate) fn move_partition(&mut self) {
         let index = PartitionIndex(self.random.random_range(0..PAIRS.partitions as i32));
         let mut brokers: Vec<_> = (1..=BROKERS).map(BrokerId).collect();
         brokers.shuffle(&mut self.random);

@@ -5,7 +5,8 @@
 //! plants bugs, one for each rule, and fails if one of them is not found; `sim --plant BUG` plants only that one. The
 //! real log, the network and the Raft quorum are not in this world: they have suites of their own.
 //!
-//! [`transaction`] is the same world with other clients, and with real logs at the leaders. [`cleaning`] is another world,
+//! [`transaction`] is the same world with other clients, and with real logs at the leaders, and [`maintenance`] is that world with
+//! planned changes in place of faults. [`cleaning`] is another world,
 //! which has real logs and their cleaner, [`tiering`] has real logs and a bucket, [`scaling`] is that of serverless
 //! mode and the balancer, [`queue`] that of share partitions, and [`relay`] that of zones. `--scene` runs only one of them.
 
@@ -19,6 +20,7 @@ mod directories;
 mod faults;
 mod group;
 mod healed;
+mod maintenance;
 mod message;
 mod metadata_rules;
 mod model_log;
@@ -56,6 +58,7 @@ const SECONDS_PER_SCALING_SECOND: u64 = 11;
 const SECONDS_PER_TIERING_SECOND: u64 = 11;
 const SECONDS_PER_QUEUE_SECOND: u64 = 22;
 const SECONDS_PER_RELAY_SECOND: u64 = 45;
+const SECONDS_PER_MAINTENANCE_SECOND: u64 = 22;
 
 /// One of the simulated worlds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -64,6 +67,8 @@ pub(crate) enum Scene {
     Cluster,
     /// Brokers, a controller and transactions, with the faults that lose no committed record.
     Transactions,
+    /// Brokers and a controller, with hand-overs for planned changes of every kind.
+    Maintenance,
     /// Replicas of real logs that are cleaned at different times.
     Cleaning,
     /// A cluster that adds and removes brokers through a provisioner that cannot be trusted.
@@ -132,7 +137,7 @@ fn trace(options: &Options) -> Result<(), String> {
 /// Runs seeds of a world, checks that they replay, and plants its bugs.
 fn run_scene(scene: Scene, options: &Options, tally: &mut Tally) {
     match scene {
-        Scene::Cluster | Scene::Transactions => {
+        Scene::Cluster | Scene::Transactions | Scene::Maintenance => {
             let (how, outcomes) = run_seeds(scene, options, |seed| world::run(scene, seed, None), tally);
             let mut sum = world::Outcome::default();
             outcomes.iter().for_each(|outcome| sum.add(outcome));
@@ -232,6 +237,7 @@ fn run_seeds<T: Send>(
         (None, Scene::Tiering) => options.seconds / SECONDS_PER_TIERING_SECOND,
         (None, Scene::Queue) => options.seconds / SECONDS_PER_QUEUE_SECOND,
         (None, Scene::Relay) => options.seconds / SECONDS_PER_RELAY_SECOND,
+        (None, Scene::Maintenance) => options.seconds / SECONDS_PER_MAINTENANCE_SECOND,
         _ => options.seconds,
     };
     let (started, next) = (Instant::now(), AtomicU64::new(options.first));
@@ -276,7 +282,9 @@ fn replays<T: PartialEq + std::fmt::Debug>(seed: u64, run: impl Fn(u64) -> T) ->
 /// Checks that a planted bug is found within a few seeds.
 fn find(bug: Bug) -> Result<(), String> {
     let run = |seed| match bug.scene() {
-        scene @ (Scene::Cluster | Scene::Transactions) => world::run(scene, seed, Some(bug)).map(drop),
+        scene @ (Scene::Cluster | Scene::Transactions | Scene::Maintenance) => {
+            world::run(scene, seed, Some(bug)).map(drop)
+        }
         Scene::Cleaning => cleaning::run(seed, Some(bug)).map(drop),
         Scene::Scaling => scaling::run(seed, Some(bug)).map(drop),
         Scene::Balancer => scaling::fixed::run(seed, Some(bug), false).map(drop),

@@ -7,6 +7,7 @@ use weir_broker::partition::decide::{FetchedPartition, FollowerFetch, IsrProposa
 use weir_controller::decide::{
     AlteredPartition, AssignReplicasToDirsRequest, BrokerHeartbeatRequest, ReportLogsRequest,
 };
+use weir_controller::hand_over::{Notice, Step};
 use weir_controller::record::MetadataRecord;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionEpoch};
@@ -101,6 +102,16 @@ pub(crate) enum Message {
         /// The record's offset, and the epoch of the leader that acknowledged it.
         outcome: Result<(LeaderEpoch, Offset), ErrorCode>,
     },
+    /// The answer to a write with `acks=1`.
+    Written {
+        partition: usize,
+        value: u64,
+    },
+    HandOver {
+        step: Step,
+        notices: Vec<Notice>,
+    },
+    StepDone(BrokerId),
     AskGroups(Question),
     GroupAnswered {
         question: Question,

@@ -1,5 +1,6 @@
 //! One replica of a simulated broker: its log, its role, and what a leader claims and answers.
 
+use weir_broker::partition::decide::hand_over::HandOver;
 use weir_broker::partition::decide::{FollowerState, LeaderState, LocalLog, TakenRole};
 use weir_controller::image::PartitionRegistration;
 use weir_controller::record::PartitionChangeRecord;
@@ -27,12 +28,24 @@ pub(crate) struct Replica {
     /// The role that the metadata gave last; none since the process started.
     pub(crate) taken: Option<TakenRole>,
     pub(crate) min_insync: usize,
+    pub(crate) hand_over: Option<HandOver>,
+    /// The values of the writes that the hand-over holds.
+    pub(crate) held: Vec<u64>,
 }
 
 impl Replica {
     pub(crate) fn new(partition: usize) -> Self {
         let directory = partition % DIRECTORIES;
-        Self { log: ModelLog::default(), role: Role::Idle, directory, is_role_late: false, taken: None, min_insync: 1 }
+        Self {
+            log: ModelLog::default(),
+            role: Role::Idle,
+            directory,
+            is_role_late: false,
+            taken: None,
+            min_insync: 1,
+            hand_over: None,
+            held: Vec::new(),
+        }
     }
 
     /// Whether it leads with too few replicas in sync.
@@ -42,8 +55,12 @@ impl Replica {
 
     /// The epoch in which it leads, if it does.
     pub(crate) fn leads(&self) -> Option<LeaderEpoch> {
+        self.leader_state().map(LeaderState::leader_epoch)
+    }
+
+    pub(crate) fn leader_state(&self) -> Option<&LeaderState> {
         match &self.role {
-            Role::Leader { state, .. } => Some(state.leader_epoch()),
+            Role::Leader { state, .. } => Some(state),
             _ => None,
         }
     }
@@ -104,10 +121,10 @@ impl Replica {
         }
     }
 
-    /// Takes the producers that wait for records of `leader_epoch`: they go on waiting if the broker leads in it again.
-    pub(crate) fn take_waiting(&mut self, leader_epoch: LeaderEpoch) -> Vec<(Offset, u64)> {
+    /// Takes the producers that wait. They go on waiting while the broker leads without a break, in whatever epoch.
+    pub(crate) fn take_waiting(&mut self) -> Vec<(Offset, u64)> {
         match &mut self.role {
-            Role::Leader { state, waiting, .. } if state.leader_epoch() == leader_epoch => std::mem::take(waiting),
+            Role::Leader { waiting, .. } => std::mem::take(waiting),
             _ => Vec::new(),
         }
     }

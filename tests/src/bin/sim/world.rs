@@ -27,6 +27,7 @@ use crate::faults::Faults;
 use crate::group::member::Member;
 use crate::group::wire::{GroupRequest, Question};
 use crate::group::{MEMBERS, administrator};
+use crate::maintenance::{Maintenance, Postponed};
 use crate::message::{Address, Message};
 use crate::metadata_rules;
 use crate::planted::Bug;
@@ -67,6 +68,8 @@ pub(crate) enum Load {
     Groups,
     /// They produce in transactions.
     Transactions,
+    /// They produce with every `acks`, and nothing fails.
+    Maintenance,
 }
 
 pub(crate) enum Event {
@@ -83,6 +86,7 @@ pub(crate) enum Event {
     Administrate,
     Producers,
     Fault,
+    PlannedChange,
     Restart(usize),
     /// An operator unregisters a broker that is gone for good.
     Unregister(usize),
@@ -151,6 +155,7 @@ pub(crate) struct World {
     pub(crate) members: Vec<Member>,
     pub(crate) producers: Vec<Producers>,
     pub(crate) ledger: Ledger,
+    pub(crate) maintenance: Maintenance,
     administrator_requests: u64,
     /// The last offset that a client wanted to commit.
     next_offset: i64,
@@ -185,6 +190,7 @@ fn run_in(mut world: World) -> Result<Outcome, String> {
         }
         world.note(world.now_ms as u64);
         world.perform(event);
+        world.drive_hand_over();
         events += 1;
         if let Some(broken) = world.checker.broken() {
             return Err(format!("at {} ms: {broken}", world.now_ms));
@@ -193,6 +199,7 @@ fn run_in(mut world: World) -> Result<Outcome, String> {
     world.check_all()?;
     world.check_healed().map_err(|ailing| world.describe(&ailing))?;
     world.check_indexes()?;
+    world.check_answers()?;
     let ended = world.checker.transactions.as_ref().map_or(0, TransactionRules::ended);
     let Checker { acknowledged, lost, .. } = world.checker;
     let answered = world.checker.groups.answered;
@@ -210,6 +217,7 @@ impl World {
         let mut random = SmallRng::seed_from_u64(seed);
         let load = match scene {
             Scene::Transactions => Load::Transactions,
+            Scene::Maintenance => Load::Maintenance,
             _ if seed % SEEDS_PER_GROUPS == 1 || bug.and_then(Bug::group_rule).is_some() => Load::Groups,
             _ => Load::Records,
         };
@@ -251,6 +259,7 @@ impl World {
                 .collect(),
             producers: Vec::new(),
             ledger: Ledger::default(),
+            maintenance: Maintenance::default(),
             administrator_requests: 0,
             next_offset: 0,
             next_value: 0,
@@ -270,7 +279,7 @@ impl World {
         world.schedule(0, Event::ControllerTick);
         match load {
             Load::Transactions => world.begin_transactions(bug),
-            Load::Records | Load::Groups => world.schedule(2_000, Event::Produce),
+            Load::Records | Load::Groups | Load::Maintenance => world.schedule(2_000, Event::Produce),
         }
         for index in 0..world.members.len() {
             world.schedule(1_500 + index as i64, Event::Member(index));
@@ -278,7 +287,13 @@ impl World {
         if has_groups {
             world.schedule(2_000, Event::Administrate);
         }
-        world.schedule(3_000, Event::Fault);
+        if load == Load::Maintenance {
+            world.controller.postponed = Some(Postponed::default());
+            world.machines.iter_mut().for_each(|machine| machine.broker.has_acks_1 = true);
+            world.schedule(3_000, Event::PlannedChange);
+        } else {
+            world.schedule(3_000, Event::Fault);
+        }
         world
     }
 
@@ -298,7 +313,11 @@ impl World {
     }
 
     pub(crate) fn goes_wrong(&self) -> bool {
-        self.now_ms < FAULTS_MS
+        self.now_ms < FAULTS_MS && !self.has_maintenance()
+    }
+
+    fn has_maintenance(&self) -> bool {
+        self.controller.postponed.is_some()
     }
 
     fn perform(&mut self, event: Event) {
@@ -341,6 +360,7 @@ impl World {
                 self.last_value_before_healing = self.next_value;
                 self.heal();
             }
+            Event::PlannedChange => self.make_planned_changes(),
             Event::Restart(index) => self.restart(index),
             Event::Unregister(index) => self.unregister(index),
             Event::ElectByHand => self.elect_by_hand(),
@@ -441,12 +461,20 @@ impl World {
 
     fn deliver(&mut self, from: Address, to: Address, message: Box<Message>) {
         match to {
+            Address::Controller if let Message::StepDone(broker) = *message => self.maintenance.on_step_done(broker),
             Address::Controller => {
                 let answer = self.administer(|controller, now_ms| controller.on_message(now_ms, *message));
                 if let Some((to, answer)) = answer {
                     self.send(Address::Controller, to, Box::new(answer));
                 }
             }
+            Address::Client if self.has_maintenance() => match *message {
+                Message::Produced { partition, value, outcome } => {
+                    self.maintenance.on_answer(partition, value, outcome.is_ok());
+                }
+                Message::Written { partition, value } => self.maintenance.on_answer(partition, value, true),
+                _ => {}
+            },
             Address::Client => {
                 if let Message::Produced { value, outcome: Ok(_), .. } = *message {
                     self.note(value);

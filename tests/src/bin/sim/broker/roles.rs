@@ -110,7 +110,8 @@ impl Broker {
                 }
             }
             RoleChange::Leads | RoleChange::LeadsOn => {
-                let waiting = replica.take_waiting(registration.leader_epoch);
+                let fails_writes = change == RoleChange::Leads && self.bug == Some(Bug::FailWritesOfEarlierEpoch);
+                let waiting = if fails_writes { Vec::new() } else { replica.take_waiting() };
                 replica.drop_role(partition, out);
                 let log_end = replica.log.log_end_offset();
                 let log = LogAtElection { log_end, stored_end: log_end, high_watermark: replica.log.high_watermark() };
