@@ -84,17 +84,21 @@ impl Transactional {
         })
     }
 
-    /// Adds partitions to the transaction, if the protocol has the producer do so. Returns the code of the first.
-    pub fn add(&mut self, partitions: &[i32]) -> io::Result<ErrorCode> {
-        let Some(version) = self.protocol.add else { return Ok(ErrorCode::None) };
+    /// The request that adds partitions to the transaction.
+    pub fn add_request(&self, partitions: &[i32]) -> AddPartitionsToTxnRequest {
         let topic =
             AddPartitionsToTxnTopic::default().with_name(self.topic.clone()).with_partitions(partitions.to_vec());
-        let request = AddPartitionsToTxnRequest::default()
+        AddPartitionsToTxnRequest::default()
             .with_v3_and_below_transactional_id(self.id.clone())
             .with_v3_and_below_producer_id(self.producer_id)
             .with_v3_and_below_producer_epoch(self.epoch)
-            .with_v3_and_below_topics(vec![topic]);
-        let answer = self.wire.call(&request, version)?;
+            .with_v3_and_below_topics(vec![topic])
+    }
+
+    /// Adds partitions to the transaction, if the protocol has the producer do so. Returns the code of the first.
+    pub fn add(&mut self, partitions: &[i32]) -> io::Result<ErrorCode> {
+        let Some(version) = self.protocol.add else { return Ok(ErrorCode::None) };
+        let answer = self.wire.call(&self.add_request(partitions), version)?;
         let mut results = answer.results_by_topic_v3_and_below.iter().flat_map(|topic| &topic.results_by_partition);
         Ok(results.next().map_or(ErrorCode::UnknownServerError, |it| ErrorCode::from_code(it.partition_error_code)))
     }
@@ -134,14 +138,18 @@ impl Transactional {
         })
     }
 
-    /// Commits or aborts, and takes the epoch of the next transaction.
-    pub fn end(&mut self, committed: bool) -> io::Result<ErrorCode> {
-        let request = EndTxnRequest::default()
+    /// The request that commits or aborts.
+    pub fn end_request(&self, committed: bool) -> EndTxnRequest {
+        EndTxnRequest::default()
             .with_transactional_id(self.id.clone())
             .with_producer_id(self.producer_id)
             .with_producer_epoch(self.epoch)
-            .with_committed(committed);
-        let answer = self.wire.call(&request, self.protocol.end)?;
+            .with_committed(committed)
+    }
+
+    /// Commits or aborts, and takes the epoch of the next transaction.
+    pub fn end(&mut self, committed: bool) -> io::Result<ErrorCode> {
+        let answer = self.wire.call(&self.end_request(committed), self.protocol.end)?;
         if answer.error_code == 0 && self.protocol.add.is_none() {
             (self.producer_id, self.epoch) = (answer.producer_id, answer.producer_epoch);
             self.sequences.clear();

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -14,8 +15,9 @@ use kafka_protocol::messages::txn_offset_commit_request::{
 };
 use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
 use kafka_protocol::messages::{
-    AddOffsetsToTxnRequest, CreateTopicsRequest, FindCoordinatorRequest, GroupId, ListTransactionsRequest,
-    OffsetFetchRequest, ProduceRequest, TopicName, TxnOffsetCommitRequest, UpdateFeaturesRequest,
+    AddOffsetsToTxnRequest, CreateTopicsRequest, EndTxnRequest, FindCoordinatorRequest, GroupId,
+    ListTransactionsRequest, OffsetFetchRequest, ProduceRequest, TopicName, TxnOffsetCommitRequest,
+    UpdateFeaturesRequest,
 };
 use kafka_protocol::protocol::StrBytes;
 use serde_json::{Value, json};
@@ -78,6 +80,13 @@ impl World {
 
     fn producer(&self, id: &str, protocol: Protocol, timeout: Duration) -> Transactional {
         Transactional::start(&self.weir.bootstrap(), id, TOPIC, protocol, timeout).expect("a producer")
+    }
+
+    /// Gives the producer a new connection, and returns its old one.
+    fn reconnect(&self, producer: &mut Transactional) -> Wire {
+        let mut wire = Wire::connect(&self.weir.bootstrap()).expect("connected");
+        wire.api_versions().expect("answered");
+        std::mem::replace(&mut producer.wire, wire)
     }
 
     fn committed(&mut self, partition: i32) -> (Vec<String>, bool) {
@@ -169,6 +178,10 @@ impl LogEnds {
     }
 }
 
+fn assert_closed<T: std::fmt::Debug>(answer: io::Result<T>) {
+    assert_eq!(answer.expect_err("no answer").kind(), ErrorKind::UnexpectedEof);
+}
+
 fn topic() -> TopicName {
     TopicName(StrBytes::from_static_str(TOPIC))
 }
@@ -177,13 +190,17 @@ fn group() -> GroupId {
     GroupId(StrBytes::from_static_str(GROUP))
 }
 
-fn add_group(producer: &mut Transactional, protocol: Protocol) {
-    let Some(version) = protocol.add else { return };
-    let request = AddOffsetsToTxnRequest::default()
+fn group_addition(producer: &Transactional) -> AddOffsetsToTxnRequest {
+    AddOffsetsToTxnRequest::default()
         .with_transactional_id(producer.id.clone())
         .with_producer_id(producer.producer_id)
         .with_producer_epoch(producer.epoch)
-        .with_group_id(group());
+        .with_group_id(group())
+}
+
+fn add_group(producer: &mut Transactional, protocol: Protocol) {
+    let Some(version) = protocol.add else { return };
+    let request = group_addition(producer);
     until("the group is added", || producer.wire.call(&request, version).expect("answered").error_code == 0);
 }
 
@@ -262,6 +279,68 @@ fn a_batch_outside_its_transaction_holds_no_partition() {
         assert_eq!(producer.send(&nameless).unwrap(), [ErrorCode::TransactionalIdAuthorizationFailed]);
         assert_eq!([world.committed(0), world.committed(1)], [(Vec::new(), true), (Vec::new(), true)]);
     }
+}
+
+#[test]
+fn an_end_of_version_1_that_comes_after_its_repetition_does_not_end_the_next_transaction() {
+    for (protocol, is_first_committed) in [(Protocol::OLDEST, false), (Protocol::ONE, true)] {
+        let mut world = World::start();
+        let mut producer = world.producer("app", protocol, LONG);
+        producer.write(&[0], b"first").unwrap();
+        let mut abandoned = world.reconnect(&mut producer);
+        assert_eq!(producer.end(is_first_committed).unwrap(), OK);
+        producer.write(&[0], b"second").unwrap();
+        assert_closed(abandoned.call(&producer.end_request(is_first_committed), protocol.end));
+        assert_eq!(producer.end(!is_first_committed).unwrap(), OK);
+        assert_eq!(world.settled(0), [if is_first_committed { "first" } else { "second" }]);
+    }
+}
+
+#[test]
+fn a_late_addition_of_version_1_begins_no_transaction() {
+    let world = World::start();
+    let mut producer = world.producer("app", Protocol::ONE, LONG);
+    let [mut oldest, mut older] = [(); 2].map(|()| world.reconnect(&mut producer));
+    add_group(&mut producer, Protocol::ONE);
+    assert_eq!(producer.end(true).unwrap(), OK);
+    assert_closed(oldest.call(&producer.add_request(&[0]), 3));
+    assert_closed(older.call(&group_addition(&producer), 3));
+    assert_eq!(producer.end(false).unwrap(), ErrorCode::InvalidTxnState);
+}
+
+#[test]
+fn neither_batches_on_a_newer_connection_nor_a_fenced_producer_make_a_request_late() {
+    let mut world = World::start();
+    let mut producer = world.producer("app", Protocol::ONE, LONG);
+    let older = world.reconnect(&mut producer);
+    producer.write(&[0], b"fenced").unwrap();
+    let mut successor = world.producer("app", Protocol::ONE, LONG);
+    let newer = std::mem::replace(&mut successor.wire, older);
+    assert_eq!(successor.add(&[0]).unwrap(), OK);
+    let older = std::mem::replace(&mut successor.wire, newer);
+    let request = successor.request(&[0], b"kept").unwrap();
+    assert_eq!(successor.send(&request).unwrap(), [OK]);
+    assert_eq!(producer.end(true).unwrap(), ErrorCode::ProducerFenced);
+    successor.wire = older;
+    assert_eq!(successor.end(true).unwrap(), OK);
+    assert_eq!(world.settled(0), ["kept"]);
+}
+
+#[test]
+fn an_abort_does_not_overtake_an_addition_that_waits_for_markers() {
+    let mut world = World::start();
+    let mut producer = world.producer("app", Protocol::ONE, LONG);
+    producer.write(&[0], b"committed").unwrap();
+    let requests = [
+        wire::encode(&producer.end_request(true), 4, 1),
+        wire::encode(&producer.add_request(&[1]), 3, 2),
+        wire::encode(&producer.end_request(false), 4, 3),
+    ];
+    producer.wire.stream().write_all(&requests.map(Result::unwrap).concat()).unwrap();
+    let [commit, _, abort] = [(); 3].map(|()| producer.wire.read_answer().unwrap());
+    assert_eq!([commit, abort].map(|it| wire::decode::<EndTxnRequest>(it, 4).unwrap().1.error_code), [0, 0]);
+    assert_eq!(world.settled(0), ["committed"]);
+    until("no transaction is open", || world.weir.metric("weir_transactions_unfinished").unwrap() == 0.0);
 }
 
 #[test]

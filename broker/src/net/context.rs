@@ -75,7 +75,7 @@ pub struct Connection<S> {
 /// The network's facts about a connection, and the handler's means to pause it.
 #[derive(Debug)]
 pub struct ConnectionContext {
-    /// Unique in this process.
+    /// Unique in this process, and rising in the order of acceptance.
     pub id: u64,
     /// The listener's name, by default `PLAINTEXT`.
     pub listener: Arc<str>,

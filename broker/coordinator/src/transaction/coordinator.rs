@@ -8,11 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, LeaderEpoch, PartitionIndex, ProducerId};
 use weir_protocol::marker_attempt::AttemptNumber;
 
+use super::connections::Connections;
 use super::shard::{
     Claims, Decision, Effects, End, Init, Now, Question, Refusal, Search, TransactionConfig, TransactionShard,
 };
@@ -51,6 +53,8 @@ pub struct TransactionCoordinator {
     completed: [Notify; WAIT_QUEUES],
     /// See [`Self::next_attempt`].
     attempts: AtomicU64,
+    /// Locked only under the lock of a shard, so that no request comes between the check of another and its effect.
+    connections: Mutex<Connections>,
 }
 
 impl TransactionCoordinator {
@@ -72,7 +76,8 @@ impl TransactionCoordinator {
                 let _ = decided.send((decision, leader_epoch));
             }
         });
-        (Self { runtime: Arc::new(runtime), completed: std::array::from_fn(|_| Notify::new()), attempts }, decisions)
+        let completed = std::array::from_fn(|_| Notify::new());
+        (Self { runtime: Arc::new(runtime), completed, attempts, connections: Mutex::default() }, decisions)
     }
 
     /// The shell around its shards.
@@ -86,15 +91,20 @@ impl TransactionCoordinator {
             .await
     }
 
-    /// See [`TransactionShard::add`].
+    /// See [`TransactionShard::add`], and [`Self::end`] for `connection`.
     pub async fn add(
         &self,
         ids: &impl ProducerIdSource,
         holder: (&str, Producer),
         partitions: &Partitions,
         version: TransactionVersion,
+        connection: Option<u64>,
     ) -> Result<(), ErrorCode> {
-        self.operate(ids, holder.0, |shard, now, _, effects| shard.add(now, holder, partitions, version, effects)).await
+        let added = self.operate(ids, holder.0, |shard, now, _, effects| {
+            self.check_connection(shard, now, holder, version, connection)?;
+            shard.add(now, holder, partitions, version, effects)
+        });
+        added.await
     }
 
     /// See [`TransactionShard::verify`].
@@ -107,15 +117,37 @@ impl TransactionCoordinator {
         self.operate(ids, holder.0, |shard, _, _, _| shard.verify(holder, partitions)).await
     }
 
-    /// See [`TransactionShard::end`].
-    pub async fn end(&self, ids: &impl ProducerIdSource, request: End<'_>) -> Result<Producer, ErrorCode> {
-        let ended =
-            self.operate(ids, request.id, |shard, now, unused_id, effects| shard.end(now, request, unused_id, effects));
+    /// See [`TransactionShard::end`]. With the id of the request's `connection`, it may fail with
+    /// [`LATE_REQUEST`](super::LATE_REQUEST).
+    pub async fn end(
+        &self,
+        ids: &impl ProducerIdSource,
+        request: End<'_>,
+        connection: Option<u64>,
+    ) -> Result<Producer, ErrorCode> {
+        let ended = self.operate(ids, request.id, |shard, now, unused_id, effects| {
+            self.check_connection(shard, now, (request.id, request.producer), request.version, connection)?;
+            shard.end(now, request, unused_id, effects)
+        });
         // Some releases of franz-go take UNKNOWN_SERVER_ERROR for a commit.
         ended.await.map_err(|code| match code {
             ErrorCode::UnknownServerError => ErrorCode::CoordinatorNotAvailable,
             other => other,
         })
+    }
+
+    /// Rejects a late request of protocol 1. In protocol 2 the epoch does that.
+    fn check_connection(
+        &self,
+        shard: &TransactionShard,
+        now: Now,
+        (id, producer): (&str, Producer),
+        version: TransactionVersion,
+        connection: Option<u64>,
+    ) -> Result<(), ErrorCode> {
+        let Some(connection) = connection.filter(|_| version == TransactionVersion::One) else { return Ok(()) };
+        let Some(transaction) = shard.get(id) else { return Ok(()) };
+        self.connections.lock().on_request(now.monotonic_ms, transaction, producer, connection)
     }
 
     /// Runs an operation until it needs neither markers nor a producer id. Returns once all that it saw is replicated.
@@ -243,6 +275,7 @@ mod tests {
     use super::*;
     use crate::clock::SystemClock;
     use crate::tests::memory_log::MemoryLog;
+    use crate::transaction::{LATE_REQUEST, TransactionState};
 
     const FIRST: PartitionIndex = PartitionIndex(0);
 
@@ -264,6 +297,26 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_late_request_of_protocol_1_changes_nothing_even_after_a_new_leader_epoch() {
+        let log = Arc::new(MemoryLog::default());
+        let (coordinator, mut decisions) = start(&log);
+        let (id, version) = ("a", TransactionVersion::One);
+        let producer = coordinator.init(&Seven, Init { id, timeout_ms: 900_000, current: None, client: "" }).await;
+        let (producer, partitions) = (producer.unwrap(), Partitions::from_iter([("t", FIRST)]));
+        let add = |connection| coordinator.add(&Seven, (id, producer), &partitions, version, Some(connection));
+        let commit =
+            |connection| coordinator.end(&Seven, End { id, producer, committed: true, version }, Some(connection));
+        let state = || coordinator.describe(id).unwrap().state;
+
+        assert_eq!((add(1).await, commit(2).await), (Ok(()), Ok(producer)));
+        coordinator.complete(&Seven, &decisions.try_recv().unwrap().0).await.unwrap();
+        assert_eq!((add(1).await, state()), (Err(LATE_REQUEST), TransactionState::CompleteCommit));
+        add(2).await.unwrap();
+        coordinator.runtime.load(FIRST, LeaderEpoch(2), log.batches().into_iter().map(Ok::<_, Infallible>)).unwrap();
+        assert_eq!((commit(1).await, state()), (Err(LATE_REQUEST), TransactionState::Ongoing));
+    }
+
+    #[tokio::test]
     async fn a_transaction_ends_although_its_topic_has_grown_and_its_id_belongs_elsewhere() {
         for is_committed in [false, true] {
             let log = Arc::new(MemoryLog::default());
@@ -271,9 +324,9 @@ mod tests {
             let (id, version) = ("b", TransactionVersion::One);
             let producer = before.init(&Seven, Init { id, timeout_ms: 900_000, current: None, client: "" }).await;
             let (producer, partitions) = (producer.unwrap(), Partitions::from_iter([("t", FIRST)]));
-            before.add(&Seven, (id, producer), &partitions, version).await.unwrap();
+            before.add(&Seven, (id, producer), &partitions, version, None).await.unwrap();
             if is_committed {
-                before.end(&Seven, End { id, producer, committed: true, version }).await.unwrap();
+                before.end(&Seven, End { id, producer, committed: true, version }, None).await.unwrap();
             }
             log.add_partitions(2);
 

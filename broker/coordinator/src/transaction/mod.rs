@@ -7,6 +7,7 @@
 //! ```
 //!
 //! - `record`: a transactional id's state as `__transaction_state` holds it; `shard`: the pure state machine.
+//! - `connections`: recognises the late requests of protocol 1.
 //! - `coordinator`: runs requests on the shards, and makes them wait for markers and for replicas.
 //!
 //! `enlistment` and `finisher` need partitions and other brokers, so they are in the broker's `coordinators/transactions`.
@@ -16,12 +17,8 @@
 //! - No marker is sent before the decision is replicated, and a replicated decision is never changed.
 //! - A transactional id begins nothing until every marker of its last transaction is replicated.
 //! - Whoever loads a shard finishes its decided transactions, and aborts the open ones at their timeout.
-//!
-//! # Invariants
-//!
-//! - A partition holds records of a transaction only if its coordinator has replicated that fact.
-//! - No marker is written before its decision is replicated.
 
+mod connections;
 mod coordinator;
 mod record;
 pub mod shard;
@@ -29,6 +26,7 @@ pub mod shard;
 use weir_controller::decide::is_held;
 use weir_controller::image::{MetadataImage, TRANSACTION_VERSION_FEATURE};
 
+pub use connections::LATE_REQUEST;
 pub use coordinator::{Decided, MARKER_WAIT, ProducerIdSource, REPLICATION_TIMEOUT, TransactionCoordinator};
 pub use record::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};
 

@@ -7,7 +7,7 @@ use weir_coordinator::transaction::shard::Init;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse, ProducerId};
 
-use super::transactions::known_to_client;
+use super::transactions::{in_order, known_to_client};
 use crate::api::call::Call;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
@@ -28,9 +28,11 @@ pub(in crate::api) fn handle(call: Call, request: InitProducerIdRequest) -> Disp
         return call.ready(&failed(code));
     }
     if request.transactional_id.is_some() {
-        return call.later(async move |call| match transactional(&call, &request).await {
-            Ok(producer) => fresh(producer.id.get()).with_producer_epoch(producer.epoch.get()),
-            Err(code) => failed(known_to_client(&call, FIRST_WITH_PRODUCER_FENCED, code)),
+        return in_order(call, async move |call| {
+            Some(match transactional(&call, &request).await {
+                Ok(producer) => fresh(producer.id.get()).with_producer_epoch(producer.epoch.get()),
+                Err(code) => failed(known_to_client(&call, FIRST_WITH_PRODUCER_FENCED, code)),
+            })
         });
     }
     if let Some(id) = call.node.transactions.producer_ids.take() {

@@ -88,7 +88,7 @@ impl Enlistment {
         match self.version {
             TransactionVersion::One => transactions.verify(&node.producer_ids, holder, &self.partitions).await,
             TransactionVersion::Two => transactions
-                .add(&node.producer_ids, holder, &self.partitions, self.version)
+                .add(&node.producer_ids, holder, &self.partitions, self.version, None)
                 .await
                 .map(|()| Partitions::default()),
         }

@@ -16,6 +16,11 @@ impl TransactionShard {
         version: TransactionVersion,
         effects: &mut Effects,
     ) -> Result<(), Refusal> {
+        if version == TransactionVersion::One
+            && let Some(entry) = self.entries.get_mut(id.as_bytes())
+        {
+            entry.is_next_begun |= entry.transaction.state.is_ending() && entry.transaction.producer == producer;
+        }
         let (id, before) = self.settled(id)?;
         check_producer(before, producer)?;
         let is_open = before.state == TransactionState::Ongoing;

@@ -1,7 +1,7 @@
 //! EndTxn: decides a transaction, and completes it once its markers are written.
 //!
 //! With version 2 every end raises the epoch. So the epoch tells a repeated request, which has the one before, from the
-//! producer's next request. With version 1 only the state does.
+//! producer's next request. With version 1 only the state does, and the request's connection (`connections`).
 
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{ProducerEpoch, ProducerId};
@@ -34,6 +34,14 @@ impl TransactionShard {
         effects: &mut Effects,
     ) -> Result<Producer, Refusal> {
         let raises_epoch = request.version == TransactionVersion::Two;
+        if !raises_epoch
+            && !request.committed
+            && let Some(entry) = self.entries.get(request.id.as_bytes()).filter(|entry| entry.is_next_begun)
+        {
+            // It aborts a transaction that is still empty. librdkafka sends it without awaiting the additions.
+            check_producer(&entry.transaction, request.producer)?;
+            return Ok(request.producer);
+        }
         if let Some(ending) = self.get(request.id).filter(|it| it.state.is_ending() && !raises_epoch) {
             // It must not wait for the markers: by then the next transaction may have begun, and it would end that.
             check_producer(ending, request.producer)?;

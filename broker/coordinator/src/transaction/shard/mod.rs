@@ -120,6 +120,8 @@ struct Entry {
     transaction: Transaction,
     /// Its key in `deadlines`.
     deadline_ms: Option<i64>,
+    /// Whether the producer has tried to begin its next transaction of protocol 1 while the last one was ending.
+    is_next_begun: bool,
 }
 
 impl TransactionShard {
@@ -219,8 +221,12 @@ impl CoordinatorShard for TransactionShard {
             self.decided.extend(self.decision(&id, &transaction));
         }
         match self.entries.get_mut(&id) {
-            Some(entry) => entry.transaction = transaction,
-            None => drop(self.entries.insert(id, Entry { transaction, deadline_ms: None })),
+            Some(entry) => {
+                entry.is_next_begun &=
+                    matches!(transaction.state, TransactionState::CompleteCommit | TransactionState::CompleteAbort);
+                entry.transaction = transaction;
+            }
+            None => drop(self.entries.insert(id, Entry { transaction, deadline_ms: None, is_next_begun: false })),
         }
     }
 

@@ -172,14 +172,14 @@ async fn hand_over(coordinator: Arc<TransactionCoordinator>, ids: Ledger, call: 
             coordinator.init(&ids, Init { id, timeout_ms: TIMEOUT_MS, current, client: "producer" }).await.map(Some)
         }
         Request::Add { producer, partition, version } => {
-            coordinator.add(&ids, (id, producer), &only(partition), version).await.map(|()| None)
+            coordinator.add(&ids, (id, producer), &only(partition), version, None).await.map(|()| None)
         }
         Request::Verify { producer, partition } => {
             let missing = coordinator.verify(&ids, (id, producer), &only(partition)).await?;
             if missing.is_empty() { Ok(None) } else { Err(ErrorCode::TransactionAbortable) }
         }
         Request::End { producer, committed, version, .. } => {
-            coordinator.end(&ids, End { id, producer, committed, version }).await.map(Some)
+            coordinator.end(&ids, End { id, producer, committed, version }, None).await.map(Some)
         }
         Request::Produce { .. } | Request::Marker { .. } => Err(ErrorCode::InvalidRequest),
     }

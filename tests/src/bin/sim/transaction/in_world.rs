@@ -66,10 +66,10 @@ impl World {
         }
     }
 
-    /// Whether a request is dropped because version 1 has no defence against it, in Kafka as here. Its transactions share
-    /// an epoch, so an EndTxn that comes after the answer to its repetition ends the next transaction
+    /// Whether a request is dropped because the defence of version 1 against it is not simulated. Its transactions share
+    /// an epoch, so only the order of connections rejects an EndTxn that comes after the answer to its repetition
     /// (KAFKA-17754). For the same reason a coordinator that has been replaced takes the transaction that it knows for
-    /// the present one; the broker's refusal while it is cut off is not simulated. Version 2 is spared nothing.
+    /// the present one, unless its broker refuses because it is cut off. Version 2 is spared nothing.
     pub(crate) fn is_spared(&self, call: &Call, to: &Broker) -> bool {
         let present = self.controller.partitions[COORDINATOR_PARTITION].leader_epoch;
         let is_replaced = to.replicas[COORDINATOR_PARTITION].leads().is_some_and(|epoch| epoch < present);

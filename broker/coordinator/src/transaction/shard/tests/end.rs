@@ -17,6 +17,26 @@ fn version_1_keeps_the_epoch_and_tells_a_repetition_by_the_state() {
 }
 
 #[test]
+fn version_1_may_abort_the_transaction_that_the_last_markers_have_kept_empty() {
+    let (mut world, producer) = World::open_in(0);
+    world.end(producer, true, One).unwrap();
+    assert_eq!(world.add(Producer::new(2, 0), &[0]), Err(Refusal::Ending));
+    assert_eq!(world.end(producer, false, One), Err(INVALID_STATE), "it means the committed transaction");
+    assert_eq!(world.add(producer, &[0]), Err(Refusal::Ending));
+    assert_eq!(world.end(Producer::new(1, 1), false, One), Err(FENCED));
+    assert_eq!(world.end(producer, false, One), Ok(producer));
+    assert!(world.finish().committed);
+    assert_eq!((world.end(producer, false, One), world.state()), (Ok(producer), TransactionState::CompleteCommit));
+
+    for committed in [false, true] {
+        world.add(producer, &[0]).unwrap();
+        world.end(producer, committed, One).unwrap();
+        assert_eq!(world.finish().committed, committed);
+    }
+    assert_eq!(world.end(producer, false, One), Err(INVALID_STATE));
+}
+
+#[test]
 fn version_2_raises_the_epoch_and_a_repetition_gets_the_same_answer() {
     for committed in [true, false] {
         let (mut world, producer) = World::open_in(0);
