@@ -1,5 +1,6 @@
 """An orderly stop of a node with an only replica. Unlike after a crash, the metadata still name it as the leader."""
 
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import pytest
@@ -52,10 +53,22 @@ def test_a_query_names_the_offline_partition_and_the_next_step(cluster):
     assert "split-1 has no leader" in page and "weir consume split --partition N" in page
 
 
-def test_a_stoppable_node_names_the_topics_that_cannot_spare_it(new_cluster):
+def ask_stoppable(node, query=""):
+    try:
+        answer = urlopen(f"http://{node.settings['http.listener']}/health/stoppable{query}", timeout=PATIENCE_S)
+    except HTTPError as refusal:
+        answer = refusal
+    with answer:
+        return answer.status, answer.read().decode()
+
+
+def test_a_node_is_not_stoppable_while_a_topic_or_the_quorum_cannot_spare_it(new_cluster):
     cluster = new_cluster(nodes=2)
+    status, text = ask_stoppable(cluster.nodes[1])
+    assert status == 503 and "the quorum has no voter to spare" in text
+    assert ask_stoppable(cluster.nodes[2]) == (200, "stoppable\n")
     shapes = {"alone": ([2], 1), "strict": ([1, 2], 2), "safe": ([1, 2], 1), "elsewhere": ([1], 1)}
     create(cluster, [NewTopic(name, 1, replica_assignment=[on], config={"min.insync.replicas": n}) for name, (on, n) in shapes.items()])
-    with urlopen(f"http://{cluster.nodes[2].settings['http.listener']}/health/stoppable", timeout=PATIENCE_S) as answer:
-        text = answer.read().decode()
-    assert text.startswith("stoppable\n") and text.endswith("offline or reject acks=all: alone, strict\n")
+    for query, expected in [("", 503), ("?allow=outage", 200)]:
+        status, text = ask_stoppable(cluster.nodes[2], query)
+        assert status == expected and "offline or reject acks=all: alone, strict\n" in text

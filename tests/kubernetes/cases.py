@@ -68,7 +68,7 @@ def a_deleted_pod_waits_until_it_can_be_spared(release: Release) -> None:
 
 def is_stoppable(pod: str) -> bool:
     with closing(http.client.HTTPConnection(address_of(pod), 9644, timeout=60)) as connection:
-        connection.request("GET", "/health/stoppable")
+        connection.request("GET", "/health/stoppable?allow=outage")
         return connection.getresponse().status == 200
 
 

@@ -2,7 +2,7 @@
 //! whether the cluster can spare it now. Both follow from this node's metadata, except that dedicated controllers are asked.
 //!
 //! Neither answer asks for something that waiting cannot bring, such as a leader for a partition that has lost all its
-//! replicas, or a second replica for a topic that has one. The outage of such a topic is only named.
+//! replicas, or a second replica for a topic that has one. The outage of such a topic is reported separately.
 
 use std::sync::Arc;
 
@@ -13,6 +13,8 @@ use crate::config::in_metadata::min_insync_replicas;
 
 /// The most topics that [`outage_of_stop`] names.
 const MAX_NAMED_TOPICS: usize = 10;
+/// The smallest quorum that keeps its majority without one voter.
+const MIN_VOTERS_TO_SPARE_ONE: usize = 3;
 
 /// What the node has yet to catch up with, in words. A replica that a move adds does not count: no write depends on it.
 pub(crate) fn backlog(node: &Administration) -> Option<String> {
@@ -46,8 +48,16 @@ pub(crate) async fn harm_of_stop(node: Arc<Administration>) -> Option<String> {
     })
 }
 
-/// Names the topics that cannot spare this node even while all the other nodes run.
+/// Names the topics, or else the quorum, that cannot spare this node even while all the other nodes run.
 pub(crate) fn outage_of_stop(node: &Administration) -> Option<String> {
+    outage_of_topics(node).or_else(|| {
+        let voters: Vec<_> = node.controller.describe_quorum().voters().map(|voter| voter.id.node_id).collect();
+        (voters.contains(&node.id()) && voters.len() < MIN_VOTERS_TO_SPARE_ONE)
+            .then(|| "the quorum has no voter to spare, so the cluster will have no active controller".to_owned())
+    })
+}
+
+fn outage_of_topics(node: &Administration) -> Option<String> {
     let id = node.id();
     let image = node.image();
     let affected = image.topics().filter(|topic| {

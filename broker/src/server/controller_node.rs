@@ -143,6 +143,10 @@ impl Monitored for Monitor {
         Box::pin(restarts::harm_of_stop(Arc::clone(&self.0)))
     }
 
+    fn outage_of_stop(&self) -> Option<String> {
+        restarts::outage_of_stop(&self.0)
+    }
+
     fn exposition(self: Arc<Self>) -> Text {
         Box::pin(async move { render_controller(&self.0) })
     }

@@ -9,7 +9,7 @@
 //! Two more routes let an orchestrator restart one node at a time. `/health/caught-up` answers like `/health/ready`, but
 //! only once the node has caught up after its start. A later lag changes nothing: under a high load it could take every
 //! node out of a load balancer. `/health/stoppable?wait=SECONDS` answers 200 as soon as the cluster can spare the node,
-//! and else 503 after that time.
+//! and else 503 after that time. If the cluster can never spare it, only `allow=outage` gets a 200.
 //!
 //! A node that is ready may have remarks, such as on a disk that fills up. They change nothing about the 200, because
 //! orchestrators restart a node that is not ready, which would not help.
@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::{StatusCode, Uri, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -95,7 +95,7 @@ pub trait Monitored: Send + Sync + 'static {
     /// The harm that a stop would do now, and would not do later.
     fn harm_of_stop(&self) -> Harm;
 
-    /// The harm that a stop would do at any time. It delays no stop, because a rolling restart would never end.
+    /// The harm that a stop would do at any time. No request waits for its end.
     fn outage_of_stop(&self) -> Option<String> {
         None
     }
@@ -240,18 +240,52 @@ async fn caught_up(State(node): State<Arc<dyn Monitored>>) -> (StatusCode, Strin
     }
 }
 
-async fn stoppable(State(node): State<Arc<dyn Monitored>>, uri: Uri) -> (StatusCode, String) {
-    let seconds = uri.query().map_or(Some(0), |query| query.strip_prefix("wait=")?.parse::<u64>().ok());
-    let Some(seconds) = seconds.filter(|seconds| *seconds <= MAX_STOP_WAIT_SECONDS) else {
-        return (StatusCode::BAD_REQUEST, format!("the query must be wait=SECONDS, at most {MAX_STOP_WAIT_SECONDS}\n"));
+/// The query of `/health/stoppable`.
+#[derive(Default)]
+struct StopQuery {
+    wait_seconds: u64,
+    allows_outage: bool,
+}
+
+impl StopQuery {
+    fn parse(query: &str) -> Option<Self> {
+        let mut parsed = Self::default();
+        for parameter in query.split_terminator('&') {
+            match parameter.split_once('=')? {
+                ("wait", seconds) => parsed.wait_seconds = seconds.parse().ok()?,
+                ("allow", "outage") => parsed.allows_outage = true,
+                _ => return None,
+            }
+        }
+        (parsed.wait_seconds <= MAX_STOP_WAIT_SECONDS).then_some(parsed)
+    }
+}
+
+/// Whether the request is from the chart's restarter, whose rollout would never end unless it allowed an outage. It cannot
+/// say so in the query: it also asks the nodes of the previous release, which reject that parameter.
+fn is_from_restarter(headers: &HeaderMap) -> bool {
+    headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"weir/"))
+}
+
+async fn stoppable(State(node): State<Arc<dyn Monitored>>, uri: Uri, headers: HeaderMap) -> (StatusCode, String) {
+    let Some(query) = StopQuery::parse(uri.query().unwrap_or_default()) else {
+        let usage = format!("the query may have wait=SECONDS, at most {MAX_STOP_WAIT_SECONDS}, and allow=outage\n");
+        return (StatusCode::BAD_REQUEST, usage);
     };
-    let deadline = Instant::now() + Duration::from_secs(seconds);
+    let deadline = Instant::now() + Duration::from_secs(query.wait_seconds);
     while let Some(harm) = node.harm_of_stop().await {
         if Instant::now() >= deadline {
             return (StatusCode::SERVICE_UNAVAILABLE, format!("{harm}\n"));
         }
         sleep(STOP_LOOK_EVERY).await;
     }
-    let outage = node.outage_of_stop().map(|outage| format!("but {outage}\n")).unwrap_or_default();
-    (StatusCode::OK, format!("stoppable\n{outage}"))
+    match node.outage_of_stop() {
+        None => (StatusCode::OK, "stoppable\n".to_owned()),
+        Some(outage) if query.allows_outage || is_from_restarter(&headers) => {
+            (StatusCode::OK, format!("stoppable\nbut {outage}\n"))
+        }
+        Some(outage) => {
+            (StatusCode::SERVICE_UNAVAILABLE, format!("{outage}\nadd replicas, or accept that with allow=outage\n"))
+        }
+    }
 }

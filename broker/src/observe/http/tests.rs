@@ -14,6 +14,7 @@ const GET_METRICS: &str = "GET /metrics HTTP/1.1\r\nhost: localhost\r\nconnectio
 struct Node {
     is_behind: AtomicBool,
     is_needed: AtomicBool,
+    is_irreplaceable: bool,
 }
 
 impl Monitored for Node {
@@ -31,6 +32,10 @@ impl Monitored for Node {
 
     fn harm_of_stop(&self) -> super::Harm {
         Box::pin(std::future::ready(self.is_needed.load(Ordering::Relaxed).then(|| "needed".to_owned())))
+    }
+
+    fn outage_of_stop(&self) -> Option<String> {
+        self.is_irreplaceable.then(|| "a topic stops".to_owned())
     }
 
     fn exposition(self: Arc<Self>) -> Text {
@@ -113,6 +118,28 @@ fn a_stop_waits_until_the_node_can_be_spared_or_the_time_is_over() {
     }
     node.is_needed.store(false, Ordering::Relaxed);
     assert_eq!(status(patient), "200");
+}
+
+#[test]
+fn a_stop_that_causes_an_outage_is_refused_at_once_unless_the_request_allows_that() {
+    let node = Arc::new(Node { is_irreplaceable: true, ..Node::default() });
+    let (_server, address) = serve_node(node.clone());
+    let stoppable = |query| status(ask(address, &format!("/health/stoppable{query}")));
+    let statuses = ["", "?wait=3600", "?allow=outage", "?wait=1&allow=outage", "?allow=all"].map(stoppable);
+    assert_eq!(statuses, ["503", "503", "200", "200", "400"]);
+    node.is_needed.store(true, Ordering::Relaxed);
+    assert_eq!(stoppable("?allow=outage"), "503");
+}
+
+#[tokio::test]
+async fn the_client_of_the_restarter_allows_an_outage() {
+    use weir_client::http::{HttpClient, Limits, Proxies, Request, Url};
+    let (_server, address) = serve_node(Arc::new(Node { is_irreplaceable: true, ..Node::default() }));
+    let client =
+        HttpClient::new(None, Proxies::default(), Limits { max_body_bytes: 4096, timeout: weir_wait::PATIENCE });
+    let url = Url::parse(&format!("http://{address}/health/stoppable?wait=2")).unwrap();
+    let request = Request { method: hyper::Method::GET, url, headers: HeaderMap::new(), body: None };
+    assert_eq!(client.send(&request).await.unwrap().status, StatusCode::OK);
 }
 
 #[test]
