@@ -122,7 +122,7 @@ part go go "franz-go, sarama and kafka-go (Go modules)"
 install_go() {
   mkdir -p "$cache/go"
   # sarama before 1.45.1 leaves the largest timestamp out of its batches, and many still run it.
-  go build -C tests/clients/go -buildvcs=false -o "$cache/go/" ./franz ./sarama ./kafka-go ./logins ./old-records &&
+  go build -C tests/clients/go -buildvcs=false -o "$cache/go/" ./franz ./sarama ./kafka-go ./logins ./old-records ./transactions &&
     go build -C tests/clients/go -buildvcs=false -modfile=sarama-1.43/go.mod -o "$cache/go/sarama-1.43" ./sarama
 }
 

@@ -16,6 +16,7 @@ run_rust() { counted "$1" target/debug/suites "$@"; }
 run_pytest() {
   local packages=$2
   [[ "$2" != examples && "$2" != soak ]] || packages=deliveries
+  [ "$2" != transactions ] || packages=relay
   PYTHONPATH="$cache/$packages" PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 \
     counted "$1" python3 -m pytest -qq --tb=short -p no:cacheprovider -k "$3" "${@:4}" "tests/$2"
 }
@@ -164,6 +165,10 @@ run_relay() { run_pytest relay relay "${2:-}" -p xdist.plugin -n 2 --dist loadfi
 
 suite maintenance run_maintenance "maintenance relay python node"
 run_maintenance() { PYTHONPATH="tests:$cache/relay" counted maintenance python3 tests/maintenance/suite.py "${@:2}"; }
+
+suite transactions run_transactions "relay java go node"
+# The tests mostly wait for the timeouts of clients.
+run_transactions() { run_pytest transactions transactions "${2:-}" -p xdist.plugin -n 3; }
 
 suite soak run_soak deliveries
 # run_soak NAME [MINUTES]
