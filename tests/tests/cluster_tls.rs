@@ -1,5 +1,6 @@
 //! Three nodes that encrypt all their connections to each other; each side asks the other for its certificate.
 
+mod master_key;
 mod passwords;
 mod renewals;
 mod securing;

@@ -15,7 +15,7 @@ use super::bucket::BucketSettings;
 use super::cleaner::cleaner_config;
 use super::definition::{ConfigError, list};
 use super::effective::Layers;
-use super::encryption::{Encryption, key_wrap};
+use super::encryption::{Encryption, is_declined, key_wrap};
 use super::key;
 use super::listener::{ListenerConfig, Listeners, listeners};
 use super::listener_zones::listener_zones;
@@ -132,6 +132,11 @@ impl BrokerConfig {
     /// Whether the node has a source of master keys.
     pub fn is_encrypted(&self) -> bool {
         self.encryption.is_some()
+    }
+
+    /// Whether the node has no master key on purpose: `encryption.key=none`.
+    pub(crate) fn declines_encryption(&self) -> bool {
+        is_declined(&self.settings)
     }
 
     /// The master keys, if the node has any. The first call on this configuration or a clone of it reads the file, or

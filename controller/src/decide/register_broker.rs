@@ -9,6 +9,8 @@
 //! restart of a single node writes one record. A broker whose logs may have lost their ends is treated as in Kafka:
 //! that raises the leader epoch, by which consumers detect the loss (KIP-320).
 
+mod master_key;
+
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -196,6 +198,7 @@ fn check(
     }
     check_directories(image, request)?;
     check_features(image, request)?;
+    master_key::check_registration(image, request)?;
     super::common_bucket::check_registration(image, request)
 }
 

@@ -30,6 +30,7 @@ pub(super) fn registration(
         max_supported_level: feature.max,
     });
     let bucket = config.bucket.as_ref().map(|settings| bucket_feature(&settings.bucket.url()));
+    let master_key = (!config.declines_encryption()).then(|| BrokerFeature::master_key(config.is_encrypted()));
     let vouchers = BrokerFeature { name: SESSION_VOUCHERS.into(), min_supported_level: 0, max_supported_level: 0 };
     let is_ours = |name: &TopicPartition| {
         image.partition_by_name(&name.topic, name.partition).is_some_and(|it| it.replicas.contains(&config.node_id))
@@ -40,7 +41,7 @@ pub(super) fn registration(
         cluster_id: cluster_id.clone(),
         incarnation_id,
         endpoints: endpoints(config, addresses),
-        features: features.chain(bucket).chain([vouchers]).collect(),
+        features: features.chain(bucket).chain(master_key).chain([vouchers]).collect(),
         rack: config.rack.as_deref().map(Arc::from),
         log_dirs: logs.online_directories(),
         fenced: true,

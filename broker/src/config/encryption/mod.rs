@@ -82,6 +82,11 @@ impl fmt::Debug for KeySource {
     }
 }
 
+/// Whether [`KEY`] is `none`, with which a node without a key may join an encrypted cluster.
+pub(super) fn is_declined(settings: &Settings) -> bool {
+    settings.set(KEY).is_some_and(|value| value.trim() == "none")
+}
+
 /// The source of a node's master keys, and what it gave.
 #[derive(Debug)]
 pub(super) struct Encryption {
@@ -109,6 +114,7 @@ impl Encryption {
                 let reason = format!("It holds a key, and must name a file; {KEY} takes the key itself");
                 Err(ConfigError { key: KEY_FILE.into(), value: HIDDEN.into(), reason })
             }
+            ([_], _) if is_declined(settings) => Ok(None),
             ([(source, _)], _) => Ok(Some(Self { source: source.clone(), keys: OnceLock::new() })),
             // A variable that a template has failed to fill must not start a node that writes in the clear.
             ([], Some((source, _))) => {

@@ -16,7 +16,10 @@ pub(super) fn master_keys(survey: &Survey) -> Outcome {
         return Outcome::Unanswered("only Weir encrypts its disks".to_owned());
     }
     let has_key = |broker: &BrokerSettings| [KEY_FILE, KEY, KEY_COMMAND].iter().any(|key| !broker.text(key).is_empty());
-    let brokers = survey.brokers.iter().filter(|(_, it)| !has_key(it)).map(|(id, _)| *id).into_set();
+    let unset = survey.brokers.iter().filter(|(_, it)| !has_key(it)).map(|(id, _)| *id);
+    // The value of `encryption.key=none` is hidden like a key.
+    let declined = reported(survey, Kind::WithoutMasterKey).filter(|(_, trouble)| trouble.facts.node.is_none());
+    let brokers = unset.chain(declined.map(|(id, _)| id)).into_set();
     let controllers = reported(survey, Kind::WithoutMasterKey).filter_map(|(_, trouble)| trouble.facts.node);
     let controllers = controllers.map(|id| format!("controller {id}")).into_set();
     let nodes = (!brokers.is_empty()).then(|| named(&brokers)).into_iter().chain(controllers).collect();
