@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
 
+use super::delegation_tokens::with_tokens_of_deleted_users;
 use super::security_version::{check_lengths, check_security_version};
 use super::{ApiError, Context, Decision};
 use crate::image::MetadataImage;
@@ -28,7 +29,7 @@ pub(super) fn decide(
     _context: &mut Context<'_>,
 ) -> Decision<AccessKeyResponse> {
     match record(image, request) {
-        Ok(record) => Decision { records: vec![record], response: Ok(()) },
+        Ok(record) => Decision { records: with_tokens_of_deleted_users(image, vec![record]), response: Ok(()) },
         Err(error) => Decision::unchanged(Err(error)),
     }
 }

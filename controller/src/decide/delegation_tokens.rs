@@ -3,11 +3,14 @@
 //! The node that the client asked supplies the time and the lifetimes, and keeps the key that signs tokens. No timer
 //! removes expired tokens: the creation of a token does.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::sasl::ScramMechanism;
 
+use super::register_broker::after;
 use super::security_version::{check_lengths, check_security_version};
 use super::{ApiError, Context, Decision};
 use crate::image::MetadataImage;
@@ -103,6 +106,35 @@ fn create(
     }
     records.push(token.clone().into());
     Ok((records, token.expiry_ms))
+}
+
+/// Adds the removal of the tokens of each user whose last password or access key `records` delete. A token logs in as its owner.
+pub(super) fn with_tokens_of_deleted_users(
+    image: &MetadataImage,
+    mut records: Vec<MetadataRecord>,
+) -> Vec<MetadataRecord> {
+    let losers = records.iter().filter_map(|record| match record {
+        MetadataRecord::RemoveUserScramCredential(removed) => Some(&*removed.name),
+        MetadataRecord::RemoveAccessKey(removed) => image.accounts().access_key(&removed.id).map(|key| &*key.user),
+        _ => None,
+    });
+    let mut deleted: BTreeSet<&str> = losers.collect();
+    if deleted.is_empty() {
+        return records;
+    }
+    after(image, &records, |working| {
+        let left = working.accounts();
+        deleted
+            .retain(|user| ScramMechanism::ALL.into_iter().all(|mechanism| left.credential(user, mechanism).is_none()));
+        for key in left.access_keys() {
+            deleted.remove(&*key.user);
+        }
+    });
+    let is_deleted = |owner: &str| owner.split_once(':').is_some_and(|(_, user)| deleted.contains(user));
+    let orphans = image.accounts().tokens().filter(|token| is_deleted(&token.owner));
+    let removals = Vec::from_iter(orphans.map(|token| removal(token)));
+    records.extend(removals);
+    records
 }
 
 fn removal(token: &DelegationTokenRecord) -> MetadataRecord {

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::sasl::{ScramCredential, ScramMechanism};
 
+use super::delegation_tokens::with_tokens_of_deleted_users;
 use super::security_version::{check_lengths, check_record_count, check_security_version};
 use super::{ApiError, Context, Decision};
 use crate::image::MetadataImage;
@@ -69,7 +70,7 @@ pub(super) fn alter(
     let mut records = Vec::new();
     let results = by_user.into_iter().map(|(user, outcome)| (user.clone(), outcome.map(|it| records.push(it))));
     let response = results.collect();
-    Decision { records, response }
+    Decision { records: with_tokens_of_deleted_users(image, records), response }
 }
 
 pub(super) fn record(image: &MetadataImage, change: &CredentialChange) -> Result<MetadataRecord, ApiError> {

@@ -10,6 +10,7 @@ use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::{ScramCredential, ScramMechanism};
 
 use super::{Changes, put, refused};
+use crate::decide::delegation_tokens::with_tokens_of_deleted_users;
 use crate::decide::security_version::check_security_version;
 use crate::decide::{ApiError, CredentialChange, scram_credentials};
 use crate::image::MetadataImage;
@@ -126,7 +127,7 @@ pub(super) fn records_of(
             &CredentialChange { user: user.clone(), mechanism: Some(mechanism), credential },
         )
     });
-    records.collect()
+    Ok(with_tokens_of_deleted_users(image, records.collect::<Result<_, _>>()?))
 }
 
 fn by_user(credentials: &[UserScramCredentialRecord]) -> BTreeMap<&Arc<str>, Password<'_>> {
