@@ -143,7 +143,7 @@ def test_sessions_and_links_end_with_their_password_or_user(secured, change):
 
 
 @pytest.mark.parametrize("change", [["password"], ["delete", "--yes"]])
-def test_a_connection_that_has_outlived_its_password_gets_no_link(federated, change):
+def test_a_connection_that_gets_links_ends_with_its_password(federated, change):
     user, (host, port) = federated.user(), federated.nodes[1].address.split(":")
     connection = federated.stranger().tls.wrap_socket(socket.create_connection((host, port), PATIENCE_S), server_hostname=host)
     with connection, connection.makefile("rb") as answers:
@@ -159,7 +159,7 @@ def test_a_connection_that_has_outlived_its_password_gets_no_link(federated, cha
         exchange(f"\0{user.name}\0{user.password}".encode())
         assert eventually(lambda: ask_for_link()["Ok"])["Link"]["user"] == user.name
         federated.weir("user", *change, user.name)
-        eventually(lambda: "log in again" in ask_for_link()["Err"]["message"])
+        assert not answers.read(1)
 
 
 def test_a_restore_revives_no_session(new_cluster):

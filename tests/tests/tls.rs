@@ -100,8 +100,15 @@ fn the_web_listener_has_the_certificates_the_principals_and_the_revocations_of_i
     let nameless = TlsClient::new(&broker.authority.pem(), None, &TLS13).unwrap();
     assert_eq!([broker.client(&alice), broker.client(&bob), nameless].map(status), [Some(404), Some(403), None]);
     assert!(broker.weir.web().get("/").unwrap().text.contains("use https://"));
+    let request = broker.weir.web().request("GET", "/subjects", "");
+    let [mut of_alice, mut of_bob] = [&alice, &bob].map(|own| {
+        let mut connection = broker.weir.web().with_tls(broker.client(own)).connect().unwrap();
+        connection.exchange(&request).unwrap();
+        connection
+    });
     broker.rewrite("crl", &broker.authority.revoke(&[&alice.serial_number]).unwrap());
     assert_eq!(status(broker.client(&alice)), None);
+    assert!(of_alice.exchange(&request).is_err() && of_bob.exchange(&request).is_ok());
 }
 
 #[test]
@@ -180,7 +187,7 @@ fn a_broken_or_expired_new_file_keeps_the_old_certificate_and_is_logged_once() {
 }
 
 #[test]
-fn a_revoked_or_no_longer_trusted_client_cannot_resume_its_session() {
+fn a_revoked_or_no_longer_trusted_client_loses_its_connections_and_cannot_resume_its_session() {
     let broker = Broker::start(&[]);
     let (root, branch) = (&broker.authority, broker.authority.below("branch").unwrap());
     let (revoked, of_branch, kept) = (root.issue("a").unwrap(), branch.issue("b").unwrap(), root.issue("c").unwrap());
@@ -193,25 +200,29 @@ fn a_revoked_or_no_longer_trusted_client_cannot_resume_its_session() {
         })
     };
     let clients = [with_sessions(&revoked), with_sessions(&of_branch)];
+    let mut open = [&revoked, &of_branch, &kept].map(|own| broker.client(own).connect(broker.port).unwrap());
     broker.rewrite("crl", &root.revoke(&[&revoked.serial_number, branch.serial_number()]).unwrap());
     for client in clients.iter().flatten() {
         assert_refused(client, broker.port, "CertificateRevoked");
     }
+    until("two connections end", || open.each_mut().map(|it| it.ask().is_ok()) == [false, false, true]);
     let clients = with_sessions(&kept);
     broker.rewrite("truststore", &Authority::new("successor").unwrap().pem());
     for client in &clients {
         assert_refused(client, broker.port, "UnknownCA");
     }
+    until("the third ends", || open[2].ask().is_err());
 }
 
 #[test]
-fn a_session_does_not_outlive_its_certificate() {
+fn no_session_and_no_connection_outlives_its_certificate() {
     let broker = Broker::start(&[]);
     let client = broker.client(&broker.authority.issue_until("a", SystemTime::now() + Duration::from_secs(8)).unwrap());
-    client.connect(broker.port).unwrap();
+    let mut open = client.connect(broker.port).unwrap();
     let is_refused = || client.connect(broker.port).inspect(|connection| assert!(connection.is_resumed())).is_err();
     until("a refusal", is_refused);
     broker.wait_for_log("certificate expired");
+    until("the open connection ends", || open.ask().is_err());
 }
 
 #[test]

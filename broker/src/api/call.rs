@@ -92,7 +92,7 @@ impl<N: AsRef<Administration>> Call<N> {
     /// Such a denial is not recorded.
     pub(super) fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.assert_listed(operation, resource);
-        let is_allowed = self.allows(operation, resource);
+        let is_allowed = self.allows(operation, resource) && self.access().can_record(operation);
         if is_allowed {
             self.access().note(operation, resource, true);
         }

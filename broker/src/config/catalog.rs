@@ -29,12 +29,12 @@ pub struct Catalog {
 }
 
 /// A further check of a broker setting that changes, by its key and its new value.
-type Check = fn(&Settings, &str, &str) -> Result<(), ConfigError>;
+type Check = fn(&str, &str) -> Result<(), ConfigError>;
 
 impl Catalog {
     /// A catalog with `settings` as defaults.
     pub fn new(settings: Settings) -> Self {
-        Self { settings, check: |_, _, _| Ok(()) }
+        Self { settings, check: |_, _| Ok(()) }
     }
 
     /// Adds a check that the tables cannot make.
@@ -79,7 +79,7 @@ impl ConfigCatalog for Catalog {
             ConfigResourceType::Broker => {
                 validate_broker(resource, configs, existing)?;
                 for (key, value) in configs.iter().filter(|(key, value)| existing.get(*key) != Some(value)) {
-                    (self.check)(&self.settings, key, value).map_err(invalid_request)?;
+                    (self.check)(key, value).map_err(invalid_request)?;
                 }
                 // A broker checks its own settings, because it knows the static ones.
                 if !resource.name.is_empty() {

@@ -14,6 +14,9 @@
 //!
 //! A muted connection holds none of the shared memory for requests. A request of which more than one read had arrived
 //! is received to its end and handled; the beginning of any other waits outside that budget.
+//!
+//! A connection whose login is revoked receives nothing more. If its handler allows it, the requests in flight are answered
+//! first, so that a client that logs in again repeats none that took effect.
 
 use std::future::poll_fn;
 use std::io;
@@ -35,6 +38,7 @@ use super::metrics;
 use super::network_thread::ThreadShared;
 use super::outbox::Outbox;
 use super::pending_login::PendingLogin;
+use super::revocation::RevocationWatch;
 use super::transport::{Received, Transport};
 
 /// The most dispatched and unanswered requests of one connection.
@@ -51,7 +55,7 @@ const MAX_GATHERED_CHUNKS: usize = 8;
 const RECEIVE_TURN_BYTES: usize = 1024 * 1024;
 /// Requests that one connection dispatches before others have their turn.
 const DISPATCH_TURN_REQUESTS: usize = 256;
-/// The most bytes of unanswered requests that are discarded when a worn-out connection ends between two answers.
+/// The most bytes of unanswered requests that are discarded when a connection ends between two answers.
 const MAX_DISCARDED_BYTES: usize = 64 * 1024 * 1024;
 
 /// Interval at which a connection that receives nothing, because it has the most requests in flight, checks whether its
@@ -59,6 +63,8 @@ const MAX_DISCARDED_BYTES: usize = 64 * 1024 * 1024;
 const HANG_UP_LOOK: Duration = Duration::from_secs(1);
 /// Time without traffic after which such a connection ends although it is to be read to its end.
 const MAX_READ_PAUSE: Duration = Duration::from_secs(60);
+/// Time in which the requests in flight are answered after a login is revoked.
+const REVOCATION_GRACE: Duration = Duration::from_secs(10);
 /// Interval of the timer of a connection without time limits.
 const NO_LIMIT: Duration = Duration::from_secs(24 * 3600);
 
@@ -85,6 +91,8 @@ pub(super) enum CloseReason {
     NoLogin(Duration),
     #[error("it was the oldest of too many connections that have not logged in")]
     Displaced,
+    #[error("its login or its certificate is not valid any more")]
+    Revoked,
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("the broker stops")]
@@ -109,6 +117,10 @@ pub(super) struct ConnectionTask<H: Handler> {
     reader: FrameReader,
     /// Exists until the client has logged in.
     login: Option<PendingLogin>,
+    /// Exists from then on, if the login can be revoked.
+    revocation: Option<RevocationWatch>,
+    /// The end of [`REVOCATION_GRACE`], once it has begun.
+    grace_ends: Option<Instant>,
     answers: Answers,
     outbox: Outbox,
     handler: Arc<H>,
@@ -144,6 +156,8 @@ impl<H: Handler> ConnectionTask<H> {
             transport,
             reader,
             login,
+            revocation: None,
+            grace_ends: None,
             answers: Answers::default(),
             outbox: Outbox::default(),
             handler,
@@ -170,7 +184,7 @@ impl<H: Handler> ConnectionTask<H> {
         if !matches!(reason, CloseReason::Io(_)) {
             self.transport.close();
         }
-        if matches!(reason, CloseReason::WornOut) {
+        if matches!(reason, CloseReason::WornOut | CloseReason::Revoked) {
             self.transport.linger(MAX_DISCARDED_BYTES).await;
         }
         reason
@@ -180,8 +194,8 @@ impl<H: Handler> ConnectionTask<H> {
         if self.usage.makes_way() {
             return Poll::Ready(CloseReason::MakesWay);
         }
-        if self.usage.is_displaced() {
-            return Poll::Ready(CloseReason::Displaced);
+        if self.usage.is_dismissed() {
+            return self.poll_dismissed(context, now);
         }
         let mut turn = Turn::default();
         loop {
@@ -220,6 +234,25 @@ impl<H: Handler> ConnectionTask<H> {
             self.starved_since = None;
         }
         self.poll_timer(context, now)
+    }
+
+    #[cold]
+    fn poll_dismissed(&mut self, context: &mut Context<'_>, now: Instant) -> Poll<CloseReason> {
+        if self.usage.is_displaced() {
+            return Poll::Ready(CloseReason::Displaced);
+        }
+        if !self.handler.answers_after_revocation(&self.connection.state) {
+            return Poll::Ready(CloseReason::Revoked);
+        }
+        self.poll_answers(context);
+        match self.send(context, now) {
+            Err(error) => Poll::Ready(error.into()),
+            Ok(true) if self.answers.is_empty() || self.answers.ended() => Poll::Ready(CloseReason::Revoked),
+            Ok(_) => {
+                self.timer.as_mut().reset(*self.grace_ends.get_or_insert(now + REVOCATION_GRACE));
+                self.timer.as_mut().poll(context).map(|()| CloseReason::Revoked)
+            }
+        }
     }
 
     /// Receives and dispatches until the socket is drained, a bound is reached or the turn is over.
@@ -302,9 +335,16 @@ impl<H: Handler> ConnectionTask<H> {
     fn poll_answers(&mut self, context: &mut Context<'_>) {
         self.answers.poll(context, &mut self.outbox, &self.connection.backlog);
         if self.login.take_if(|_| self.handler.has_logged_in(&self.connection.state)).is_some() {
-            self.reader.set_limits(self.thread.config.socket_request_max_bytes, self.thread.reservation());
+            self.on_logged_in();
         }
         self.count_in_flight(self.answers.len());
+    }
+
+    #[cold]
+    fn on_logged_in(&mut self) {
+        self.reader.set_limits(self.thread.config.socket_request_max_bytes, self.thread.reservation());
+        let revocation = self.handler.revocation(&self.connection);
+        self.revocation = revocation.map(|revocation| RevocationWatch::start(self.usage.clone(), revocation));
     }
 
     fn count_in_flight(&mut self, now: usize) {

@@ -1,11 +1,15 @@
-//! The last use of a connection, and whether it must end to make room for others.
+//! The last use of a connection, and whether it must end: to make room for others, or because its login is revoked.
 
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering, fence};
 use std::task::Waker;
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+/// The bits of `ConnectionUse::dismissal`. They share a byte, so that a connection's turn checks both with one load.
+const DISPLACED: u8 = 1;
+const REVOKED: u8 = 2;
 
 /// State that a connection's task shares with the quota and with its thread.
 #[derive(Debug)]
@@ -15,7 +19,7 @@ pub(super) struct ConnectionUse {
     /// Microseconds after `epoch`.
     last_used_us: AtomicU64,
     makes_way: AtomicBool,
-    is_displaced: AtomicBool,
+    dismissal: AtomicU8,
     /// Wakes the connection's task; set once the task has begun.
     waker: OnceLock<Waker>,
 }
@@ -26,7 +30,7 @@ impl ConnectionUse {
             epoch,
             last_used_us: AtomicU64::new(0),
             makes_way: AtomicBool::new(false),
-            is_displaced: AtomicBool::new(false),
+            dismissal: AtomicU8::new(0),
             waker: OnceLock::new(),
         };
         it.note(now);
@@ -47,7 +51,7 @@ impl ConnectionUse {
     pub(super) fn begins(&self, waker: Waker) {
         // A connection has only one task, so the waker is not set yet.
         let _ = self.waker.set(waker);
-        // Pairs with the fences in `make_way` and `displace`: either the task sees the flag, or they see the waker.
+        // Pairs with the fences in `make_way` and `dismiss`: either the task sees the flag, or they see the waker.
         fence(Ordering::SeqCst);
     }
 
@@ -63,14 +67,28 @@ impl ConnectionUse {
         self.makes_way.load(Ordering::Acquire)
     }
 
+    /// Whether the connection is displaced, or its login is revoked.
+    pub(super) fn is_dismissed(&self) -> bool {
+        self.dismissal.load(Ordering::Acquire) != 0
+    }
+
     /// Whether the connection must end because it is the oldest of too many that have not logged in.
     pub(super) fn is_displaced(&self) -> bool {
-        self.is_displaced.load(Ordering::Acquire)
+        self.dismissal.load(Ordering::Acquire) & DISPLACED != 0
     }
 
     /// Ends the connection for that reason.
     pub(super) fn displace(&self) {
-        self.is_displaced.store(true, Ordering::Release);
+        self.dismiss(DISPLACED);
+    }
+
+    /// Ends the connection because its login or its certificate is revoked.
+    pub(super) fn revoke(&self) {
+        self.dismiss(REVOKED);
+    }
+
+    fn dismiss(&self, cause: u8) {
+        self.dismissal.fetch_or(cause, Ordering::Release);
         fence(Ordering::SeqCst);
         self.wake();
     }

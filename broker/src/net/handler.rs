@@ -19,6 +19,9 @@ use super::response::Response;
 /// first.
 pub type WaitingResponse = Pin<Box<dyn Future<Output = Response>>>;
 
+/// Resolves when the login of a connection stops being valid.
+pub type Revocation = Pin<Box<dyn Future<Output = ()>>>;
+
 /// Result of a request's ordered stage.
 pub enum Dispatch {
     /// The request is answered.
@@ -54,6 +57,16 @@ pub trait Handler: Send + Sync + 'static {
     /// Whether the client has logged in. Asked only on a listener with SASL, where a connection has tighter limits of
     /// size and time until then.
     fn has_logged_in(&self, _state: &Self::State) -> bool {
+        false
+    }
+
+    /// The event that ends the connection, if its login can be revoked. Asked once, when the client has logged in with SASL.
+    fn revocation(&self, _connection: &Rc<Connection<Self::State>>) -> Option<Revocation> {
+        None
+    }
+
+    /// Whether the requests in flight are still answered after the client's login or certificate is revoked.
+    fn answers_after_revocation(&self, _state: &Self::State) -> bool {
         false
     }
 

@@ -17,6 +17,7 @@
 
 mod acceptor;
 mod address_rate;
+mod admitted;
 pub mod alarm;
 mod answers;
 mod backlog;
@@ -42,6 +43,7 @@ mod outbox;
 mod pending_login;
 mod placement;
 mod response;
+mod revocation;
 mod scratch;
 mod send_turn;
 mod server;
@@ -56,7 +58,7 @@ pub use config::{ListenerConfig, ListenerSecurity, NetworkConfig};
 pub use connection_quota::{ConnectionLimits, ConnectionQuota, ListenerLimits};
 pub use context::{Connection, ConnectionContext, InProcessClient, SecurityProtocol, User};
 pub use frame::{Frame, FrameShared};
-pub use handler::{Dispatch, Handler, WaitingResponse};
+pub use handler::{Dispatch, Handler, Revocation, WaitingResponse};
 pub(crate) use in_process::InProcessNetwork;
 pub use listener::BindError;
 pub use metrics::{ListenerMetrics, NetworkMetrics, NetworkThreadMetrics};

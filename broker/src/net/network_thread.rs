@@ -20,6 +20,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout};
 use weir_os::budget;
 
+use super::admitted::Admitted;
 use super::cold_read::BLOCKING_THREADS;
 use super::config::{ListenerSecurity, NetworkConfig};
 use super::connection::{CloseReason, ConnectionTask};
@@ -34,6 +35,7 @@ use super::memory_budget::{MemoryBudget, Reservation};
 use super::metrics::{ListenerMetrics, NetworkThreadMetrics};
 use super::open_sockets::OpenSocket;
 use super::pending_login::PendingLogin;
+use super::revocation::RevocationWatch;
 use super::thread_load::ThreadLoad;
 use super::transport::{HandshakeError, PlaintextTransport, TlsTransport, Transport};
 
@@ -224,7 +226,7 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         Err(error) => Err(error.into()),
     };
     drop(handshake);
-    let (transport, certificate_name) = match transport {
+    let (transport, certificate) = match transport {
         Ok(established) => established,
         Err(error) if error.is_broken_off() => {
             tracing::debug!(listener = &*listener.name, peer = %peer_address, %error, "TLS handshake not completed");
@@ -243,13 +245,14 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
         peer_address,
         client_host: OnceCell::new(),
         peer_certificates: transport.peer_certificates(),
-        certificate_name,
+        certificate_name: certificate.as_ref().map(|it| it.name.clone()),
         in_process: None,
         holds: Cell::new(0),
         muted_until: Cell::new(None),
         reads_to_end: Cell::new(false),
         backlog: Default::default(),
     };
+    let _watch = certificate.map(|it| RevocationWatch::start(Arc::clone(&usage), it.revocation(peer_address)));
     let connection = Rc::new(Connection { state: handler.connected(&context), context });
     let serving =
         Box::pin(ConnectionTask::new(transport, reader, login, handler, Rc::clone(&connection), thread, usage).run());
@@ -257,14 +260,14 @@ async fn connection_task<H: Handler>(accepted: Accepted, thread: Rc<ThreadShared
     log_closed(&connection, &reason);
 }
 
-/// Returns the transport, and the mapped name of a client that has sent a certificate.
+/// Returns the transport, and the certificate of a client that has sent one.
 async fn establish(
     (stream, socket): (TcpStream, OpenSocket),
     listener: &Listener,
     thread: &ThreadShared,
     usage: &ConnectionUse,
     reader: &mut FrameReader,
-) -> Result<(Transport, Option<String>), HandshakeError> {
+) -> Result<(Transport, Option<Admitted>), HandshakeError> {
     let ListenerSecurity::Tls(config) = &listener.security else {
         return Ok((Transport::Plaintext(PlaintextTransport::new(stream, socket)), None));
     };
@@ -282,7 +285,11 @@ async fn establish(
     });
     let done = timeout(thread.config.tls_handshake_timeout, handshake).await;
     match done.unwrap_or(Err(HandshakeError::TimedOut)).and_then(|()| transport.client_name(&settings)) {
-        Ok(name) => Ok((Transport::Tls(transport), name)),
+        Ok(name) => {
+            let transport = Transport::Tls(transport);
+            let admitted = name.map(|name| Admitted::new(name, transport.peer_certificates(), &settings, config));
+            Ok((transport, admitted))
+        }
         Err(error) if error.is_broken_off() => Err(error),
         Err(error) => {
             listener.metrics.handshake_failures.fetch_add(1, Ordering::Relaxed);

@@ -15,11 +15,13 @@ use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{CertificateError, HandshakeKind, ServerConfig};
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use weir_client::x509::{Certificate, Revocations};
 use weir_client::{Identity, Offer, Store, TrustStore};
 
+use super::admitted::Admitted;
 use super::client_certificates::TrustedClients;
 use super::transport::HandshakeError;
 
@@ -81,13 +83,15 @@ pub struct TlsSettings {
 #[derive(Debug)]
 pub struct TlsServerConfig {
     current: ArcSwap<Handshakes>,
+    /// Wakes the connections that have a certificate to verify again.
+    pub(super) replaced: watch::Sender<()>,
 }
 
 /// One version of the settings.
 #[derive(Debug)]
 pub(super) struct Handshakes {
     pub(super) config: Arc<ServerConfig>,
-    trust_store: Option<Arc<TrustStore>>,
+    pub(super) trust_store: Option<Arc<TrustStore>>,
     rules: Option<Arc<dyn NameMapping>>,
     next: Arc<ArcSwapOption<SingleCertAndKey>>,
 }
@@ -128,7 +132,7 @@ impl TlsServerConfig {
         // A resumed session gets a new ticket, so one is enough, and each costs a part of the handshake's time.
         config.send_tls13_tickets = 1;
         let handshakes = Handshakes { config: Arc::new(config), trust_store, rules, next };
-        Ok(TlsServerConfig { current: ArcSwap::from_pointee(handshakes) })
+        Ok(TlsServerConfig { current: ArcSwap::from_pointee(handshakes), replaced: watch::Sender::default() })
     }
 
     /// Creates the settings from PEM texts, with every protocol and suite.
@@ -144,9 +148,10 @@ impl TlsServerConfig {
         Self::new(TlsSettings { identity, trust_store, client_auth, rules: None, offer: Offer::default() })
     }
 
-    /// Uses the settings of `other` for all later handshakes.
+    /// Uses the settings of `other` for all later handshakes, and ends the connections of clients that they reject.
     pub fn replace(&self, other: &TlsServerConfig) {
         self.current.store(other.current.load_full());
+        self.replaced.send_replace(());
     }
 
     /// Shows `next` to those that ask by [`NEXT_CERTIFICATE_PROTOCOL`], until the settings are replaced.
@@ -164,14 +169,19 @@ impl TlsServerConfig {
         Arc::clone(&self.current().config)
     }
 
-    /// Makes the handshake of a connection that no network thread serves. Returns the mapped name of its client too.
-    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, Option<String>)> {
+    /// Makes the handshake of a connection that no network thread serves. Returns the certificate of its client too.
+    pub(crate) async fn accept(
+        self: &Arc<Self>,
+        stream: TcpStream,
+    ) -> io::Result<(TlsStream<TcpStream>, Option<Admitted>)> {
         let handshakes = self.current();
         let stream = TlsAcceptor::from(Arc::clone(&handshakes.config)).accept(stream).await?;
         let session = stream.get_ref().1;
         let is_resumed = session.handshake_kind() == Some(HandshakeKind::Resumed);
-        let name = handshakes.client_name(session.peer_certificates().unwrap_or_default(), is_resumed);
-        Ok((stream, name.map_err(io::Error::other)?))
+        let chain = session.peer_certificates().unwrap_or_default();
+        let name = handshakes.client_name(chain, is_resumed).map_err(io::Error::other)?;
+        let admitted = name.map(|name| Admitted::new(name, chain.to_vec(), &handshakes, self));
+        Ok((stream, admitted))
     }
 
     pub(super) fn current(&self) -> Arc<Handshakes> {
@@ -183,7 +193,7 @@ impl From<ServerConfig> for TlsServerConfig {
     fn from(config: ServerConfig) -> Self {
         let (rules, next) = Default::default();
         let handshakes = Handshakes { config: Arc::new(config), trust_store: None, rules, next };
-        TlsServerConfig { current: ArcSwap::from_pointee(handshakes) }
+        TlsServerConfig { current: ArcSwap::from_pointee(handshakes), replaced: watch::Sender::default() }
     }
 }
 

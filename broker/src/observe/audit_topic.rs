@@ -4,22 +4,21 @@
 //! until it is acknowledged, so an event may be there twice. Meanwhile events wait in their bounded queue.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::mpsc::Receiver;
 use tokio::time::sleep;
 use weir_client::{Client, ClientError, NewRecord, Producer, ProducerConfig};
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, PartitionIndex};
+
+use crate::security::audit::Backlog;
 
 /// The most events in a batch. Even the longest fit the default of `max.message.bytes`.
 const MAX_BATCH_EVENTS: usize = 32;
 /// Pause before a batch is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
-/// Failed attempts in a row after which the log says so.
-const ATTEMPTS_BEFORE_WARNING: u32 = 20;
+/// Failed attempts in a row after which the log and `weir health` say so.
+const ATTEMPTS_BEFORE_WARNING: u64 = 20;
 
 /// The topic, as one broker writes to it.
 pub(crate) struct AuditTopic {
@@ -27,13 +26,11 @@ pub(crate) struct AuditTopic {
     pub(crate) broker: BrokerId,
     /// Acts as the node itself.
     pub(crate) client: Client,
-    /// Counts the events that the topic will never take.
-    pub(crate) dropped: Arc<AtomicU64>,
 }
 
 impl AuditTopic {
     /// Writes `events` until the task is dropped.
-    pub(crate) async fn write(self, mut events: Receiver<Bytes>) {
+    pub(crate) async fn write(self, mut events: Backlog) {
         let config = ProducerConfig {
             idempotent: false,
             // The events of one attempt are one batch, so all are written or none.
@@ -42,20 +39,15 @@ impl AuditTopic {
             ..ProducerConfig::default()
         };
         let (mut producer, mut lines) = (Producer::new(self.client.clone(), config), Vec::new());
-        while events.recv_many(&mut lines, MAX_BATCH_EVENTS).await > 0 {
-            for attempt in 1.. {
+        while events.lines.recv_many(&mut lines, MAX_BATCH_EVENTS).await > 0 {
+            for attempt in 1_u64.. {
                 let Err(error) = self.send(&mut producer, &lines).await else { break };
-                let is_hopeless = matches!(error.code(), Some(ErrorCode::MessageTooLarge | ErrorCode::InvalidRecord));
-                if is_hopeless || attempt == ATTEMPTS_BEFORE_WARNING {
-                    tracing::warn!(topic = self.name, %error, "audit events cannot be written to audit.log.topic");
-                }
-                if is_hopeless {
-                    self.dropped.fetch_add(lines.len() as u64, Ordering::Relaxed);
-                    break;
+                if attempt == ATTEMPTS_BEFORE_WARNING {
+                    events.on_failure(&error);
                 }
                 sleep(RETRY_PAUSE).await;
             }
-            lines.clear();
+            events.on_stored(&mut lines);
         }
     }
 

@@ -68,8 +68,16 @@ impl<'a> Access<'a> {
         resource: Resource<'_>,
     ) -> Result<(), ErrorCode> {
         let is_allowed = self.allows(image, operation, resource);
+        if is_allowed && !self.can_record(operation) {
+            return Err(ErrorCode::PolicyViolation);
+        }
         self.note(operation, resource, is_allowed);
         if is_allowed { Ok(()) } else { Err(resource.refusal()) }
+    }
+
+    /// False for a change while the audit log has no room for it. `weir health` then names the cause.
+    pub(crate) fn can_record(&self, operation: Operation) -> bool {
+        Kind::of(operation, true) != Kind::Change || self.session.is_node() || self.security.audit.admits_changes()
     }
 
     /// Whether the client may perform `operation` on `resource`. Records nothing. `image` is read only if the

@@ -8,7 +8,7 @@
 //! 1. `net/pending_login.rs` bounds a new connection until its TLS handshake and its login have ended. `gate` takes its
 //!    SASL requests, and passes nothing else but ApiVersions.
 //! 2. `sasl` checks the messages against the credentials in the image. The principal goes into the connection's
-//!    `Session`.
+//!    `Session`. `revocation.rs` ends the connection when that credential is deleted, is changed or expires.
 //! 3. A handler calls `Call::authorise`. `acl_authoriser.rs` decides by the ACLs in the image, and the connection keeps
 //!    the decision until they change. `access.rs` tells the audit log, and `refusals.rs` keeps the last denials.
 //! 4. A change that is forwarded to the active controller is not authorised again: `peers/quorum/listener.rs` takes it
@@ -25,6 +25,7 @@ mod principal;
 pub(crate) mod refusals;
 mod reserved;
 mod resource;
+mod revocation;
 pub(crate) mod sasl;
 pub(crate) mod sealed_settings;
 mod sealing;
@@ -52,6 +53,7 @@ pub(crate) struct Security {
     /// Decides what clients may do; without one, everything is allowed.
     pub(crate) authoriser: Option<Arc<dyn Authoriser>>,
     pub(crate) logins: sasl::Logins,
+    pub(crate) revocations: revocation::Revocations,
     pub(crate) audit: audit::Audit,
     pub(crate) refusals: refusals::RecentRefusals,
     pub(crate) counters: Counters,

@@ -1,8 +1,8 @@
 //! Keeps the passwords that clients set while a broker runs unreadable in the metadata.
 //!
 //! The node that takes the request seals each value of type password with the key in `secrets.key.file`, before the
-//! controller sees it. The broker that it belongs to opens it for its TLS settings. A value without the prefix is in
-//! clear, as earlier releases and nodes without a key store it, and counts as it is.
+//! controller sees it. The broker that it belongs to opens it for its TLS settings. The controller rejects a new
+//! password without the prefix. One that an earlier release has stored is in clear, and counts as it is.
 //!
 //! ```text
 //! {sealed:1}BASE64
@@ -15,8 +15,9 @@ use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs, SEC
 use weir_controller::record::{ConfigResourceType, MAX_STRING_BYTES};
 use weir_protocol::sasl::Secret;
 
-use crate::config::Definition;
+use crate::config::secrets::HIDDEN;
 use crate::config::settings::definition_of;
+use crate::config::{ConfigError, Definition};
 use crate::security::SealingKey;
 
 const PREFIX: &str = "{sealed:1}";
@@ -24,27 +25,35 @@ const PREFIX: &str = "{sealed:1}";
 /// Keys of type password whose values are public, and may be too long for a record once they are sealed.
 const CERTIFICATES: [&str; 2] = ["ssl.keystore.certificate.chain", "ssl.truststore.certificates"];
 
-/// Seals `value` if it is a password of a broker. Warns if it stays in clear.
+/// Seals `value` if it is a password of a broker, and if this node can. [`check`] rejects one that stays in clear.
 pub(crate) fn seal(
     key: Option<&SealingKey>,
     image: &MetadataImage,
     (resource, name): (&ConfigResource, &str),
     value: &mut Arc<str>,
 ) {
-    if resource.resource_type != ConfigResourceType::Broker || !is_password(name) {
+    // Without the feature, a broker of an earlier release would take the sealed text for the password.
+    let is_known_to_all = image.feature_level(SECURITY_VERSION_FEATURE) >= 1;
+    if resource.resource_type != ConfigResourceType::Broker || !is_password(name) || !is_known_to_all {
         return;
     }
-    let sealed = key.and_then(|key| key.seal(&Secret::new(value.trim()), &resource.name, name));
-    let reason = match sealed.map(|sealed| format!("{PREFIX}{}", BASE64_STANDARD.encode(sealed))) {
-        None => "this node has no secrets.key.file",
-        // A broker of an earlier release would take the sealed text for the password.
-        Some(_) if image.feature_level(SECURITY_VERSION_FEATURE) < 1 => "weir.security.version is not finalized",
-        Some(sealed) if sealed.len() > MAX_STRING_BYTES && is_certificates(name) => return,
-        Some(sealed) => return *value = sealed.into(),
-    };
-    if !is_certificates(name) {
-        tracing::warn!(setting = name, reason, "a password goes into the metadata unencrypted");
+    let Some(sealed) = key.and_then(|key| key.seal(&Secret::new(value.trim()), &resource.name, name)) else { return };
+    let sealed = format!("{PREFIX}{}", BASE64_STANDARD.encode(sealed));
+    if sealed.len() <= MAX_STRING_BYTES || !is_certificates(name) {
+        *value = sealed.into();
     }
+}
+
+/// The active controller's check of a new value: no secret goes into the metadata in clear.
+pub(crate) fn check(name: &str, value: &str) -> Result<(), ConfigError> {
+    if !is_secret_in_clear(name, value) {
+        return Ok(());
+    }
+    let reason = format!(
+        "It would be stored unencrypted: start every node with the same secrets.key.file (and with \
+         {SECURITY_VERSION_FEATURE} finalized), or set a reference to a config provider instead"
+    );
+    Err(ConfigError { key: name.to_owned(), value: HIDDEN.to_owned(), reason })
 }
 
 /// The settings `set` of the broker `resource`, with their passwords in clear. A value that `key` does not open stays
@@ -68,8 +77,14 @@ pub(crate) fn open(key: Option<&SealingKey>, resource: &ConfigResource, set: &Re
 
 /// The passwords among `set` that lie readable in the metadata.
 pub(crate) fn in_clear(set: &ResourceConfigs) -> impl Iterator<Item = &str> {
-    let clear = set.iter().filter(|(_, value)| !value.starts_with(PREFIX)).map(|(name, _)| &**name);
-    clear.filter(|name| is_password(name) && !is_certificates(name))
+    set.iter().filter(|(name, value)| is_secret_in_clear(name, value)).map(|(name, _)| &**name)
+}
+
+fn is_secret_in_clear(name: &str, value: &str) -> bool {
+    let within_braces = value.trim().strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+    let is_reference = within_braces.is_some_and(|inner| inner.contains(':'));
+    let is_harmless = value.starts_with(PREFIX) || value.trim().is_empty() || is_reference;
+    is_password(name) && !is_certificates(name) && !is_harmless
 }
 
 fn is_password(name: &str) -> bool {
@@ -111,11 +126,18 @@ mod tests {
     }
 
     #[test]
-    fn without_a_key_or_the_feature_a_password_stays_in_clear_and_counts_later() {
+    fn without_a_key_or_the_feature_a_password_is_rejected_and_a_stored_one_counts() {
         for set in [stored(None, 1, PASSWORD, "hunter2"), stored(key(1).as_ref(), 0, PASSWORD, "hunter2")] {
+            assert!(check(PASSWORD, &set[PASSWORD]).is_err_and(|error| !error.to_string().contains("hunter2")));
             assert_eq!(in_clear(&set).collect::<Vec<_>>(), [PASSWORD]);
             assert_eq!(&*open(key(1).as_ref(), &ConfigResource::broker(BrokerId(1)), &set)[PASSWORD], "hunter2");
         }
+    }
+
+    #[test]
+    fn a_reference_and_a_certificate_need_no_key() {
+        check(PASSWORD, "${dir:/etc/weir/secret:password}").unwrap();
+        check("listener.name.a.ssl.keystore.certificate.chain", "text").unwrap();
     }
 
     #[test]

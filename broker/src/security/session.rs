@@ -11,12 +11,14 @@
 use std::cell::{Cell, OnceCell, RefCell};
 use std::net::{IpAddr, SocketAddr};
 
+use tokio::sync::Notify;
 use tokio::time::Instant;
 use weir_protocol::sasl::Mechanism;
 
 use super::audit::Seen;
 use super::decisions::Decisions;
-use super::sasl::{Exchange, StoredLogin};
+use super::revocation::Basis;
+use super::sasl::Exchange;
 use super::{Asker, Principal};
 use crate::net::{ConnectionContext, InProcessClient, User};
 
@@ -36,8 +38,11 @@ pub(crate) struct Session {
     user: OnceCell<Box<(Principal, SocketAddr)>>,
     is_node: Cell<bool>,
     is_by_delegation_token: Cell<bool>,
-    /// The password or access key of the last login, if the metadata had it.
-    pub(crate) stored_login: RefCell<Option<StoredLogin>>,
+    pub(crate) basis: RefCell<Basis>,
+    /// Notified when a later login has replaced the basis.
+    pub(super) renewed: Notify,
+    /// Whether the client has sent Fetch or ShareFetch, whose answer may have records that were written after the request.
+    pub(crate) has_fetched: Cell<bool>,
     pub(crate) progress: RefCell<Progress>,
     decisions: Decisions,
     /// The events that the audit log has of this connection.
@@ -101,7 +106,9 @@ impl Session {
             user: OnceCell::new(),
             is_node: Cell::new(false),
             is_by_delegation_token: Cell::new(false),
-            stored_login: RefCell::default(),
+            basis: RefCell::default(),
+            renewed: Notify::new(),
+            has_fetched: Cell::new(false),
             progress: progress.into(),
             decisions,
             audited,
@@ -111,6 +118,11 @@ impl Session {
     /// The client's identity; anonymous before its login.
     pub(crate) fn principal(&self) -> &Principal {
         self.user.get().map(|user| &user.0).or(self.principal.get()).unwrap_or(Principal::ANONYMOUS)
+    }
+
+    /// The user that has logged in, also if the connection acts for another.
+    pub(crate) fn login_name(&self) -> &str {
+        self.principal.get().unwrap_or(Principal::ANONYMOUS).name()
     }
 
     /// The client's address: that of the user for whom a service acts, or else that of the connection.

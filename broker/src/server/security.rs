@@ -18,8 +18,12 @@ pub(super) fn login_max_bytes(config: &BrokerConfig) -> usize {
     usize::try_from(config.settings.number(key!("sasl.server.max.receive.size"))).unwrap_or(usize::MAX)
 }
 
-/// Stores the first credentials, and reads the keys of token providers. Both tasks end by themselves.
+/// Has logins follow the metadata, stores the first credentials, and reads the keys of token providers. These tasks end by
+/// themselves.
 pub(super) fn start_security(node: &Arc<Administration>) {
+    if !node.security.logins.listeners.is_empty() {
+        node.security.revocations.follow(&node.controller);
+    }
     node.controller.runtime().spawn(store_first_credentials(Arc::downgrade(node)));
     for (keys, _) in node.security.logins.listeners.values().filter_map(|listener| listener.tokens.as_ref()) {
         if let Err(error) = keys.clone().prefetch() {

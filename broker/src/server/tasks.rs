@@ -6,10 +6,9 @@
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
-use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinSet;
 use weir_bucket::Bucket;
 use weir_controller::image::{MetadataDelta, MetadataImage, RELAY_VERSION_FEATURE};
@@ -40,6 +39,7 @@ use crate::process::runtime_thread::RuntimeThread;
 use crate::queues::{QueueParts, orphans};
 use crate::relay::{Relay, RelayParts, without_effect};
 use crate::replication::files::FileTask;
+use crate::security::audit::Backlog;
 use crate::serverless::usage::UsageWriter;
 use crate::serverless::{Scaling, sensor};
 
@@ -50,8 +50,9 @@ const TASKS: &[Task] = &[
     // These two append, so they end before the logs are closed.
     Task { name: "markers", ends: Stage::WithoutClients, start: markers },
     Task { name: "hanging transactions", ends: Stage::WithoutClients, start: hanging_transactions },
-    // Events that are still queued for the topic are lost; the file gets all.
-    Task { name: "audit topic", ends: Stage::InService, start: audit_topic },
+    // The queue is emptied while this broker still leads, and again after the last request.
+    Task { name: "audit topic", ends: Stage::WithoutClients, start: audit_topic },
+    Task { name: "audit flush", ends: Stage::InService, start: audit_flush },
     Task { name: "usage", ends: Stage::WithoutClients, start: usage },
     Task { name: "files", ends: Stage::Closed, start: files },
     // An upload that is cut short is repeated by the next leader.
@@ -101,7 +102,7 @@ pub(super) struct TaskInputs<'a> {
     pub(super) peers: Arc<Peers>,
     pub(super) decisions: Option<UnboundedReceiver<Decided>>,
     pub(super) file_tasks: Option<mpsc::Receiver<FileTask>>,
-    pub(super) audit_events: Option<Receiver<Bytes>>,
+    pub(super) audit_events: Option<Backlog>,
 }
 
 /// The tasks that run.
@@ -209,9 +210,18 @@ fn audit_topic(inputs: &mut TaskInputs<'_>) -> Started {
     let audit = &inputs.broker.administration.security.audit;
     let Some((name, events)) = audit.topic().zip(inputs.audit_events.take()) else { return Ok(None) };
     let client = inputs.own_clients.of_node(Purpose::Audit);
-    let topic =
-        AuditTopic { name: name.to_owned(), broker: inputs.broker.id(), client, dropped: audit.dropped.clone() };
-    on_thread("weir-audit", topic.write(events))
+    let topic = AuditTopic { name: name.to_owned(), broker: inputs.broker.id(), client };
+    let thread = on_thread("weir-audit", topic.write(events))?;
+    let security = inputs.broker.administration.security.clone();
+    Ok(Some(Box::new(move || {
+        security.audit.flush();
+        drop(thread);
+    })))
+}
+
+fn audit_flush(inputs: &mut TaskInputs<'_>) -> Started {
+    let security = inputs.broker.administration.security.clone();
+    Ok(security.audit.topic().is_some().then(|| Box::new(move || security.audit.flush()) as Stop))
 }
 
 fn usage(inputs: &mut TaskInputs<'_>) -> Started {

@@ -20,26 +20,28 @@ use weir_wait::until;
 
 const BROKER: i8 = 4;
 
-/// Gives a broker's listener SSL this key and certificate, by AlterConfigs or by IncrementalAlterConfigs.
-fn set_key(node: &NodeOptions, own: &Issued, is_incremental: bool) {
+/// Gives a broker's listener SSL this key and certificate, by AlterConfigs or by IncrementalAlterConfigs. Returns the message of
+/// a refusal.
+fn set_key(node: &NodeOptions, own: &Issued, is_incremental: bool) -> Result<(), String> {
     let (mut wire, id) = (Wire::connect(&node.bootstrap()).unwrap(), StrBytes::from(node.id.to_string()));
     let (key, chain) = own.pem.split_at(own.pem.find("-----BEGIN CERTIFICATE").unwrap());
     let pairs = [("key", key), ("certificate.chain", chain)].map(|(name, value)| {
         (StrBytes::from(format!("listener.name.ssl.ssl.keystore.{name}")), Some(value.to_owned().into()))
     });
-    let error_code = if is_incremental {
+    let (error_code, message) = if is_incremental {
         let configs = pairs.map(|(name, value)| change::AlterableConfig::default().with_name(name).with_value(value));
         let resource = change::AlterConfigsResource::default().with_resource_type(BROKER).with_resource_name(id);
         let resources = vec![resource.with_configs(configs.into())];
-        wire.call(&IncrementalAlterConfigsRequest::default().with_resources(resources), 1).unwrap().responses[0]
-            .error_code
+        let answer = wire.call(&IncrementalAlterConfigsRequest::default().with_resources(resources), 1).unwrap();
+        (answer.responses[0].error_code, answer.responses[0].error_message.clone())
     } else {
         let configs = pairs.map(|(name, value)| replace::AlterableConfig::default().with_name(name).with_value(value));
         let resource = replace::AlterConfigsResource::default().with_resource_type(BROKER).with_resource_name(id);
         let resources = vec![resource.with_configs(configs.into())];
-        wire.call(&AlterConfigsRequest::default().with_resources(resources), 1).unwrap().responses[0].error_code
+        let answer = wire.call(&AlterConfigsRequest::default().with_resources(resources), 1).unwrap();
+        (answer.responses[0].error_code, answer.responses[0].error_message.clone())
     };
-    assert_eq!(error_code, 0);
+    if error_code == 0 { Ok(()) } else { Err(message.unwrap_or_default().to_string()) }
 }
 
 /// Whether a file below `dir` has the private key of `own`.
@@ -61,7 +63,7 @@ fn check(cluster: &Cluster) -> String {
 }
 
 #[test]
-fn keys_are_stored_encrypted_once_there_is_a_key_file_and_earlier_ones_go_on_working() {
+fn keys_are_rejected_without_a_key_file_and_stored_encrypted_with_one() {
     let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
     let (store, key_file) = (dir.path().join("own.pem"), dir.path().join("secrets.key"));
     fs::write(&store, authority.issue("of the file").unwrap().pem).unwrap();
@@ -91,21 +93,19 @@ fn keys_are_stored_encrypted_once_there_is_a_key_file_and_earlier_ones_go_on_wor
     let keys = ["first", "second", "third"].map(|name| authority.issue(name).unwrap());
 
     assert!(!check(&cluster).contains("passwords"));
-    set_key(&nodes[0], &keys[0], true);
-    serves(0, &keys[0]);
-    assert!(is_readable(dir.path(), &keys[0]));
-    assert!(cluster.node(0).log_tail(100).contains("a password goes into the metadata unencrypted"));
-    assert!(check(&cluster).contains("passwords are stored unencrypted: broker 1\n"));
+    for is_incremental in [true, false] {
+        let refusal = set_key(&nodes[0], &keys[0], is_incremental).unwrap_err();
+        assert!(refusal.contains("secrets.key.file") && !refusal.contains("PRIVATE KEY"), "{refusal}");
+    }
 
     for place in 0..3 {
         cluster.node(place).options_mut().settings.push(format!("secrets.key.file={}", key_file.display()));
     }
     restart(&mut cluster);
-    set_key(&nodes[1], &keys[1], true);
-    set_key(&nodes[2], &keys[2], false);
+    (0..3).for_each(|place| set_key(&nodes[place], &keys[place], place != 2).unwrap());
     (0..3).for_each(|place| serves(place, &keys[place]));
     restart(&mut cluster);
     (0..3).for_each(|place| serves(place, &keys[place]));
-    assert!(!is_readable(dir.path(), &keys[1]) && !is_readable(dir.path(), &keys[2]));
+    assert!(keys.iter().all(|key| !is_readable(dir.path(), key)));
     assert!(!check(&cluster).contains("passwords"));
 }

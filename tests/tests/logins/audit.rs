@@ -4,9 +4,13 @@ use std::fs;
 
 use kafka_protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use kafka_protocol::messages::alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use kafka_protocol::messages::{AlterClientQuotasRequest, AlterConfigsRequest, SaslAuthenticateRequest};
+use kafka_protocol::messages::{
+    AlterClientQuotasRequest, AlterConfigsRequest, DeleteGroupsRequest, GroupId, SaslAuthenticateRequest,
+};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
+use weir_tests::weir::{Weir, command};
+use weir_tests::wire::Wire;
 use weir_wait::{matching, until};
 
 use crate::logins::one_node::Node;
@@ -45,6 +49,18 @@ fn a_login_is_told_with_the_address_of_its_client_and_a_failed_one_with_its_caus
         json!(["login", false, null, unknown, "SASL_PLAINTEXT", "PLAIN", "no such user"]),
     ];
     assert_eq!(events_until(&file, "no such user").iter().map(fields).collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn no_change_is_dropped_by_the_rate_or_by_a_stop() {
+    const CHANGES: usize = 300;
+    let mut node = Node::start(&["audit.log.topic=audit", "audit.log.max.events.per.second=1"]);
+    let groups = (0..CHANGES).map(|number| GroupId(format!("group-{number}").into()));
+    let mut wire = Wire::connect(&node.weir.bootstrap()).unwrap();
+    wire.call(&DeleteGroupsRequest::default().with_groups_names(groups.collect()), 2).unwrap();
+    node.weir = Weir::start_ready(node.weir.stop().unwrap()).unwrap();
+    let output = command(&node.weir.bootstrap(), "consume audit --from earliest --exit-at-end").output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout).matches("DeleteGroups").count(), CHANGES, "{output:?}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod audit;
 pub(crate) mod one_node;
+mod revocation;
 mod rights;
 mod three_nodes;
 mod tokens;

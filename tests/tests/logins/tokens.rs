@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use std::{fs, thread};
 
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine};
-use kafka_protocol::messages::CreateDelegationTokenRequest;
+use kafka_protocol::messages::{CreateDelegationTokenRequest, SaslAuthenticateRequest};
 use rcgen::{KeyPair, SigningKey};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
@@ -17,10 +17,11 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use weir_tests::authority::Authority;
 use weir_tests::ports;
+use weir_tests::wire::Wire;
 use weir_wait::{matching, until};
 
 use crate::logins::one_node::Node;
-use crate::logins::{AUTHORISER, assert_fails, log_in, weir};
+use crate::logins::{AUTHORISER, assert_fails, handshake, is_closed, log_in, weir};
 
 /// A token provider on 127.0.0.1. Its server ends with the test's process.
 struct Provider {
@@ -60,9 +61,13 @@ impl Provider {
     }
 
     fn token(&self, user: &str, audience: &str) -> String {
+        self.token_for(user, audience, 600)
+    }
+
+    fn token_for(&self, user: &str, audience: &str, seconds: u64) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
         let claims =
-            json!({ "sub": user, "upn": format!("{user}@example"), "aud": audience, "iat": now, "exp": now + 600 });
+            json!({ "sub": user, "upn": format!("{user}@example"), "aud": audience, "iat": now, "exp": now + seconds });
         let parts = [json!({ "alg": "EdDSA", "kid": "one" }), claims];
         let signed = parts.map(|part: Value| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         format!("{signed}.{}\n", BASE64_URL_SAFE_NO_PAD.encode(self.key.sign(signed.as_bytes()).unwrap()))
@@ -79,6 +84,7 @@ impl Provider {
             "sasl.enabled.mechanisms=OAUTHBEARER",
             url.as_str(),
             "sasl.oauthbearer.expected.audience=weir",
+            "sasl.oauthbearer.allow.unverified.issuer=true",
             jaas.as_str(),
             AUTHORISER,
             "super.users=User:alice",
@@ -102,6 +108,27 @@ fn a_token_file_logs_in_as_its_subject_by_keys_from_https() {
     assert_fails(create(String::new()), "holds no token");
     assert_fails(create(provider.token("bob", "weir")), "User:bob lacks the right Create on topic orders");
     create(provider.token("alice", "weir")).unwrap();
+}
+
+#[test]
+fn a_connection_ends_when_its_token_expires_unless_it_has_logged_in_with_a_later_one() {
+    let (dir, authority) = (TempDir::new().unwrap(), Authority::new("authority").unwrap());
+    let provider = Provider::start(&authority);
+    let node = provider.node(dir.path(), "127.0.0.1", &authority, &[]);
+    let log_in_for = |wire: &mut Wire, seconds| {
+        let message = format!("n,,\x01auth=Bearer {}\x01\x01", provider.token_for("alice", "weir", seconds).trim());
+        wire.call(&handshake("OAUTHBEARER"), 1).unwrap();
+        let answer = wire.call(&SaslAuthenticateRequest::default().with_auth_bytes(message.into()), 2).unwrap();
+        assert!(answer.session_lifetime_ms > 0, "{answer:?}");
+    };
+    let [mut shortened, mut renewed, mut idle] = [(); 3].map(|()| node.connect());
+    log_in_for(&mut shortened, 3600);
+    log_in_for(&mut renewed, 5);
+    log_in_for(&mut renewed, 3600);
+    log_in_for(&mut shortened, 5);
+    log_in_for(&mut idle, 5);
+    assert!(is_closed(&mut idle) && is_closed(&mut shortened));
+    renewed.metadata().unwrap();
 }
 
 #[test]
@@ -183,9 +210,9 @@ fn a_node_says_which_key_it_leaves_out_and_that_it_takes_any_issuer() {
     let (home, provider) = (dir.path(), Provider::start(&authority));
     let mut node = provider.node(home, "127.0.0.1", &authority, &[]);
     fs::write(home.join("token"), provider.token("alice", "weir")).unwrap();
-    let health = weir(home, &format!("health --bootstrap {} --token-file token", node.address)).unwrap();
+    weir(home, &format!("topic list --bootstrap {} --token-file token", node.address)).unwrap();
     let log = node.weir.process().log_tail(100);
-    assert!([&health, &log].iter().all(|it| it.contains("accepts tokens of any issuer")), "{health}\n{log}");
+    assert!(log.contains("accepts tokens of any issuer"), "{log}");
     assert_eq!(log.matches(r#"key "two" is skipped: its curve "Ed448" is not supported"#).count(), 1, "{log}");
 }
 

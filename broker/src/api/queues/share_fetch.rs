@@ -64,6 +64,7 @@ enum Next {
 }
 
 pub(in crate::api) fn handle(call: Call, request: ShareFetchRequest) -> Dispatch {
+    call.connection.state.session.has_fetched.set(true);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
     let step = match begin(&call, &request) {
         Ok(step) => step,

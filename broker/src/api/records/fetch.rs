@@ -132,6 +132,7 @@ fn has_stand_ins(call: &Call) -> bool {
 }
 
 pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
+    call.connection.state.session.has_fetched.set(true);
     let mut params = FetchParams::new(&call, &request);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
     let mut session = session_request(&call, request, params.by_id);

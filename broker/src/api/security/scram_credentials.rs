@@ -113,6 +113,12 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramC
         CredentialChange { user: owned(&new.name), mechanism, credential }
     });
     let changes: Vec<_> = deletions.chain(upsertions).collect();
+    let session = &call.connection.state.session;
+    for change in changes.iter().filter(|change| !session.is_internal() && *change.user == *session.login_name()) {
+        if let Some((mechanism, credential)) = change.mechanism.zip(change.credential.as_ref()) {
+            session.basis.borrow_mut().expect_password(mechanism, credential);
+        }
+    }
     call.later(async move |call| {
         let submitted = match allowed {
             Ok(()) => call.node.submit(AlterScramCredentialsRequest { changes: changes.clone() }).await,

@@ -46,7 +46,7 @@ async fn link(call: &PrivateCall, expires_ms: Option<i64>) -> Outcome<SignIn> {
     let user = session.principal().name().to_owned();
     let key = key::obtain(&call.node, owner(site, &user)).await?;
     // After the key is known: it must not follow from credentials that the caller never had.
-    if session.stored_login.borrow().as_ref().is_some_and(|login| login.is_revoked(&call.node.image(), &user)) {
+    if session.basis.borrow_mut().is_revoked(&call.node.image(), &user) {
         let message = "The password or access key of this connection is no longer valid: log in again.";
         return Err(Refused::new(ErrorCode::SaslAuthenticationFailed, message));
     }

@@ -16,7 +16,7 @@ use crate::security::tls::Certificates;
 /// The most JSON that a chain adds to a cookie. Browsers keep 4,096 bytes of base64.
 const MAX_CHAIN_BYTES: usize = 2048;
 
-/// Adds the certificate of `connection` to a grant. It is verified again, because a connection outlives a revocation.
+/// Adds the certificate of `connection` to a grant. It is verified again, because a request in flight outlives a revocation.
 pub(crate) fn bind(
     grant: Grant,
     certificates: &Certificates,

@@ -9,11 +9,14 @@ mod tls;
 
 use std::io;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::sockopt::socket_send_buffer_size;
 use rustls::pki_types::CertificateDer;
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 
 use super::frame_reader::FrameReader;
 use super::outbox::Outbox;
@@ -103,8 +106,9 @@ impl Transport {
 
     /// Waits a moment for the peer to read the last answers and to close. Discards further input.
     pub(super) async fn linger(&mut self, max_bytes: usize) {
-        if let Transport::Tls(transport) = self {
-            transport.linger(max_bytes).await;
+        match self {
+            Transport::Plaintext(transport) => transport.linger(max_bytes).await,
+            Transport::Tls(transport) => transport.linger(max_bytes).await,
         }
     }
 
@@ -122,4 +126,21 @@ impl Transport {
             Transport::Tls(transport) => transport.peer_certificates().to_vec(),
         }
     }
+}
+
+/// Ends the sending, and discards input for a moment: closing a socket with unread input would destroy the last answers in
+/// flight.
+async fn linger(stream: &mut TcpStream, max_bytes: usize) {
+    const LINGER: Duration = Duration::from_millis(500);
+    let _ = rustix::net::shutdown(&*stream, rustix::net::Shutdown::Write);
+    let mut discarded = 0;
+    let _ = timeout(LINGER, async {
+        while discarded < max_bytes {
+            match stream.read(&mut [0; 1024]).await {
+                Ok(bytes) if bytes > 0 => discarded += bytes,
+                _ => break,
+            }
+        }
+    })
+    .await;
 }

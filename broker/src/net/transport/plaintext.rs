@@ -19,7 +19,7 @@ use super::super::outbox::Outbox;
 use super::super::response::{Chunk, FileSlice};
 use super::super::scratch::{self, PLAINTEXT_OUT_BYTES};
 use super::low_water::LowWater;
-use super::{Received, known_room};
+use super::{Received, known_room, linger};
 
 /// The most chunks of memory in one system call.
 const MAX_VECTORS: usize = 32;
@@ -43,6 +43,12 @@ impl PlaintextTransport {
 
     pub(super) fn stream(&self) -> &TcpStream {
         &self.stream
+    }
+
+    /// See [`linger`].
+    pub(super) async fn linger(&mut self, max_bytes: usize) {
+        let _ = self.low_water.wait_for(&self.stream, 0);
+        linger(&mut self.stream, max_bytes).await;
     }
 
     pub(super) fn poll_receive(

@@ -10,6 +10,6 @@ pub(super) fn encode(encoder: &mut DescriptorEncoder<'_>, node: &Administration)
     table::LOGINS.write(encoder, &counters.logins)?;
     table::LOGIN_FAILURES.write(encoder, &counters.failed_logins)?;
     table::DENIALS.write(encoder, &counters.denials)?;
-    table::AUDIT_EVENTS_DROPPED.write(encoder, &*node.security.audit.dropped)?;
+    table::AUDIT_EVENTS_DROPPED.write(encoder, &node.security.audit.dropped)?;
     table::ACLS.write(encoder, node.image().acls().count())
 }

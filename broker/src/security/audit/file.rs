@@ -1,33 +1,23 @@
 //! Writes audit events to a file, one line each, on the thread `weir-audit-file`.
 //!
 //! A file that reaches its size is renamed to `NAME.1`, which replaces the one before it. A file that another program
-//! has renamed or removed is opened anew. Only its owner may read it.
+//! has renamed or removed is opened anew. Only its owner may read it. The lines that have gathered are written and flushed
+//! together, and a failure is retried until it passes.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::MAX_QUEUED_EVENTS;
+use super::Backlog;
 
-/// The longest wait of a node that stops.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// The queue of the thread, which ends when this is dropped.
-#[derive(Debug)]
-pub(crate) struct AuditFile(SyncSender<Task>);
-
-enum Task {
-    Append(Bytes),
-    /// Asks for a sign once all earlier lines are written: this sender is dropped.
-    Flush(#[expect(dead_code, reason = "only dropped")] SyncSender<()>),
-}
+/// The most events between two flushes.
+const MAX_BATCH_EVENTS: usize = 4096;
+/// Pause before a write or a flush is repeated.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 struct Writer {
     path: PathBuf,
@@ -35,41 +25,40 @@ struct Writer {
     file: File,
 }
 
-impl AuditFile {
-    pub(super) fn open(path: PathBuf, max_bytes: u64, dropped: Arc<AtomicU64>) -> io::Result<Self> {
-        let writer = Writer { file: open(&path)?, path, max_bytes };
-        let (queue, tasks) = sync_channel(MAX_QUEUED_EVENTS);
-        std::thread::Builder::new().name("weir-audit-file".into()).spawn(move || writer.run(&tasks, &dropped))?;
-        Ok(Self(queue))
-    }
-
-    /// Queues a line. Returns false if the queue is full.
-    pub(super) fn append(&self, line: Bytes) -> bool {
-        self.0.try_send(Task::Append(line)).is_ok()
-    }
-
-    pub(super) fn flush(&self) {
-        let (sign, signs) = sync_channel(0);
-        if self.0.try_send(Task::Flush(sign)).is_ok() {
-            let _ = signs.recv_timeout(FLUSH_TIMEOUT);
-        }
-    }
+/// Opens the file, and starts the thread. It ends when the other end of `backlog` is dropped.
+pub(super) fn start(path: PathBuf, max_bytes: u64, backlog: Backlog) -> io::Result<()> {
+    let writer = Writer { file: open(&path)?, path, max_bytes };
+    std::thread::Builder::new().name("weir-audit-file".into()).spawn(move || writer.run(backlog)).map(drop)
 }
 
 impl Writer {
-    fn run(mut self, tasks: &Receiver<Task>, dropped: &AtomicU64) {
-        let mut is_failing = false;
-        for task in tasks {
-            let Task::Append(line) = task else { continue };
-            let written = self.write(&line);
-            if let Err(error) = &written {
-                dropped.fetch_add(1, Ordering::Relaxed);
-                if !is_failing {
-                    tracing::warn!(path = %self.path.display(), %error, "audit events are dropped: audit.log.file cannot be written");
+    fn run(mut self, mut backlog: Backlog) {
+        let mut lines = Vec::new();
+        while backlog.lines.blocking_recv_many(&mut lines, MAX_BATCH_EVENTS) > 0 {
+            let mut written = 0;
+            while let Err(error) = self.store(&lines, &mut written) {
+                if backlog.lines.is_closed() {
+                    return;
                 }
+                backlog.on_failure(&error);
+                std::thread::sleep(RETRY_PAUSE);
             }
-            is_failing = written.is_err();
+            backlog.on_stored(&mut lines);
         }
+    }
+
+    /// Writes the lines that are not `written` yet, and flushes them.
+    fn store(&mut self, lines: &[Bytes], written: &mut usize) -> io::Result<()> {
+        for line in &lines[*written..] {
+            self.write(line)?;
+            *written += 1;
+        }
+        // The kernel may have discarded the pages of a flush that failed.
+        self.flush().inspect_err(|_| *written = 0)
+    }
+
+    fn flush(&self) -> io::Result<()> {
+        if self.file.metadata()?.is_file() { self.file.sync_data() } else { Ok(()) }
     }
 
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
@@ -83,6 +72,7 @@ impl Writer {
                 fs::rename(&self.path, self.path.with_added_extension("1"))?;
             }
             if !is_in_place || is_full {
+                self.flush()?;
                 self.file = open(&self.path)?;
                 size = Some(self.file.metadata()?.len());
             }
@@ -93,12 +83,34 @@ impl Writer {
 }
 
 fn open(path: &Path) -> io::Result<File> {
-    OpenOptions::new().append(true).create(true).mode(0o600).open(path)
+    let file = OpenOptions::new().append(true).create(true).mode(0o600).open(path)?;
+    // The name must outlast a power cut too. The node may have no right to read the folder.
+    let _ = File::open(path.with_file_name(".")).and_then(|folder| folder.sync_all());
+    Ok(file)
 }
 
 #[cfg(test)]
 mod tests {
+    use weir_wait::until;
+
     use super::*;
+    use crate::process::troubles::Troubles;
+    use crate::security::audit::Queue;
+
+    #[test]
+    fn events_wait_while_the_file_cannot_be_written_and_health_says_so() {
+        let (dir, troubles) = (tempfile::tempdir().unwrap(), Troubles::default());
+        let (queue, backlog) = Queue::new("audit.log.file", &troubles);
+        let path = dir.path().join("audit.log");
+        start(path.clone(), 4096, backlog).unwrap();
+        fs::remove_file(&path).unwrap();
+        fs::create_dir(&path).unwrap();
+        assert!(queue.push("one".into(), true) && queue.push("two".into(), true));
+        until("a problem", || !troubles.all().is_empty());
+        fs::remove_dir(&path).unwrap();
+        until("both events", || fs::read_to_string(&path).is_ok_and(|text| text == "one\ntwo\n"));
+        until("no problem", || troubles.all().is_empty());
+    }
 
     #[test]
     fn the_file_and_its_predecessor_hold_the_newest_lines_and_a_removed_file_returns() {

@@ -1,30 +1,29 @@
 //! The audit log: who did what from where, and whether it was allowed, as one JSON object for each event.
 //!
-//! Never makes a request wait. Each kind of event has a rate of its own, so that a flood of failed logins cannot hide a
-//! change, and each destination has a queue of its own. An event beyond either is dropped and counted, and the next event
-//! of its kind says how many were.
+//! Never makes a request wait. Changes are all kept: while a destination is too far behind, they are refused instead
+//! (`queue.rs`). Each other kind of event has a rate of its own, so that a flood of failed logins cannot hide a denial. An event
+//! beyond that rate or beyond a queue is dropped and counted, and the next event of its kind says how many were.
 
 mod file;
+mod queue;
 
 use std::cell::RefCell;
 use std::hash::{BuildHasher, Hash};
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
 use ahash::AHashSet;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 use weir_protocol::ids::BrokerId;
 
 use super::Operation;
-pub(crate) use file::AuditFile;
+use crate::process::troubles::Troubles;
+pub(crate) use queue::Backlog;
+use queue::Queue;
 
-/// The most events that wait for one destination.
-pub(crate) const MAX_QUEUED_EVENTS: usize = 16_384;
 /// The most bytes of one text in an event. Clients choose these texts.
 const MAX_TEXT_BYTES: usize = 512;
 /// The most events that a connection remembers. At that number all are forgotten.
@@ -90,12 +89,12 @@ pub(crate) struct Audit {
     /// By the number of the kind; `None` for a kind that is not recorded.
     rates: [Option<Mutex<Rate>>; Kind::ALL.len()],
     max_events_per_second: u32,
-    file: Option<AuditFile>,
+    /// One for each destination.
+    queues: Vec<Queue>,
     /// `audit.log.topic`.
     topic: Option<String>,
-    topic_queue: Option<mpsc::Sender<Bytes>>,
     /// Events that did not reach a destination.
-    pub(crate) dropped: Arc<AtomicU64>,
+    pub(crate) dropped: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -121,15 +120,24 @@ pub(crate) struct AuditSettings {
 
 impl Audit {
     /// Opens the file. Also returns the events for the topic, which the broker writes.
-    pub(crate) fn open(settings: AuditSettings) -> std::io::Result<(Self, Option<mpsc::Receiver<Bytes>>)> {
+    pub(crate) fn open(settings: AuditSettings, troubles: &Troubles) -> std::io::Result<(Self, Option<Backlog>)> {
         let AuditSettings { node, kinds, max_events_per_second, file, topic, writes_topic } = settings;
-        let (topic_queue, events) = (topic.is_some() && writes_topic).then(|| mpsc::channel(MAX_QUEUED_EVENTS)).unzip();
-        let has_destination = file.is_some() || topic_queue.is_some();
+        let (of_topic, events) =
+            (topic.is_some() && writes_topic).then(|| Queue::new("audit.log.topic", troubles)).unzip();
+        let mut queues = Vec::from_iter(of_topic);
+        if let Some((path, max_bytes)) = file {
+            let (queue, backlog) = Queue::new("audit.log.file", troubles);
+            file::start(path, max_bytes, backlog)?;
+            queues.push(queue);
+        }
         let rate = || Mutex::new(Rate { second_began: Instant::now(), events: 0, unreported: 0 });
-        let rates = Kind::ALL.map(|(kind, _)| (has_destination && kinds.contains(&kind)).then(rate));
-        let dropped = Arc::new(AtomicU64::new(0));
-        let file = file.map(|(path, max_bytes)| AuditFile::open(path, max_bytes, dropped.clone())).transpose()?;
-        Ok((Self { node, rates, max_events_per_second, file, topic, topic_queue, dropped }, events))
+        let rates = Kind::ALL.map(|(kind, _)| (!queues.is_empty() && kinds.contains(&kind)).then(rate));
+        Ok((Self { node, rates, max_events_per_second, queues, topic, dropped: AtomicU64::new(0) }, events))
+    }
+
+    /// Whether a change that is made now would be recorded, if changes are recorded at all.
+    pub(crate) fn admits_changes(&self) -> bool {
+        !self.records(Kind::Change) || self.queues.iter().all(Queue::has_room_for_changes)
     }
 
     /// Whether events of this kind are recorded.
@@ -145,25 +153,23 @@ impl Audit {
     /// Records an event, or counts it as dropped.
     pub(crate) fn record(&self, kind: Kind, event: &Event<'_>) {
         let Some(rate) = &self.rates[kind as usize] else { return };
-        // The controller limits the changes that are really made, and no flood of requests may hide one.
-        let is_made = kind == Kind::Change && event.detail.is_some();
-        let per_second = if is_made { u32::MAX } else { self.max_events_per_second };
+        let is_change = kind == Kind::Change;
+        let per_second = if is_change { u32::MAX } else { self.max_events_per_second };
         let Some(unreported) = rate.lock().admit(per_second, Instant::now()) else {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             return;
         };
         let line = self.line(kind, event, unreported);
-        let in_file = self.file.as_ref().is_none_or(|file| file.append(line.clone()));
-        let in_topic = self.topic_queue.as_ref().is_none_or(|queue| queue.try_send(line).is_ok());
-        if !(in_file && in_topic) {
+        let queued = self.queues.iter().filter(|queue| queue.push(line.clone(), is_change)).count();
+        if queued < self.queues.len() {
             self.dropped.fetch_add(1, Ordering::Relaxed);
             rate.lock().unreported += unreported + 1;
         }
     }
 
-    /// Waits a moment for the file to take the events that are queued.
+    /// Waits a moment for the destinations to store the events that are queued.
     pub(crate) fn flush(&self) {
-        self.file.iter().for_each(AuditFile::flush);
+        self.queues.iter().for_each(Queue::drain);
     }
 
     fn line(&self, kind: Kind, event: &Event<'_>, dropped_before: u64) -> Bytes {
@@ -235,22 +241,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flood_of_one_kind_is_counted_and_hides_no_other_kind() {
+    fn a_flood_of_one_kind_is_counted_and_no_change_is_dropped() {
         let (kinds, topic) = (vec![Kind::Login, Kind::Change], Some("audit".to_owned()));
         let settings =
             AuditSettings { node: BrokerId(3), kinds, max_events_per_second: 2, file: None, topic, writes_topic: true };
-        let (audit, events) = Audit::open(settings).unwrap();
+        let (audit, events) = Audit::open(settings, &Troubles::default()).unwrap();
         let name = format!("a\"\n{}", "é".repeat(1 << 20));
-        for kind in [Kind::Login, Kind::Login, Kind::Login, Kind::Login, Kind::Access, Kind::Change] {
+        for kind in [[Kind::Login; 4], [Kind::Access, Kind::Change, Kind::Change, Kind::Change]].concat() {
             audit.record(kind, &Event { resource: Some(&name), ..Event::default() });
         }
         audit.rates[Kind::Login as usize].as_ref().unwrap().lock().events = 0;
         audit.record(Kind::Login, &Event::default());
         let mut events = events.unwrap();
-        let lines: Vec<Bytes> = std::iter::from_fn(|| events.try_recv().ok()).collect();
+        let lines: Vec<Bytes> = std::iter::from_fn(|| events.lines.try_recv().ok()).collect();
         assert!(lines.iter().all(|line| line.len() < 1024 && !line.contains(&b'\n')));
         let events: Vec<serde_json::Value> = lines.iter().map(|line| serde_json::from_slice(line).unwrap()).collect();
-        assert_eq!(events.iter().map(|it| &it["event"]).collect::<Vec<_>>(), ["login", "login", "change", "login"]);
-        assert_eq!((&events[3]["dropped_before"], &events[3]["node"]), (&2.into(), &3.into()));
+        assert_eq!(
+            events.iter().map(|it| &it["event"]).collect::<Vec<_>>(),
+            ["login", "login", "change", "change", "change", "login"]
+        );
+        assert_eq!((&events[5]["dropped_before"], &events[5]["node"]), (&2.into(), &3.into()));
     }
 }

@@ -29,9 +29,10 @@ use weir_protocol::request::{self, RequestHeader};
 use weir_protocol::response;
 use weir_protocol::sasl::Mechanism;
 
-use crate::net::{Chunk, Connection, ConnectionContext, Dispatch, Frame, Handler, Response};
+use crate::net::{Chunk, Connection, ConnectionContext, Dispatch, Frame, Handler, Response, Revocation};
 use crate::security::audit::{Event, Kind};
 use crate::security::refusals::{Fault, Incident};
+use crate::security::revocation::Basis;
 use crate::security::sasl::{Attempt, Exchange, Identity, ListenerLogins, Refusal, Step};
 use crate::security::{Expiry, Principal, Progress, Security, Session, WithSession};
 
@@ -70,6 +71,20 @@ impl<H: Gated> Handler for Gate<H> {
 
     fn has_logged_in(&self, state: &H::State) -> bool {
         !state.session().awaits_login()
+    }
+
+    fn revocation(&self, connection: &Rc<Connection<H::State>>) -> Option<Revocation> {
+        let (revocations, connection) = (self.security.revocations.clone(), connection.clone());
+        Some(Box::pin(async move {
+            let session = connection.state.session();
+            let reason = revocations.await_end(session).await;
+            let (listener, user) = (&*connection.listener, session.login_name());
+            tracing::info!(listener, peer = %connection.peer_address, user, reason, "closed");
+        }))
+    }
+
+    fn answers_after_revocation(&self, state: &H::State) -> bool {
+        !state.session().has_fetched.get()
     }
 
     fn dispatch(&self, connection: &Rc<Connection<H::State>>, mut frame: Frame) -> Dispatch {
@@ -264,7 +279,8 @@ fn log_in(
     let renewable_from = if session.awaits_login() { now } else { now + MIN_RENEWAL_INTERVAL };
     let expiry = lifetime.map(|lifetime| Expiry { at: now + lifetime, renewable_from, mechanism });
     if session.log_in(&Principal::user(&identity.user), identity.is_by_delegation_token, expiry) {
-        session.stored_login.replace(identity.stored.clone());
+        session.basis.replace(Basis::of(identity));
+        session.renewed.notify_waiters();
         return Ok(lifetime);
     }
     let (before, after) = (session.principal().name(), &identity.user);

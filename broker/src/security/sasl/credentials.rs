@@ -127,11 +127,14 @@ impl Attempt<'_> {
             let found = self.logins.credentials.first.iter().find(|it| *it.name == *user && it.mechanism == mechanism);
             found.map(|it| Arc::new(it.credential.clone()))
         };
-        let own = || {
-            let (own_mechanism, own_user, credential) = self.listener.own_scram_login.as_ref()?;
-            (*own_mechanism == Mechanism::Scram(mechanism) && own_user == user).then(|| credential.clone())
-        };
+        let own = || self.own_credential(user, mechanism).cloned();
         accounts.and_then(|accounts| accounts.credential(user, mechanism)).cloned().or_else(first).or_else(own)
+    }
+
+    /// The credential with which this node logs in at others, if it is that of `user`.
+    pub(super) fn own_credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&Arc<ScramCredential>> {
+        let (own_mechanism, own_user, credential) = self.listener.own_scram_login.as_ref()?;
+        (*own_mechanism == Mechanism::Scram(mechanism) && own_user == user).then_some(credential)
     }
 }
 

@@ -20,6 +20,7 @@ mod key_set;
 mod oauth;
 mod plain;
 mod scram;
+mod stored_login;
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -35,6 +36,7 @@ pub(crate) use credentials::Credentials;
 pub(crate) use http::Scheme;
 pub(crate) use jwt::{Audience, TokenRules};
 pub(crate) use key_set::{KeySet, KeySource, Refresh};
+pub(crate) use stored_login::StoredLogin;
 
 /// The most characters of a name that a refusal keeps.
 const MAX_SHOWN_NAME_CHARS: usize = 128;
@@ -134,25 +136,11 @@ impl Identity {
 
     /// A user who knows the password of its credential for `mechanism`.
     fn by_password(attempt: &Attempt<'_>, user: &str, mechanism: ScramMechanism) -> Self {
-        let credential = attempt.image.and_then(|image| image.accounts().credential(user, mechanism));
-        Self { stored: credential.map(|it| StoredLogin::Password(mechanism, it.clone())), ..Self::of(user) }
-    }
-}
-
-/// The entry of the metadata against which a login was checked. As in Kafka, a connection outlives it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum StoredLogin {
-    Password(ScramMechanism, Arc<ScramCredential>),
-    AccessKey(Arc<str>),
-}
-
-impl StoredLogin {
-    /// Whether `user` could no longer log in that way.
-    pub(crate) fn is_revoked(&self, image: &MetadataImage, user: &str) -> bool {
-        match self {
-            Self::Password(mechanism, credential) => image.accounts().credential(user, *mechanism) != Some(credential),
-            Self::AccessKey(id) => image.accounts().access_key(id).is_none(),
-        }
+        let stored = match attempt.image.and_then(|image| image.accounts().credential(user, mechanism)) {
+            Some(credential) => StoredLogin::Password(mechanism, credential.clone()),
+            None => StoredLogin::Pending { mechanism, is_own: attempt.own_credential(user, mechanism).is_some() },
+        };
+        Self { stored: Some(stored), ..Self::of(user) }
     }
 }
 

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_protocol::sasl::{ScramCredential, ScramMechanism, scram};
 
-use super::{Attempt, Identity, Refusal, Step};
+use super::{Attempt, Identity, Refusal, Step, StoredLogin};
 
 /// An exchange between its two messages.
 #[derive(Debug)]
@@ -136,6 +136,8 @@ async fn token(
     if token.is_expired(attempt.now_ms) {
         return Err(Refusal::new("the delegation token has expired").of_user(user));
     }
-    let identity = Identity { expires_ms: Some(token.expiry_ms), is_by_delegation_token: true, ..Identity::of(user) };
+    let stored = Some(StoredLogin::DelegationToken(token.id.clone()));
+    let identity =
+        Identity { expires_ms: Some(token.expiry_ms), is_by_delegation_token: true, stored, user: user.into() };
     Ok((attempt.logins.credentials.of_token(tokens, id, mechanism).await?, identity))
 }

@@ -165,9 +165,10 @@ fn a_delegation_token_logs_in_as_its_owner_until_it_expires() {
     world.image.apply(&token.into()).unwrap();
     let password = BASE64_STANDARD.encode(world.logins.delegation_tokens.as_ref().unwrap().hmac("abc").expose());
     let Ok(Step::Done(_, identity)) = world.scram("n=abc,r=x,tokenauth=true", &password, |same| same) else { panic!() };
+    let stored = Some(StoredLogin::DelegationToken("abc".into()));
     assert_eq!(
         identity,
-        Identity { expires_ms: Some(expiry_ms), is_by_delegation_token: true, ..Identity::of("alice") }
+        Identity { expires_ms: Some(expiry_ms), is_by_delegation_token: true, stored, user: "alice".into() }
     );
     assert!(told(world.scram("n=abc,r=x", &password, |same| same)).starts_with("no such user"));
     world.now_ms += 2;

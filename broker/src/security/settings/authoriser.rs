@@ -5,25 +5,21 @@ use std::sync::Arc;
 
 use weir_controller::image::MetadataImage;
 use weir_coordinator::CONSUMER_OFFSETS;
-use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::acl::{self, AUTHORISERS, AddressRange, STANDARD_AUTHORISER, WILDCARD_PRINCIPAL};
 use weir_quorum::ConfiguredVoters;
 
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};
-use crate::config::effective::Layers;
 use crate::config::host_name;
-use crate::config::{BrokerConfig, ConfigError, Key, ListenerConfig, Settings, Text, in_metadata, key};
+use crate::config::{BrokerConfig, ConfigError, Key, ListenerConfig, Settings, Text, key};
 use crate::net::SecurityProtocol;
 use crate::process::StartError;
-use crate::process::troubles::Troubles;
 use crate::security::tls as tls_settings;
 use crate::security::{AclAuthoriser, Asker, Authoriser, Operation, Principal, Resource, Security};
 
 const CLASS: &str = "authorizer.class.name";
 const SUPER_USERS: Key<Text> = key!("super.users");
 const ALLOW_EVERYONE: Key<bool> = key!("allow.everyone.if.no.acl.found");
-const CLIENT_AUTH: &str = "ssl.client.auth";
 
 /// The rights of a node. The topic stands for all, whose offsets followers ask for.
 const NEEDED: [(Operation, Resource<'_>); 3] = [
@@ -32,23 +28,15 @@ const NEEDED: [(Operation, Resource<'_>); 3] = [
     (Operation::Describe, Resource::Topic(CONSUMER_OFFSETS.name)),
 ];
 
-/// An unknown class stops a node that has logins. Any other node starts, as it did before there were ACLs.
-pub(super) fn read(config: &BrokerConfig, troubles: &Troubles) -> Result<Option<Arc<dyn Authoriser>>, ConfigError> {
-    let settings = &config.settings;
-    if let Some(class) = unknown_class(settings) {
-        check_class(config, Layers::of_settings(settings))?;
-        let trouble = Trouble {
-            facts: Facts::default(),
-            severity: Severity::Note,
-            what: format!("{CLASS}={class} cannot be loaded"),
-            effect: "No ACL is checked, so EVERY client may do EVERYTHING.".to_owned(),
-            next: format!("set {CLASS}={STANDARD_AUTHORISER} for ACLs, or remove the key"),
-        };
-        troubles.raise("authoriser", trouble);
-        return Ok(None);
-    }
-    if non_empty(settings, CLASS).is_none() {
-        return Ok(None);
+/// An unknown class stops the node, which would otherwise allow what that class denies.
+pub(super) fn read(settings: &Settings) -> Result<Option<Arc<dyn Authoriser>>, ConfigError> {
+    let Some(class) = non_empty(settings, CLASS) else { return Ok(None) };
+    if !AUTHORISERS.contains(&class) {
+        let reason = format!(
+            "Java classes cannot be loaded: name {STANDARD_AUTHORISER} for ACLs, or remove the key to let every client do \
+             everything"
+        );
+        return Err(wrong(settings, CLASS, reason));
     }
     if super_users(settings).any(|user| !user.contains(':')) {
         return Err(wrong(
@@ -63,37 +51,6 @@ pub(super) fn read(config: &BrokerConfig, troubles: &Troubles) -> Result<Option<
 
 fn super_users(settings: &Settings) -> impl Iterator<Item = &str> {
     acl::super_users(settings.text(SUPER_USERS))
-}
-
-fn unknown_class(settings: &Settings) -> Option<&str> {
-    non_empty(settings, CLASS).filter(|class| !AUTHORISERS.contains(class))
-}
-
-fn unloadable(settings: &Settings, logins: &str) -> ConfigError {
-    let reason = format!("Java classes cannot be loaded, and {logins}: name {STANDARD_AUTHORISER}, or remove the key");
-    wrong(settings, CLASS, reason)
-}
-
-/// Refuses an unknown authoriser if clients log in on any listener, with SASL or with a certificate.
-fn check_class(config: &BrokerConfig, layers: Layers<'_>) -> Result<(), ConfigError> {
-    let asks_certificate = |name: &str| layers.text_for_listener(name, CLIENT_AUTH).is_some_and(|it| it != "none");
-    let mut listeners = config.all_listeners();
-    let found = listeners.find(|it| it.protocol.uses_sasl() || (it.protocol.uses_tls() && asks_certificate(&it.name)));
-    let Some(listener) = found.filter(|_| unknown_class(&config.settings).is_some()) else { return Ok(()) };
-    Err(unloadable(&config.settings, &format!("clients log in on the listener {}", listener.name)))
-}
-
-/// Refuses an unknown authoriser if a setting in the metadata gives this node logins.
-pub(crate) fn check_stored_settings(config: &BrokerConfig, image: &MetadataImage) -> Result<(), ConfigError> {
-    check_class(config, in_metadata::layers(config.node_id, &config.settings, image))
-}
-
-/// Refuses a change at run time that would give logins to nodes with an unknown authoriser.
-pub(crate) fn check_changed_setting(settings: &Settings, key: &str, value: &str) -> Result<(), ConfigError> {
-    if key.ends_with(CLIENT_AUTH) && value.trim() != "none" && unknown_class(settings).is_some() {
-        return Err(unloadable(settings, &format!("{key} would let clients log in")));
-    }
-    Ok(())
 }
 
 /// Checks that controllers with this node's settings would take its calls. The calls between voters come before any ACL is

@@ -9,11 +9,13 @@
 //! | `jaas_file` | the part of a JAAS file for one listener and mechanism |
 //! | `unused_jaas` | JAAS lines and users that no listener takes |
 //! | `first_credentials` | `sasl.scram.first.credentials` |
+//! | `in_metadata` | the checks against the metadata: a missing master key, a password in clear |
 //!
 //! All of them are read once, at the start.
 
 mod authoriser;
 mod first_credentials;
+mod in_metadata;
 mod jaas_file;
 mod keys;
 mod listener;
@@ -23,8 +25,6 @@ mod unused_jaas;
 use std::io::Read;
 use std::time::Duration;
 
-use bytes::Bytes;
-use tokio::sync::mpsc::Receiver;
 use weir_client::TlsConfig;
 use weir_controller::decide::check_topic_name;
 use weir_protocol::sasl::{Mechanism, Secret};
@@ -32,14 +32,12 @@ use weir_protocol::sasl::{Mechanism, Secret};
 use crate::config::definition::list;
 use crate::config::{BrokerConfig, ConfigError, Settings, key, secrets};
 use crate::process::troubles::Troubles;
-use crate::security::audit::{Audit, AuditSettings, Kind};
+use crate::security::audit::{Audit, AuditSettings, Backlog, Kind};
 use crate::security::sasl::{Credentials, Logins};
 use crate::security::{DelegationTokens, SealingKey, Security};
-pub(crate) use authoriser::{
-    check_broker_principal, check_changed_setting, check_controller_principal, check_stored_settings,
-    has_rights_of_a_node,
-};
+pub(crate) use authoriser::{check_broker_principal, check_controller_principal, has_rights_of_a_node};
 pub(crate) use first_credentials::{KEY as FIRST_CREDENTIALS_KEY, parse_credential};
+pub(crate) use in_metadata::{check_changed_setting, check_stored_settings};
 pub(crate) use listener::{Dialled, own_login};
 use weir_coordinator::is_internal;
 
@@ -47,10 +45,7 @@ use weir_coordinator::is_internal;
 const MAX_KEY_FILE_BYTES: u64 = 1024;
 
 /// The security of a node, and the audit events that its broker writes to a topic.
-pub(crate) fn security(
-    config: &BrokerConfig,
-    troubles: &Troubles,
-) -> Result<(Security, Option<Receiver<Bytes>>), ConfigError> {
+pub(crate) fn security(config: &BrokerConfig, troubles: &Troubles) -> Result<(Security, Option<Backlog>), ConfigError> {
     let settings = &config.settings;
     let sealing_key = sealing_key(settings)?;
     let decoy_key = sealing_key.as_ref().map(|key| key.derived("salts of unknown users"));
@@ -68,9 +63,10 @@ pub(crate) fn security(
         ),
     };
     unused_jaas::warnings(config, &logins).iter().for_each(|warning| tracing::warn!("{warning}"));
-    let authoriser = authoriser::read(config, troubles)?;
-    let (audit, events) = audit(config)?;
-    Ok((Security { authoriser, logins, audit, refusals: Default::default(), counters: Default::default() }, events))
+    let authoriser = authoriser::read(settings)?;
+    let (audit, events) = audit(config, troubles)?;
+    let (revocations, refusals, counters) = Default::default();
+    Ok((Security { authoriser, logins, revocations, audit, refusals, counters }, events))
 }
 
 /// The TLS settings with which `listener` reaches its token provider; `None` if it has no provider.
@@ -101,7 +97,7 @@ fn delegation_tokens(settings: &Settings) -> Option<DelegationTokens> {
     })
 }
 
-fn audit(config: &BrokerConfig) -> Result<(Audit, Option<Receiver<Bytes>>), ConfigError> {
+fn audit(config: &BrokerConfig, troubles: &Troubles) -> Result<(Audit, Option<Backlog>), ConfigError> {
     let settings = &config.settings;
     let kinds = list(settings.text(key!("audit.log.events"))).map(|name| {
         let found = Kind::ALL.into_iter().find(|(_, known)| known.eq_ignore_ascii_case(name));
@@ -121,7 +117,8 @@ fn audit(config: &BrokerConfig) -> Result<(Audit, Option<Receiver<Bytes>>), Conf
         topic: topic.map(str::to_owned),
         writes_topic: config.roles.broker,
     };
-    Audit::open(audit).map_err(|error| wrong(settings, "audit.log.file", format!("The file cannot be opened: {error}")))
+    Audit::open(audit, troubles)
+        .map_err(|error| wrong(settings, "audit.log.file", format!("The file cannot be opened: {error}")))
 }
 
 fn non_empty<'a>(settings: &'a Settings, key: &str) -> Option<&'a str> {

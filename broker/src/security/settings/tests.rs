@@ -1,14 +1,12 @@
 //! Settings that are refused, each with its remedy and without its secret.
 
-use weir_controller::decide::ConfigCatalog;
-use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
-use weir_controller::record::{AccessControlEntryRecord, ConfigRecord, ConfigResourceType};
+use weir_controller::image::MetadataImage;
+use weir_controller::record::AccessControlEntryRecord;
 use weir_private::troubles::Severity;
 use weir_protocol::acl::{Acl, Operation, PatternType, Permission, ResourceType};
 use weir_protocol::sasl::{Mechanism, ScramMechanism};
 
 use super::*;
-use crate::config::catalog::Catalog;
 use crate::security::sasl::Audience;
 
 const SASL: &str = "listeners=SASL_PLAINTEXT://127.0.0.1:9092";
@@ -101,7 +99,7 @@ fn a_node_that_would_lock_itself_out_names_the_missing_line() {
     refused(&node("super.users=User:ANONYMOUS"), "set super.users=User:ANONYMOUS;User:node");
     refused(&node("super.users=admin"), "User:NAME");
     assert!(started(&node("super.users=User:ANONYMOUS; User:node")).is_ok());
-    refused(&[SASL, "sasl.enabled.mechanisms=PLAIN", "authorizer.class.name=a.Typo"], "or remove the key");
+    refused(&["authorizer.class.name=a.Typo"], "or remove the key");
     refused(&[AUTHORISER], "no client may do anything");
     assert!(started(&[AUTHORISER, "allow.everyone.if.no.acl.found=true"]).unwrap().authoriser.is_some());
 }
@@ -142,43 +140,11 @@ fn a_node_may_have_its_rights_from_an_acl_for_a_range() {
     check_broker_principal(&config, &security, &image).unwrap();
 }
 
-#[test]
-fn an_unknown_authoriser_stops_a_node_with_logins_of_any_kind() {
-    let tls = ["listeners=SSL://127.0.0.1:9092", "authorizer.class.name=a.Typo"];
-    for asking in
-        ["ssl.client.auth=required", "ssl.client.auth=requested", "listener.name.ssl.ssl.client.auth=required"]
-    {
-        refused(&[&tls[..], &[asking]].concat(), "log in on the listener SSL");
-    }
-    let of_controllers =
-        ["listener.security.protocol.map=INNER:PLAINTEXT,CONTROLLER:SSL", "ssl.client.auth=required", tls[1]];
-    refused(&[&NODE[..], &of_controllers].concat(), "log in on the listener CONTROLLER");
-
-    let key = "listener.name.ssl.ssl.client.auth";
-    let config = configured(&[&tls[..], &["ssl.client.auth=required", &format!("{key}=none")]].concat());
-    let (troubles, mut image) = (Troubles::default(), MetadataImage::default());
-    assert!(security(&config, &troubles).unwrap().0.authoriser.is_none());
-    assert_eq!(troubles.all()[0].what, "authorizer.class.name=a.Typo cannot be loaded");
-
-    let (catalog, resource) =
-        (Catalog::new(config.settings.clone()).checking(check_changed_setting), ConfigResource::broker(config.node_id));
-    let takes = |value: &str| {
-        let configs: ResourceConfigs = [(key.into(), value.into())].into_iter().collect();
-        catalog.validate(&resource, &configs, &ResourceConfigs::new()).is_ok()
-    };
-    assert!(takes("none") && !takes("requested"));
-    check_stored_settings(&config, &image).unwrap();
-    let (resource_type, resource_name) = (ConfigResourceType::Broker, resource.name.clone());
-    let stored = ConfigRecord { resource_type, resource_name, name: key.into(), value: Some("required".into()) };
-    image.apply(&stored.into()).unwrap();
-    assert!(check_stored_settings(&config, &image).is_err());
-}
-
 const TOKENS: [&str; 3] =
     [SASL, "sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=http://127.0.0.1:1/keys"];
 
 #[test]
-fn an_unchecked_issuer_or_audience_is_a_note_unless_it_is_meant() {
+fn an_unchecked_issuer_stops_the_node_and_an_unchecked_audience_is_a_note_unless_it_is_meant() {
     let read = |more: &[&str]| {
         let troubles = Troubles::default();
         let (security, _) = security(&configured(&[&TOKENS[..], more].concat()), &troubles).unwrap();
@@ -186,7 +152,7 @@ fn an_unchecked_issuer_or_audience_is_a_note_unless_it_is_meant() {
         assert!(troubles.all().iter().all(|trouble| trouble.severity == Severity::Note));
         (rules.issuer, rules.audience, troubles.all().len())
     };
-    assert_eq!(read(&[]), (None, Audience::Absent, 2));
+    refused(&TOKENS, "or set sasl.oauthbearer.allow.unverified.issuer=true");
     let meant = [
         "sasl.oauthbearer.allow.unverified.issuer=true",
         "listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer.allow.unverified.audience=true",
@@ -207,6 +173,7 @@ fn no_error_repeats_the_password_in_a_url() {
     let own = [
         "sasl.mechanism.inter.broker.protocol=OAUTHBEARER",
         "sasl.oauthbearer.token.endpoint.url=https://me:hunter2@id.test",
+        "sasl.oauthbearer.expected.issuer=us",
         AUTHORISER,
         "super.users=User:ANONYMOUS",
     ];

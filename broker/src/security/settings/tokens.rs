@@ -1,6 +1,7 @@
 //! The `sasl.oauthbearer.*` keys of one listener: the source of the provider's keys, and the demands on a token.
 //!
-//! Kafka does not start without an expected issuer and audience. A node here does, and reports what that lets in.
+//! As in Kafka, a node does not start without an expected issuer. Without an expected audience it does, and then rejects every
+//! token that names one.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -31,31 +32,28 @@ pub(super) fn read(keys: &Keys<'_>, troubles: &Troubles) -> Result<(Arc<KeySet>,
         longest_pause: keys.duration(key!("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")),
     };
     let rules = TokenRules {
+        issuer: issuer(keys)?,
         audience: audience(keys, troubles),
-        issuer: issuer(keys, troubles),
         subject_claim: keys.text(key!("sasl.oauthbearer.sub.claim.name")).unwrap_or("sub").to_owned(),
         clock_skew_ms: keys.number(key!("sasl.oauthbearer.clock.skew.seconds")).max(0) * 1000,
     };
     Ok((Arc::new(KeySet::new(source, refresh)), rules))
 }
 
-fn issuer(keys: &Keys<'_>, troubles: &Troubles) -> Option<String> {
+fn issuer(keys: &Keys<'_>) -> Result<Option<String>, ConfigError> {
     let (issuer, listener) = (keys.text(ISSUER), keys.listener);
-    if issuer.is_none() && keys.flag(ANY_ISSUER) {
-        tracing::warn!("the listener {listener} accepts tokens of any issuer, as {ANY_ISSUER} allows");
-    } else if issuer.is_none() {
-        let effect = "Every token that the provider's keys have signed logs in. Where tenants share these keys, that \
-                      includes the tokens of other tenants, under user names of their choice.";
-        let trouble = Trouble {
-            facts: Facts::default(),
-            severity: Severity::Note,
-            what: format!("the listener {listener} accepts tokens of any issuer"),
-            effect: effect.to_owned(),
-            next: format!("set {ISSUER}, or {ANY_ISSUER}=true if this is meant"),
-        };
-        troubles.raise(&format!("token-issuer-{listener}"), trouble);
+    if issuer.is_some() {
+        return Ok(issuer.map(str::to_owned));
     }
-    issuer.map(str::to_owned)
+    if !keys.flag(ANY_ISSUER) {
+        let reason = format!(
+            "The listener {listener} would accept the tokens of every tenant that shares the provider's keys: set it to the \
+             claim `iss` of your tokens, or set {ANY_ISSUER}=true if the keys sign only yours"
+        );
+        return Err(keys.wrong(&ISSUER, reason));
+    }
+    tracing::warn!("the listener {listener} accepts tokens of any issuer, as {ANY_ISSUER} allows");
+    Ok(None)
 }
 
 fn audience(keys: &Keys<'_>, troubles: &Troubles) -> Audience {

@@ -2,8 +2,8 @@
 //!
 //! One thread looks at the files of all listeners twice a second, and loads those that have changed. It starts with the
 //! first listener that uses TLS, so a node without TLS has none, and a node that still waits for its quorum has it
-//! already. Settings that cannot be loaded, or that nodes would refuse, leave the old ones in use. No connection is closed
-//! by a change.
+//! already. Settings that cannot be loaded, or that nodes would refuse, leave the old ones in use. A change closes only
+//! the connections whose client certificate it rejects.
 //!
 //! | file | owns |
 //! |---|---|

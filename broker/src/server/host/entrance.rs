@@ -11,6 +11,7 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::clock::now_ms;
 
 use super::ServiceHost;
+use super::revocable::Revocable;
 use super::visitor::{Validity, Visitor, context_of};
 use crate::net::TlsServerConfig;
 use crate::security::Principal;
@@ -78,8 +79,13 @@ impl Entrance for WebEntrance {
     fn secure(&self, stream: TcpStream) -> BoxFuture<'_, io::Result<Secured>> {
         Box::pin(async move {
             let Some(tls) = &self.tls else { return Ok(Secured { stream: Box::new(stream), certificate_name: None }) };
-            let (stream, certificate_name) = tls.accept(stream).await?;
-            Ok(Secured { stream: Box::new(stream), certificate_name })
+            let peer = stream.peer_addr()?;
+            let (stream, certificate) = tls.accept(stream).await?;
+            let Some(certificate) = certificate else {
+                return Ok(Secured { stream: Box::new(stream), certificate_name: None });
+            };
+            let certificate_name = Some(certificate.name.clone());
+            Ok(Secured { stream: Box::new(Revocable::new(stream, certificate.revocation(peer))), certificate_name })
         })
     }
 

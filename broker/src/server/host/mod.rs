@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `bound` | the web listener's socket |
 //! | `entrance` | its TLS and its logins |
+//! | `revocable` | the end of a connection whose certificate is revoked |
 //! | `sessions` | signing in to the console |
 //! | `visitor` | the rights of a client that has logged in there |
 //! | `delivery` | the owners, the secrets and the topic of deliveries |
@@ -11,6 +12,7 @@
 mod bound;
 pub(super) mod delivery;
 mod entrance;
+mod revocable;
 mod sessions;
 mod visitor;
 

@@ -15,7 +15,7 @@ use crate::cluster::administration::Administration;
 use crate::config::web::LISTENER;
 use crate::net::{ConnectionContext, User};
 use crate::security::access::Access;
-use crate::security::sasl::Identity;
+use crate::security::sasl::{Identity, StoredLogin};
 use crate::security::{Operation, Resource, Session};
 
 /// The condition under which a login holds.
@@ -26,6 +26,8 @@ pub(super) enum Validity {
     Until(i64),
     /// While the user has these stored credentials.
     With([Option<Arc<ScramCredential>>; ScramMechanism::ALL.len()]),
+    /// While its access key exists.
+    WithKey(StoredLogin),
     /// While its session in the console holds.
     While(Box<dyn Fn() -> bool + Send + Sync>),
 }
@@ -33,6 +35,9 @@ pub(super) enum Validity {
 impl Validity {
     /// That of a login which was checked against `image`.
     pub(super) fn of(identity: &Identity, image: &MetadataImage) -> Self {
+        if let Some(key @ StoredLogin::AccessKey(_)) = &identity.stored {
+            return Self::WithKey(key.clone());
+        }
         let stored = |mechanism| image.accounts().credential(&identity.user, mechanism).cloned();
         identity.expires_ms.map_or_else(|| Self::With(ScramMechanism::ALL.map(stored)), Self::Until)
     }
@@ -42,6 +47,7 @@ impl Validity {
             Self::Lasting => true,
             Self::While(holds) => holds(),
             Self::Until(end_ms) => now_ms() < *end_ms,
+            Self::WithKey(key) => !key.is_revoked(&node.image(), user),
             Self::With(credentials) => {
                 let image = node.image();
                 let stored = ScramMechanism::ALL.map(|mechanism| image.accounts().credential(user, mechanism));

@@ -90,10 +90,12 @@ impl Receiver<'_> {
             let mut outcome = Err(refusals::of_code(ErrorCode::LeaderNotAvailable, None));
             let mut is_troubled = topic.partitions().values().any(|partition| partition.leader.is_none());
             for (leader, indexes) in leaders {
+                let fetched = self.fetch(&topic, leader, &indexes, wait).await;
+                // After the wait, in which the login may have ended. The locks of these jobs expire.
                 if !view.caller.is_logged_in() {
                     return Err(refusals::logged_out());
                 }
-                let asked = match self.fetch(&topic, leader, &indexes, wait).await {
+                let asked = match fetched {
                     Ok(taken) => self.deliver(&taken, page).await.map(|()| self.check(&topic, &taken))?,
                     Err(refusal) => Err(refusal),
                 };

@@ -11,19 +11,17 @@ use std::os::fd::AsFd;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use rustix::io::Errno;
 use rustix::net::{SendFlags, send};
 use rustls::pki_types::CertificateDer;
 use rustls::{ContentType, HandshakeKind, ServerConfig};
-use tokio::io::{AsyncRead, AsyncReadExt, Interest, ReadBuf};
+use tokio::io::{AsyncRead, Interest, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 use super::low_water::LowWater;
-use super::{Received, known_room};
+use super::{Received, known_room, linger};
 use crate::net::buffer_pool;
 use crate::net::cold_read::{Warmth, read_hot};
 use crate::net::frame_reader::FrameReader;
@@ -34,8 +32,6 @@ use crate::net::scratch::{self, MAX_TLS_SEND_BYTES};
 use crate::net::tls_config::Handshakes;
 use session::Session;
 
-/// Time for which input is discarded after the last record is sent, so that the peer can read that record.
-const LINGER: Duration = Duration::from_millis(500);
 /// The most bytes of key updates and tickets that a peer can make this side queue before it reads them.
 const MAX_PROVOKED_BYTES: usize = 256 * 1024;
 
@@ -213,21 +209,10 @@ impl TlsTransport {
         let _ = send(self.stream.as_fd(), &last, weir_os::SEND_FLAGS | SendFlags::DONTWAIT);
     }
 
-    /// Ends the sending, and discards input for a moment: closing a socket with unread input would destroy the last
-    /// records in flight.
+    /// See [`linger`].
     pub(in crate::net) async fn linger(&mut self, max_bytes: usize) {
         let _ = self.low_water.wait_for(&self.stream, 0);
-        let _ = rustix::net::shutdown(&self.stream, rustix::net::Shutdown::Write);
-        let mut discarded = 0;
-        let _ = timeout(LINGER, async {
-            while discarded < max_bytes {
-                match self.stream.read(&mut [0; 1024]).await {
-                    Ok(bytes) if bytes > 0 => discarded += bytes,
-                    _ => break,
-                }
-            }
-        })
-        .await;
+        linger(&mut self.stream, max_bytes).await;
     }
 
     pub(in crate::net::transport) fn is_sent(&self) -> bool {

@@ -12,10 +12,11 @@ use serde::Serialize;
 use weir_admin::access::users::{delete_access_key, user_name};
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_admin::text::shell::quoted;
-use weir_client::{Admin, ScramUsers};
+use weir_client::{Admin, Login, ScramUsers};
 use weir_private::accounts::AccessKeyListing;
 use weir_protocol::acl::AclFilter;
 use weir_protocol::ordered::Ordered;
+use weir_protocol::sasl::Mechanism;
 
 use crate::connection::ClusterOptions;
 use crate::error::{CommandError, Failure};
@@ -158,22 +159,35 @@ fn list(users: &ScramUsers, keys: &[AccessKeyListing], format: Format) -> Result
     }
 }
 
-/// Deletes the keys first: each needs a new login, which may be this user's.
+/// The command may be logged in as this user, so the credential of its own login goes last: that ends its connections.
 async fn delete(admin: &Admin, name: &str, users: &ScramUsers, keys: &[AccessKeyListing]) -> Result<(), CommandError> {
+    let own = admin.client().config().login.as_ref().map(Login::mechanism);
+    let mut mechanisms = Vec::from_iter(users.get(name).into_iter().flat_map(BTreeMap::keys).copied());
+    mechanisms.sort_by_key(|mechanism| own == Some(Mechanism::Scram(*mechanism)));
+    let delete_passwords = async || {
+        for mechanism in &mechanisms {
+            let deleted = admin.delete_password(name, *mechanism).await;
+            deleted.map_err(|error| CommandError::client(format!("delete user {name}"), error))?;
+        }
+        Ok::<_, CommandError>(())
+    };
+    let is_by_key = own == Some(Mechanism::AwsMskIam);
+    if is_by_key {
+        delete_passwords().await?;
+    }
     for AccessKeyListing { id, .. } in keys.iter().filter(|key| key.user == name) {
         let deleted = delete_access_key(admin.client(), id).await;
         deleted.map_err(|error| key::failed(&format!("delete the access key {id} of {name}"), error))?;
         output::remark(&format!("deleted the access key {id} of {name}"));
     }
-    for mechanism in users.get(name).into_iter().flat_map(BTreeMap::keys) {
-        let deleted = admin.delete_password(name, *mechanism).await;
-        deleted.map_err(|error| CommandError::client(format!("delete user {name}"), error))?;
+    if !is_by_key {
+        delete_passwords().await?;
     }
     let principal = format!("User:{name}");
     let filter = AclFilter { principal: Some(principal.as_str().into()), ..AclFilter::default() };
     if admin.describe_acls(&filter).await.is_ok_and(|acls| !acls.is_empty()) {
         output::remark(&format!(
-            "the ACLs of {name} stay, for its open connections and for a new user of that name: `weir acl delete {}`",
+            "the ACLs of {name} stay, for a new user of that name: `weir acl delete {}`",
             quoted(&principal)
         ));
     }

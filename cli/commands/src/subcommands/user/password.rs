@@ -57,7 +57,14 @@ pub(super) async fn create(
 pub(super) async fn change(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let (name, users) = (&arguments.name, users(admin).await?);
     let credentials = users.get(name).ok_or_else(|| unknown(name, &users))?;
-    set(admin, arguments, credentials, &format!("changed the password of {name}; open connections stay"), format).await
+    set(
+        admin,
+        arguments,
+        credentials,
+        &format!("changed the password of {name}; its clients must log in again"),
+        format,
+    )
+    .await
 }
 
 async fn set(

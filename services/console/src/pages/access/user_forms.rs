@@ -34,7 +34,7 @@ pub(crate) async fn password(visit: &Visit) -> Result<Reply, Problem> {
     let mechanisms = visit.admin().scram_users().await?.remove(name);
     let mechanisms = mechanisms.ok_or_else(|| Problem::not_found(format_args!("No user {name} has a password.")))?;
     let plan = Plan::new(mechanisms, command("user password", name).flag("ask")).destroys(format!(
-        "The old password of {name} stops working, and its sessions in the console end. Open connections stay."
+        "The old password of {name} stops working, and its connections and its sessions in the console end."
     ));
     let form = form(visit, "Users", "Change the password", password_fields(visit));
     form.run(visit, Ok(plan), |mechanisms| set_password(visit, name, mechanisms)).await
@@ -50,7 +50,7 @@ pub(crate) async fn delete(visit: &Visit) -> Result<Reply, Problem> {
     let fields = html! {
         p {
             "The " a href=(visit.link("acls").with("principal", format_args!("User:{name}"))) { "ACLs" } " and quotas of "
-            (text::name(name)) " stay, for its open connections and for a new user of that name."
+            (text::name(name)) " stay, for a new user of that name."
         }
     };
     let action = |account: Account| async move {
