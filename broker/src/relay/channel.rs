@@ -2,7 +2,8 @@
 //!
 //! Requests leave in the order of their arrival, each at most once. The first failure ends the channel, and with it all
 //! later requests. The client's limit of requests in flight bounds the queues. The end of a login's session is no failure:
-//! the channel awaits its answers, and goes on over a new connection.
+//! the channel awaits its answers, and goes on over a new connection. A leader that is fenced or unreachable fails the
+//! channel, because the client's answers from all other leaders wait behind it.
 
 use std::io;
 use std::ops::Range;
@@ -168,7 +169,7 @@ async fn run(relay: &Relay, leader: BrokerId, user: User, mut queue: mpsc::Unbou
             drop(sent);
             io::Result::Ok(())
         };
-        tokio::try_join!(send_all, receive_all(reader, awaited))?;
+        tokio::try_join!(send_all, receive_all(relay, leader, reader, awaited))?;
         if unsent.is_none() {
             return Ok(());
         }
@@ -235,7 +236,12 @@ async fn describe(relay: &Relay, leader: BrokerId, request: &Outgoing, deadline:
     pieces
 }
 
-async fn receive_all(mut reader: Reader, mut awaited: mpsc::UnboundedReceiver<Awaited>) -> io::Result<()> {
+async fn receive_all(
+    relay: &Relay,
+    leader: BrokerId,
+    mut reader: Reader,
+    mut awaited: mpsc::UnboundedReceiver<Awaited>,
+) -> io::Result<()> {
     loop {
         let next = tokio::select! {
             biased;
@@ -243,9 +249,27 @@ async fn receive_all(mut reader: Reader, mut awaited: mpsc::UnboundedReceiver<Aw
             _ = reader.read_u8() => return Err(io::Error::other("the leader has closed the idle connection")),
         };
         let Some(Awaited { answer, deadline, _in_flight }) = next else { return Ok(()) };
+        let frame = tokio::select! {
+            biased;
+            frame = timeout_at(deadline, read_frame(&mut reader)) => frame??,
+            // While it is in sync, this broker would get the client's retries too.
+            () = relay.until_silent(leader, || !is_in_sync_with(relay, leader)) => {
+                let error = io::Error::other("it does not answer");
+                relay.note_unreachable(leader, &error);
+                return Err(error);
+            }
+        };
         // The client may have disconnected.
-        let _ = answer.send(timeout_at(deadline, read_frame(&mut reader)).await??);
+        let _ = answer.send(frame);
     }
+}
+
+/// Whether this broker is in the ISR of a relayed partition that `leader` leads.
+fn is_in_sync_with(relay: &Relay, leader: BrokerId) -> bool {
+    let image = relay.parts.node.image();
+    let mut partitions =
+        image.topics().filter(|topic| image.is_relayed(&topic.name)).flat_map(|topic| topic.partitions());
+    partitions.any(|(_, it)| it.leader == leader && it.isr.contains(&relay.parts.local.id()))
 }
 
 async fn read_frame(reader: &mut Reader) -> io::Result<Bytes> {

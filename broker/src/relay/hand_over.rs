@@ -104,8 +104,8 @@ impl Relay {
         }
     }
 
-    /// Waits until `broker` has finished the `writes` that it has received, or is fenced. Slow answers are no sign of a
-    /// failure: a broker is slowest when it has the most batches left.
+    /// Waits until `broker` has finished the `writes` that it has received, is fenced or is unreachable. Slow answers
+    /// are no sign of a failure: a broker is slowest when it has the most batches left.
     pub(crate) async fn drain(&self, broker: BrokerId, writes: Writes, limit: Duration) -> Progress {
         let node = &self.parts.node;
         let fenced = async {
@@ -119,6 +119,7 @@ impl Relay {
             biased;
             progress = self.ask_for(broker, Step::Drain(writes)) => progress.unwrap_or(Progress::GivenUp),
             () = fenced => Progress::GivenUp,
+            () = self.until_silent(broker, || true) => Progress::GivenUp,
             () = sleep(limit) => Progress::GivenUp,
         }
     }

@@ -32,8 +32,8 @@
 //!
 //! Each wait has a limit. Beyond it only sequences keep the order, as after an election (`partition/refusals.rs`).
 //!
-//! [`decide`] has the cores, `store` the requests with their timeout, `upkeep` probes and deletions, and `report` the
-//! counters and the findings for `weir health`.
+//! [`decide`] has the cores, `store` the requests with their timeout, `upkeep` probes and deletions, `silence` the
+//! test for a broker that is unreachable, and `report` the counters and the findings for `weir health`.
 //!
 //! # Invariants
 //!
@@ -50,6 +50,7 @@ pub(crate) mod hand_over;
 mod leading;
 pub mod pieces;
 mod report;
+mod silence;
 mod store;
 mod upkeep;
 mod uploads;
@@ -105,6 +106,7 @@ pub(crate) struct Relay {
     cache: Mutex<downloads::Cache>,
     leaderships: leading::Leaderships,
     agreement: hand_over::Agreement,
+    probes: silence::Probes,
     pub(crate) report: Report,
 }
 
@@ -131,6 +133,7 @@ impl Relay {
             cache: Mutex::default(),
             leaderships: Default::default(),
             agreement: Default::default(),
+            probes: Default::default(),
             report: Report::default(),
             parts,
         });

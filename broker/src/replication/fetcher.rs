@@ -265,7 +265,11 @@ impl Fetcher {
 
     /// Time that the leader may hold the request: no longer than until another partition is due.
     fn max_wait_ms(&self) -> i32 {
-        let max_wait_ms = self.shared.settings.max_wait.as_millis() as i64;
+        let mut max_wait_ms = self.shared.settings.max_wait.as_millis() as i64;
+        if self.lane == Lane::Relayed {
+            // Here even an idle follower leaves the ISR unless it fetches.
+            max_wait_ms = max_wait_ms.min((self.shared.settings.max_lag_ms / 4).max(1));
+        }
         let deadline = self.followed.next_deadline().map(|until_ms| until_ms - self.shared.local.now_ms());
         match deadline {
             _ if self.followed.has_due() => 0,

@@ -73,6 +73,8 @@ pub struct FollowerProgress {
     takes_records: bool,
     /// The leader's log end offset at the follower's last fetch.
     seen_end: Offset,
+    /// Whether its last fetch was in the relay's lane.
+    is_relayed: bool,
     /// For a relayed follower: the earlier ends of the leader's log that it has yet to reach, with their times.
     goals: Vec<(Offset, i64)>,
     last_caught_up_ms: i64,
@@ -94,6 +96,7 @@ impl FollowerProgress {
             last_fetch_ms: i64::MIN,
             takes_records: true,
             seen_end: Offset::NONE,
+            is_relayed: false,
             goals: Vec::new(),
             last_caught_up_ms: if was_in_sync { now_ms } else { i64::MIN },
             answered: RollCall::NONE,
@@ -170,6 +173,7 @@ impl FollowerProgress {
         self.last_fetch_ms = now_ms;
         self.takes_records = fetch.takes_records;
         self.seen_end = leader_end;
+        self.is_relayed = false;
         self.answered = self.answered.max(fetch.sent_after);
         Ok(())
     }
@@ -196,6 +200,7 @@ impl FollowerProgress {
     /// Judges the last fetch as that of a follower whose records come through the bucket. Under steady load such a follower
     /// is always an object behind, so it may take several fetches to reach an end that the leader's log has had.
     pub(super) fn on_relayed_fetch(&mut self) {
+        self.is_relayed = true;
         let reached = self.goals.partition_point(|(end, _)| self.log_end_offset >= Some(*end));
         for (_, at_ms) in self.goals.drain(..reached) {
             self.last_caught_up_ms = self.last_caught_up_ms.max(at_ms);
@@ -208,8 +213,15 @@ impl FollowerProgress {
 
     /// Whether the follower has the whole log, or had it no longer than `max_lag_ms` ago. A follower without room is
     /// given no such time: it will not get closer.
+    ///
+    /// A relayed follower must also keep fetching. It may be a stand-in, and if it cannot reach this leader, neither can
+    /// the writes that would show it to be behind.
     pub(super) fn is_caught_up(&self, now_ms: i64, leader_end: Offset, max_lag_ms: i64) -> bool {
-        self.log_end_offset == Some(leader_end) || (self.takes_records && !self.is_late(now_ms, max_lag_ms))
+        if self.log_end_offset == Some(leader_end) {
+            !self.is_relayed || !self.is_late(now_ms, max_lag_ms)
+        } else {
+            self.takes_records && !self.is_late(now_ms, max_lag_ms)
+        }
     }
 
     /// Whether no fetch has shown for `max_lag_ms` that the follower has the whole log.
@@ -291,6 +303,21 @@ mod tests {
             follower.on_fetch(round * 650, &fetch(round), Offset(round + 3)).unwrap();
             follower.on_relayed_fetch();
         }
+    }
+
+    #[test]
+    fn a_relayed_follower_with_the_whole_log_is_in_sync_only_while_it_fetches() {
+        let is_in_sync = |follower: &FollowerProgress, now_ms| follower.is_caught_up(now_ms, Offset(100), MAX_LAG_MS);
+        let mut follower = FollowerProgress::new(BrokerId(2), true, 0);
+        let pulse = Pulse::default();
+        follower.on_fetch(10, &fetch(100), Offset(100)).unwrap();
+        follower.on_session(&pulse);
+        follower.on_relayed_fetch();
+        pulse.beat(5_000);
+        assert!(is_in_sync(&follower, 5_000 + MAX_LAG_MS));
+        assert!(!is_in_sync(&follower, 5_001 + MAX_LAG_MS));
+        follower.on_fetch(9_000, &fetch(100), Offset(100)).unwrap();
+        assert!(is_in_sync(&follower, 60_000), "the topic is direct again");
     }
 
     #[test]

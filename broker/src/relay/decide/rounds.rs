@@ -1,6 +1,9 @@
 //! The pace of uploads. A round gathers the bytes of one object.
 //!
 //! Uploads are an interval apart, unless an object is full. A trickle that would not pay for an upload does not wait for one.
+//!
+//! A producer with few small batches in flight is fast while it is turned away, and sends nothing more while a round holds them.
+//! Only a round can tell it from a producer that would fill one. So rounds that end too small are tried more and more rarely.
 
 use super::Direct;
 
@@ -12,6 +15,9 @@ const MAX_PENDING_BYTES: usize = 16 * OBJECT_BYTES;
 const LINGER_MS: i64 = 20;
 /// Intervals after an upload in which more traffic is expected.
 const BUSY_INTERVALS: i64 = 4;
+/// Intervals from a round that was too small to the next attempt. They double with each further one, up to the maximum.
+const MIN_BACKOFF_INTERVALS: i64 = 4;
+const MAX_BACKOFF_INTERVALS: i64 = 64;
 
 /// The rounds of one broker.
 #[derive(Clone, Debug)]
@@ -22,6 +28,10 @@ pub struct Rounds {
     /// The bytes that were turned away within the last interval.
     trickle: Option<Gathered>,
     last_upload_ms: i64,
+    /// Until this time only bytes that pay for an upload by themselves open a round.
+    backoff_until_ms: i64,
+    /// The length of the next backoff.
+    backoff_intervals: i64,
     pending_bytes: usize,
 }
 
@@ -34,13 +44,25 @@ struct Gathered {
 impl Rounds {
     /// Takes `bucket.relay.interval.ms` and `bucket.relay.min.bytes`.
     pub fn new(interval_ms: i64, min_bytes: usize) -> Self {
-        Self { interval_ms, min_bytes, open: None, trickle: None, last_upload_ms: i64::MIN, pending_bytes: 0 }
+        Self {
+            interval_ms,
+            min_bytes,
+            open: None,
+            trickle: None,
+            last_upload_ms: i64::MIN,
+            backoff_until_ms: i64::MIN,
+            backoff_intervals: MIN_BACKOFF_INTERVALS,
+            pending_bytes: 0,
+        }
     }
 
     /// Adds bytes to the open round, or opens one for them.
     pub fn admit(&mut self, now_ms: i64, bytes: usize) -> Result<(), Direct> {
         if self.pending_bytes + bytes > MAX_PENDING_BYTES {
             return Err(Direct::Late);
+        }
+        if self.open.is_none() && now_ms < self.backoff_until_ms && bytes < self.min_bytes {
+            return Err(Direct::Small);
         }
         let empty = Gathered { since_ms: now_ms, bytes: 0 };
         if self.open.is_none() && now_ms > self.last_upload_ms + BUSY_INTERVALS * self.interval_ms {
@@ -70,8 +92,12 @@ impl Rounds {
         let bytes = self.open.take()?.bytes;
         if bytes < self.min_bytes {
             self.pending_bytes -= bytes;
+            self.backoff_until_ms = now_ms + self.backoff_intervals * self.interval_ms;
+            self.backoff_intervals = (2 * self.backoff_intervals).min(MAX_BACKOFF_INTERVALS);
             return Some(Err(Direct::Small));
         }
+        self.backoff_until_ms = i64::MIN;
+        self.backoff_intervals = MIN_BACKOFF_INTERVALS;
         self.last_upload_ms = now_ms;
         Some(Ok(bytes))
     }

@@ -13,6 +13,42 @@ fn a_trickle_waits_for_no_upload() {
     assert_eq!([rounds.close(759), rounds.close(760)], [None, Some(Err(Direct::Small))]);
 }
 
+/// Runs a producer that keeps `in_flight` bytes in flight in batches of 10, for a minute. A direct write takes 1 ms. Returns the
+/// milliseconds in which no round held it, and its uploads.
+fn free_ms_and_uploads(in_flight: usize) -> (usize, usize) {
+    let mut rounds = Rounds::new(250, 100);
+    let mut held = 0;
+    let mut free_ms = 0;
+    let mut uploads = 0;
+    for now_ms in 0..60_000 {
+        if let Some(verdict) = rounds.close(now_ms) {
+            held = 0;
+            verdict.iter().for_each(|bytes| rounds.on_upload_ended(*bytes));
+            uploads += usize::from(verdict.is_ok());
+        }
+        held += (held..in_flight).step_by(10).filter(|_| rounds.admit(now_ms, 10).is_ok()).count() * 10;
+        free_ms += usize::from(held == 0);
+    }
+    (free_ms, uploads)
+}
+
+#[test]
+fn a_producer_is_either_relayed_or_hardly_held() {
+    assert!(matches!(free_ms_and_uploads(50), (58_000.., 0)));
+    assert!(matches!(free_ms_and_uploads(100), (_, 239..)));
+}
+
+#[test]
+fn a_batch_that_pays_for_an_upload_ends_the_backoff() {
+    let mut rounds = Rounds::new(250, 100);
+    assert_eq!([0, 1].map(|now_ms| rounds.admit(now_ms, 60)), [Err(Direct::Small), Ok(())]);
+    assert_eq!(rounds.close(251), Some(Err(Direct::Small)));
+    assert_eq!([260, 261].map(|now_ms| rounds.admit(now_ms, 60)), [Err(Direct::Small); 2]);
+    assert_eq!([100, 1].map(|bytes| rounds.admit(270, bytes)), [Ok(()); 2]);
+    assert_eq!(rounds.close(290), Some(Ok(101)));
+    assert_eq!(rounds.admit(300, 60), Ok(()));
+}
+
 #[test]
 fn uploads_are_an_interval_apart_unless_an_object_is_full() {
     let mut rounds = Rounds::new(250, 100);
