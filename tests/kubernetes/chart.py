@@ -119,6 +119,10 @@ RENDERED = {
         {"storage": {"disks": 3, "labels": {"tier": "hot"}}},
         ['"/var/lib/weir/data,/mnt/data-1/data,/mnt/data-2/data"', "name: data-2\n        labels:\n          tier: hot"],
     ),
+    "three replicas under dedicated controllers": (
+        {"dedicatedControllers": {"enabled": True}},
+        ['WEIR_DEFAULT_REPLICATION_FACTOR, value: "3"'],
+    ),
     "more dedicated controllers than brokers": (
         {"replicas": 1, "dedicatedControllers": {"enabled": True, "nodeSelector": {"pool": "small"}}},
         ['1003@weir-controller-2.weir-nodes:9093"', "process.roles=controller", "pool: small", '["weir-controller","weir"]'],

@@ -1,4 +1,4 @@
-//! The requests that create internal topics, made from the settings.
+//! The requests that create internal topics, made from the settings, and the brokers that other topics wait for.
 
 use weir_controller::decide::NewTopic;
 use weir_controller::image::MetadataImage;
@@ -6,7 +6,7 @@ use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 
 use super::topic_keys::MIN_SEGMENT_BYTES;
-use super::{Key, Settings, Text, key};
+use super::{Key, Roles, Settings, Text, key, serverless};
 
 /// `retention.ms` of a new usage topic: 93 days.
 const USAGE_RETENTION_MS: &str = "8035200000";
@@ -61,6 +61,18 @@ pub(crate) fn coordinator_topic(name: &str, settings: &Settings, brokers: usize)
     })
 }
 
+/// The brokers that a topic with the default replicas waits for: the voters, if this one is a broker too, or the floor of
+/// serverless mode. The internal topics do not wait, because they get more replicas later.
+pub(crate) fn announced_brokers(settings: &Settings) -> usize {
+    if settings.set("default.replication.factor").is_some() {
+        return 0;
+    }
+    let roles = Roles::of(settings);
+    let voters = if roles.broker && roles.controller { serverless::controllers(settings) } else { 0 };
+    let floor = if settings.flag(serverless::ENABLE) { settings.get(key!("serverless.brokers.min")) } else { 0 };
+    voters.max(floor).min(serverless::USUAL_REPLICAS)
+}
+
 /// The replicas with which the topics of usage, of schemas and of deliveries begin.
 pub(crate) fn first_replicas(settings: &Settings, image: &MetadataImage) -> i16 {
     let brokers = image.brokers().filter(|broker| broker.is_active()).count().max(1);
@@ -113,6 +125,21 @@ mod tests {
     use weir_coordinator::INTERNAL_TOPICS;
 
     use super::*;
+
+    #[test]
+    fn voters_that_are_brokers_and_the_serverless_floor_are_announced() {
+        let announced = |pairs: &[&str]| {
+            let overrides: Vec<_> = pairs.iter().map(ToString::to_string).collect();
+            announced_brokers(&Settings::load(None, std::iter::empty(), &overrides).expect("valid settings").0)
+        };
+        let five = "controller.quorum.voters=1@a:2,2@b:2,3@c:2,4@d:2,5@e:2";
+        assert_eq!(announced(&[]), 0);
+        assert_eq!(announced(&[five]), 3);
+        assert_eq!(announced(&["controller.quorum.bootstrap.servers=a:2,b:2,c:2"]), 3);
+        assert_eq!(announced(&["serverless.enable=true", "serverless.brokers.min=4"]), 3);
+        assert_eq!(announced(&[five, "process.roles=controller"]), 0);
+        assert_eq!(announced(&[five, "default.replication.factor=2"]), 0);
+    }
 
     #[test]
     fn every_coordinators_topic_has_its_keys() {

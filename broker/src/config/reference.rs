@@ -162,7 +162,8 @@ Kafka reads the file as Latin-1, so write non-ASCII characters as `\\uXXXX` in a
 const SEVERAL_NODES: &str = "
 Two defaults depend on the size of the cluster, so that acknowledged records survive the loss of any one node:
 
-- If `default.replication.factor` is not set, a new topic gets one replica for each registered broker, up to three. So do internal topics.
+- If `default.replication.factor` is not set, a new topic gets one replica for each registered broker, up to three. So do internal topics, which
+  get more later. Other topics wait for the controllers that are brokers too, and for `serverless.brokers.min`.
 - If `min.insync.replicas` is not set, it is 2 in two cases: `default.replication.factor` is three or more, or that key is not set and
   `controller.quorum.voters` or `controller.quorum.bootstrap.servers` names several nodes. It is 1 for topics with fewer than three replicas.
 

@@ -22,7 +22,7 @@ const SCHEDULE: Key<Text> = key!("serverless.schedule");
 /// The name of the controller listener that a single node gets.
 const CONTROLLER: &str = "CONTROLLER";
 /// Replicas that a cluster with enough brokers gives its topics.
-const USUAL_REPLICAS: usize = 3;
+pub(super) const USUAL_REPLICAS: usize = 3;
 
 /// The policy by these settings; an error if they contradict each other.
 pub(crate) fn checked_policy(layers: Layers<'_>) -> Result<Policy, ConfigError> {
@@ -106,7 +106,7 @@ pub(crate) fn is_only_node(config: &super::BrokerConfig) -> bool {
 }
 
 /// The number of controllers that the settings name.
-fn controllers(settings: &Settings) -> usize {
+pub(super) fn controllers(settings: &Settings) -> usize {
     let named = |key| list(settings.text(key)).count();
     named(key!("controller.quorum.voters")).max(named(key!("controller.quorum.bootstrap.servers")))
 }

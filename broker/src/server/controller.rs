@@ -29,7 +29,7 @@ use crate::config::catalog::Catalog;
 use crate::config::connection_limits::listener_limits;
 use crate::config::effective::Layers;
 use crate::config::host_name;
-use crate::config::internal_topics::{OFFSETS_KEYS, TOPIC_KEYS};
+use crate::config::internal_topics::{OFFSETS_KEYS, TOPIC_KEYS, announced_brokers};
 use crate::config::{BrokerConfig, QuorumConfig, Settings, key};
 use crate::net::{BoundNetwork, ConnectionLimits, Network, NetworkConfig, SecurityProtocol};
 use crate::peers::controller_client::ControllerClient;
@@ -189,6 +189,7 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
             num_partitions: settings.get(key!("num.partitions")),
             replication_factor: default_replication.unwrap_or(DEFAULT_REPLICATION_FACTOR),
             replication_follows_brokers: default_replication.is_none(),
+            announced_brokers: announced_brokers(settings),
             internal_replication: internal_replication(settings),
             delete_topic_enable: settings.flag(key!("delete.topic.enable")),
             supported_features: supported.into_map(),

@@ -15,7 +15,10 @@ use weir_protocol::ordered::Ordered;
 use super::config_changes::{self, Existence, trimmed};
 use super::placement::ReplicaPlacer;
 use super::topic_name::{CLUSTER_METADATA_TOPIC, check_topic_name, each_name_once};
-use super::{ApiError, Context, Decision, Defaults, MAX_PARTITIONS_PER_REQUEST, ReplicaAssignment, manual_assignment};
+use super::{
+    ApiError, Context, Decision, Defaults, MAX_PARTITIONS_PER_REQUEST, ReplicaAssignment, manual_assignment,
+    removed_voters,
+};
 use crate::image::{ConfigResource, Fleet, MetadataImage, ResourceConfigs};
 use crate::record::{ConfigRecord, MetadataRecord, PartitionRecord, TopicRecord};
 
@@ -232,6 +235,16 @@ fn place_partitions(
         let message = "Number of partitions was set to an invalid non-positive value.";
         return Err(ApiError::new(ErrorCode::InvalidPartitions, message));
     }
+    if topic.replication_factor == -1
+        && let Some(awaited) = awaited_brokers(image, context.defaults.announced_brokers)
+    {
+        let message = format!(
+            "The cluster is still forming: {} of {awaited} brokers are registered. Start the others. If there are none, \
+             give the topic a replication factor, or set default.replication.factor.",
+            image.broker_count()
+        );
+        return Err(ApiError::new(ErrorCode::InvalidReplicationFactor, message));
+    }
     let num_partitions = or_default(topic.num_partitions, context.defaults.num_partitions);
     let replication_factor = or_default(topic.replication_factor, default_replication(image, context.defaults));
     let unable = |reason: &str| {
@@ -252,6 +265,15 @@ fn place_partitions(
 
 fn or_default<T: PartialEq + From<i8>>(value: T, default: T) -> T {
     if value == T::from(-1) { default } else { value }
+}
+
+/// The number of brokers that a topic with the default replicas waits for, while fewer are registered. It would keep too few
+/// replicas for good. `announced` is [`Defaults::announced_brokers`], which an operator may have overruled since.
+pub fn awaited_brokers(image: &MetadataImage, announced: usize) -> Option<usize> {
+    let floor = image.configs(&ConfigResource::default_broker()).and_then(|set| set.get("serverless.brokers.min"));
+    let floor = floor.and_then(|floor| floor.parse().ok()).unwrap_or(usize::MAX);
+    let awaited = announced.saturating_sub(removed_voters(image).len()).min(floor);
+    (image.broker_count() < awaited).then_some(awaited)
 }
 
 /// Number of replicas for a topic whose request does not give one.

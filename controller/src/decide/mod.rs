@@ -106,7 +106,9 @@ pub use common_bucket::{bucket_feature, common_bucket};
 pub use config_changes::{AlterConfigsResponse, ResourceResult};
 pub use config_effects::MAX_CONFIG_EFFECTS;
 pub use create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsResult, NewPartitions};
-pub use create_topics::{CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, CreatedTopic, NewTopic};
+pub use create_topics::{
+    CreateTopicResult, CreateTopicsRequest, CreateTopicsResponse, CreatedTopic, NewTopic, awaited_brokers,
+};
 pub use delegation_tokens::{DelegationTokenRequest, DelegationTokenResponse, MAX_DELEGATION_TOKENS};
 pub use delete_topics::{DeleteTopicResult, DeleteTopicsRequest, DeleteTopicsResponse, DeletedTopic, TopicRef};
 pub use elect_leaderless::{ElectLeaderlessRequest, ElectLeaderlessResponse};
@@ -193,6 +195,8 @@ pub struct Defaults {
     /// Whether `replication_factor` is a default that no operator set. If there are fewer brokers, a topic then gets
     /// one replica on each.
     pub replication_follows_brokers: bool,
+    /// The brokers that this default waits for, because the configuration announces them. At most `replication_factor`.
+    pub announced_brokers: usize,
     /// Replication factor of internal topics, by name, once there are as many active brokers.
     pub internal_replication: BTreeMap<Arc<str>, i16>,
     /// `delete.topic.enable`.
@@ -222,6 +226,7 @@ impl Default for Defaults {
             num_partitions: 1,
             replication_factor: 1,
             replication_follows_brokers: false,
+            announced_brokers: 0,
             internal_replication: BTreeMap::new(),
             delete_topic_enable: true,
             supported_features: BTreeMap::new(),

@@ -49,6 +49,38 @@ fn a_replication_factor_that_nobody_set_follows_the_number_of_brokers_up_to_a_bo
     assert_eq!(outcomes[0].clone().unwrap_err().code, ErrorCode::InvalidReplicationFactor);
 }
 
+/// Two of the three brokers that the configuration announces.
+fn forming() -> Cluster {
+    let mut cluster = Cluster::of(&[1, 2]);
+    cluster.defaults.replication_factor = 3;
+    cluster.defaults.replication_follows_brokers = true;
+    cluster.defaults.announced_brokers = 3;
+    cluster
+}
+
+fn replicas_of(mut cluster: Cluster, topic: NewTopic) -> Result<i16, ErrorCode> {
+    let (_, mut outcomes) = create(&mut cluster, vec![topic]);
+    outcomes.remove(0).map(|created| created.replication_factor).map_err(|error| error.code)
+}
+
+#[test]
+fn the_default_replication_factor_waits_for_the_announced_brokers() {
+    assert_eq!(replicas_of(forming(), topic("orders", 1, -1)), Err(ErrorCode::InvalidReplicationFactor));
+    assert_eq!(replicas_of(forming(), topic("orders", 1, 2)), Ok(2));
+    assert_eq!(replicas_of(forming(), assigned("orders", &[(0, &[1])])), Ok(1));
+    let mut formed = forming();
+    formed.apply(registration(3, None, true));
+    assert_eq!(replicas_of(formed, topic("orders", 1, -1)), Ok(3));
+}
+
+#[test]
+fn a_cluster_that_an_operator_has_shrunk_waits_for_no_broker() {
+    for (key, value) in [("controller.quorum.removed.voters", "3"), ("serverless.brokers.min", "2")] {
+        let shrunk = forming().with_config(ConfigResource::default_broker(), key, value);
+        assert_eq!(replicas_of(shrunk, topic("orders", 1, -1)), Ok(2), "{key}");
+    }
+}
+
 #[test]
 fn a_topic_is_written_as_topic_then_configs_then_partitions() {
     let mut cluster = Cluster::of(&[1]);

@@ -161,6 +161,10 @@ Settings stand in the pod itself: a change then restarts it, and cannot reach it
 {{- end }}
 {{- /* A default, which `settings` may replace. It changes nothing in a cluster that began without it. */}}
 {{- if ne .Values.mode "serverless" }}{{ $_ := set $settings "balancer.enable" "if-new" }}{{ end }}
+{{- /* Dedicated controllers cannot know how many brokers are still starting. */}}
+{{- if and (.Values.dedicatedControllers).enabled (ge (int .Values.replicas) 3) (or (ne .Values.mode "serverless") (ge (int .Values.controllers) 3)) }}
+{{- $_ := set $settings "default.replication.factor" "3" }}
+{{- end }}
 {{- $given := deepCopy (.Values.settings | default dict) }}
 {{- range $key, $list := include "weir.lists" . | fromYaml }}
 {{- if hasKey $given $key }}

@@ -1,6 +1,7 @@
 //! CreateTopics (19): KIP-4, KIP-464 (defaults), KIP-525 (effective configs in the answer).
 //!
-//! In serverless mode, a topic with more replicas than there are brokers waits for the cluster to grow.
+//! In serverless mode, a topic with more replicas than there are brokers waits for the cluster to grow. In any mode, one with the
+//! default replicas waits for a cluster that is still forming.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use weir_client::host::{REGISTRY_FORMAT_KEY, SCHEMAS_TOPIC};
 use weir_controller::decide::{
     ApiError, ControllerResponse, CreateTopicResult, CreateTopicsRequest as Decide, CreatedTopic, NewTopic,
-    ReplicaAssignment,
+    ReplicaAssignment, awaited_brokers,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
@@ -21,7 +22,7 @@ use crate::api::wire::{our_broker_ids, owned, text, topic_name};
 use crate::cluster::administration::Administration;
 use crate::cluster::growth::Shortfall;
 use crate::config::definition::Update;
-use crate::config::internal_topics::first_replicas;
+use crate::config::internal_topics::{announced_brokers, first_replicas};
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
@@ -48,8 +49,14 @@ pub(in crate::api) fn handle(call: Call<Administration>, mut request: CreateTopi
     let (validate_only, timeout_ms) = (request.validate_only, request.timeout_ms);
     let short = decide.topics.iter().filter_map(|topic| Some((call.node.shortfall(topic)?, topic.clone())));
     let short: Vec<_> = short.collect();
+    let has_defaults = decide.topics.iter().any(|topic| topic.replication_factor == -1 && topic.assignments.is_empty());
+    let awaited = awaited_brokers(&call.image(), announced_brokers(&call.node.settings)).filter(|_| has_defaults);
     let decide = call.metered(decide, call.version() >= FIRST_STRICT_VERSION);
     call.later(async move |call| {
+        if let Some(brokers) = awaited {
+            // The other half is left for the controller, so that the client gets its reason.
+            call.node.wait_for_brokers(brokers, patience(timeout_ms) / 2).await;
+        }
         let (outcome, mut throttle_time_ms) = call.submit_metered(decide).await;
         let mut topics: Vec<_> = match outcome {
             Ok(ControllerResponse::CreateTopics(mut response)) => {
@@ -96,10 +103,8 @@ async fn create_after_growth(
     }
     let Some(most) = waiting.iter().map(|(replicas, _)| *replicas).max() else { return 0 };
     if !validate_only {
-        // Several clients send no timeout by default.
-        let asked = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
         call.node.ask_for_brokers(most);
-        call.node.wait_for_brokers(most, asked.map_or(MAX_GROWTH_WAIT, |asked| asked.min(MAX_GROWTH_WAIT))).await;
+        call.node.wait_for_brokers(most, patience(timeout_ms)).await;
     }
     let decide = call.metered(Decide { topics, validate_only }, call.version() >= FIRST_STRICT_VERSION);
     let (Ok(ControllerResponse::CreateTopics(again)), wait_ms) = call.submit_metered(decide).await else { return 0 };
@@ -117,6 +122,13 @@ async fn create_after_growth(
         }
     }
     wait_ms
+}
+
+/// The longest wait for brokers in a request with this timeout.
+fn patience(timeout_ms: i32) -> Duration {
+    // Several clients send no timeout by default.
+    let asked = u64::try_from(timeout_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
+    asked.map_or(MAX_GROWTH_WAIT, |asked| asked.min(MAX_GROWTH_WAIT))
 }
 
 /// The answer for a topic whose brokers have not come.

@@ -32,7 +32,8 @@ const MAX_SQL_BYTES: usize = 8192;
 /// The most bytes of the log that a page reads. Compaction keeps the console's own records far below that.
 const MAX_LOG_BYTES: usize = 16 << 20;
 const FETCH_BYTES: i32 = 1 << 20;
-const MAX_REPLICAS: usize = 3;
+/// With fewer brokers in service, the cluster's default applies.
+const REPLICAS: i16 = 3;
 const TOPIC_CONFIGS: [(&str, &str); 2] = [("cleanup.policy", "compact"), ("segment.bytes", "1048576")];
 /// Time for which a missing leader is waited for, and the pause between attempts.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -262,7 +263,7 @@ async fn create_topic(visit: &Visit) -> Result<(), Problem> {
     let topic = NewTopic {
         name: QUERIES_TOPIC.to_owned(),
         partitions: Some(1),
-        replication_factor: Some(visit.client().metadata().brokers.len().clamp(1, MAX_REPLICAS) as i16),
+        replication_factor: (visit.client().metadata().brokers.len() >= REPLICAS as usize).then_some(REPLICAS),
         configs: TOPIC_CONFIGS.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
         ..NewTopic::default()
     };
