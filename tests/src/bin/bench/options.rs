@@ -217,6 +217,8 @@ pub(crate) enum Scenario {
     Cluster,
     /// Three nodes under load, one of them killed, frozen or restarted: the longest gap in acknowledged writes.
     Failover,
+    /// Three nodes with 1,000 busy partitions: the longest pause of writes in an orderly stop and in a preferred election.
+    HandOver,
     /// Three nodes, one of them away while much is written: how much its return slows producers down.
     CatchUp,
     /// Three nodes written to as fast as they can for ten minutes: elections and replicas that left an in-sync set.

@@ -18,6 +18,7 @@ mod fsync;
 mod full_load;
 mod groups;
 mod growth;
+mod hand_over;
 mod handshakes;
 mod idle;
 mod link;
@@ -125,6 +126,7 @@ const SCENARIOS: &[(Scenario, &str, Measure, bool)] = &[
     (Scenario::Link, "a link, beside MirrorMaker 2", link::measure, false),
     (Scenario::Cluster, "three nodes", cluster::measure, true),
     (Scenario::Failover, "three nodes, one of them struck", failover::measure, true),
+    (Scenario::HandOver, "three nodes, 1,000 busy partitions handed over", hand_over::measure, false),
     (Scenario::CatchUp, "three nodes, one of them far behind", catch_up::measure, false),
     (Scenario::FullLoad, "three nodes under full load for long", full_load::measure, false),
     (Scenario::Controller, "a controller with many partitions", controller::measure, false),
