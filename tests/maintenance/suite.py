@@ -19,6 +19,8 @@ from writer import CLIENTS, PARTITIONS, PATHS, Writer
 STORE_LATENCY_S = 0.03
 # The time between two bursts of all writers together. Requests cost the nodes more than records do.
 TICK_MS = 2
+# The changes of a run without a number or a kind. That of the balancer begins with a drain.
+SLICE = ["restart", "elect", "move-leader", "move-follower", "balancer", "kafka-elect"]
 SETTINGS = {
     "balancer.interval.ms": 1000,
     # The history must name every change of leader.
@@ -33,6 +35,8 @@ class Plan:
     def __init__(self, argument):
         words = [word for word in argument.split(",") if word]
         self.clients, self.topics, self.kinds = ([it for it in names if it in words] or list(names) for names in (CLIENTS, PATHS, KINDS))
+        if not any(word.isdigit() or word in KINDS for word in words):
+            self.kinds = SLICE
         self.changes = len(self.kinds)
         self.rate = 10_000
         self.seed = int(os.environ.get("WEIR_TESTS_SEED") or random.randrange(1 << 16))
