@@ -5,13 +5,18 @@
 //! cause of a planned change gets a hand-over, and none needs a record of its own. Kafka has no counterpart.
 //!
 //! ```text
-//!  Finish ──► Drain ──► Release ──► the request is decided again ──► a new leader epoch ends each replica's hold
-//!                                                                └─► Resume, where the leader stays after all
+//!  Finish ──► Drain ──► the request is decided again ──► Resume ──► Settle ──► End
 //! ```
 //!
-//! Each step begins when all replicas have answered the one before, or its limit is over. A replica that misses a step
-//! delays the election by that limit, and cannot prevent it: the change is then a failover. No committed record depends on a
+//! Each step begins when all brokers have answered the one before, or its limit is over. A broker that misses a step delays
+//! the election by that limit, and cannot prevent it: the change is then a failover. No committed record depends on a
 //! hand-over.
+//!
+//! # Order without idempotence
+//!
+//! A producer with batches in flight at the old leader must get their errors before it learns of the new one. It then backs
+//! off, and retries them in their order. Otherwise it sends later batches first. So no broker answers Metadata from
+//! [`Step::Drain`] until [`Step::End`], by when the old leader has rejected what it held.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,48 +31,34 @@ use crate::record::{MetadataRecord, PartitionChangeRecord};
 /// remaining steps and the commit of the election.
 pub const HOLD_LIMIT: Duration = Duration::from_secs(4);
 
-/// A step that the controller asks of the replicas.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// A step that the controller asks of brokers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Replicas hold the new writes that would wait for the relay, and answer once the accepted ones are in the leader's log.
     Finish,
-    /// Replicas hold all writes. The old leader answers once its followers have its log. Its successor holds too, because
-    /// clients can learn of the election before it does. All brokers delay their answers to Metadata until the election.
+    /// Replicas hold all writes until they see a new leader epoch. The old leader answers once its followers have its log. Its
+    /// successor holds too, because a client can learn of the election before it does.
     Drain,
-    /// Replicas that lose their clients reject the writes without idempotence. That must precede the election: a client that
-    /// learns of the new leader while batches wait at the old one sends later batches first. A rejected client asks for the
-    /// leader while it backs off, with nothing in flight.
-    Release,
-    /// The leader stays: replicas accept writes again.
+    /// Replicas whose leader stays after all accept writes again.
     Resume,
+    /// The others answer once they have seen the election, and have appended, forwarded or rejected the writes that they held.
+    Settle,
+    /// Brokers answer Metadata again.
+    End,
 }
 
 impl Step {
-    /// The steps before an election, in their order.
-    pub const BEFORE_ELECTION: [Self; 3] = [Self::Finish, Self::Drain, Self::Release];
-
-    /// The longest wait for a replica. The first two are a default session, after which a silent follower has left the ISR.
+    /// The longest wait for a broker. The first two are a default session, after which a silent follower has left the ISR.
     pub fn limit(self) -> Duration {
         match self {
             Self::Finish | Self::Drain => Duration::from_millis(1_500),
-            Self::Release | Self::Resume => Duration::from_millis(250),
+            Self::Resume | Self::Settle | Self::End => Duration::from_millis(500),
         }
     }
 }
 
-/// The effect of the election on the producers that write to one replica, from the smallest to the largest.
+/// A partition in a hand-over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Fate {
-    /// They stay, and others may come.
-    Stays,
-    /// It is the old leader of a relayed partition. The producers in its zone stay, and it forwards their writes.
-    StandsIn,
-    /// They all go to another broker.
-    Leaves,
-}
-
-/// The part of one replica in a hand-over.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Notice {
     /// The topic.
     pub topic_id: TopicId,
@@ -75,14 +66,38 @@ pub struct Notice {
     pub partition: PartitionIndex,
     /// The leader epoch that is about to end.
     pub leader_epoch: LeaderEpoch,
-    /// The effect on this replica's producers.
-    pub fate: Fate,
+}
+
+/// One step, with the brokers that take it and their replicas.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Round {
+    /// The step.
+    pub step: Step,
+    /// The calls, which are made at the same time.
+    pub calls: BTreeMap<BrokerId, Vec<Notice>>,
+}
+
+impl Round {
+    fn new<'a>(step: Step, replicas: impl IntoIterator<Item = &'a (BrokerId, Notice)>) -> Self {
+        let mut calls = BTreeMap::<BrokerId, Vec<Notice>>::new();
+        for (broker, notice) in replicas {
+            calls.entry(*broker).or_default().push(*notice);
+        }
+        Self { step, calls }
+    }
+
+    fn also_for(mut self, brokers: &BTreeSet<BrokerId>) -> Self {
+        for broker in brokers {
+            self.calls.entry(*broker).or_default();
+        }
+        self
+    }
 }
 
 /// The replicas that take part in a hand-over.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    notices: BTreeMap<(BrokerId, TopicId, PartitionIndex), Notice>,
+    replicas: BTreeSet<(BrokerId, Notice)>,
     /// All brokers in service. Clients ask any of them for the new leader.
     brokers: BTreeSet<BrokerId>,
 }
@@ -92,19 +107,17 @@ impl Plan {
     /// no leader, or answer a failure.
     pub fn of(image: &MetadataImage, request: &ControllerRequest, records: &[MetadataRecord]) -> Self {
         let mut plan = Self::default();
-        let stopping = match request {
-            ControllerRequest::BrokerHeartbeat(heartbeat) if !reports_failure(image, heartbeat) => {
-                heartbeat.want_shut_down.then_some(heartbeat.broker)
-            }
+        let is_planned = match request {
+            ControllerRequest::BrokerHeartbeat(heartbeat) => !reports_failure(image, heartbeat),
             ControllerRequest::ElectLeaders(_)
             | ControllerRequest::AlterPartition(_)
             | ControllerRequest::AlterPartitionReassignments(_)
-            | ControllerRequest::Rebalance(_) => None,
-            _ => return plan,
+            | ControllerRequest::Rebalance(_) => true,
+            _ => false,
         };
         for record in records {
-            if let MetadataRecord::PartitionChange(change) = record {
-                plan.add_change(image, change, stopping);
+            if is_planned && let MetadataRecord::PartitionChange(change) = record {
+                plan.add(image, change);
             }
         }
         if !plan.is_empty() {
@@ -113,85 +126,49 @@ impl Plan {
         plan
     }
 
-    fn add_change(&mut self, image: &MetadataImage, change: &PartitionChangeRecord, stopping: Option<BrokerId>) {
+    fn add(&mut self, image: &MetadataImage, change: &PartitionChangeRecord) {
         let Some(successor) = change.leader else { return };
         let Some(topic) = image.topic(change.topic_id) else { return };
         let Some(partition) = topic.partition(change.partition) else { return };
-        let is_relayed = image.is_relayed(&topic.name);
-        let changes_leader = successor != partition.leader;
         // With the same leader, the change removes a follower. Only a stand-in has producers.
-        if !serves(image, partition, partition.leader) || !(changes_leader || is_relayed) {
-            return;
-        }
-        let rack = |id: BrokerId| image.broker(id).and_then(|broker| broker.rack.as_ref());
-        for &replica in partition.replicas.iter().filter(|id| serves(image, partition, **id)) {
-            let is_removed = change.replicas.as_ref().is_some_and(|replicas| !replicas.contains(&replica));
-            let is_beside_successor = is_relayed && changes_leader && rack(replica) == rack(successor);
-            let fate = if replica == successor {
-                Fate::Stays
-            } else if is_removed || is_beside_successor || stopping == Some(replica) {
-                Fate::Leaves
-            } else if replica != partition.leader {
-                Fate::Stays
-            } else if is_relayed {
-                Fate::StandsIn
-            } else {
-                Fate::Leaves
-            };
-            let leader_epoch = partition.leader_epoch;
-            self.add(replica, Notice { topic_id: topic.id, partition: change.partition, leader_epoch, fate });
-        }
-    }
-
-    fn add(&mut self, broker: BrokerId, notice: Notice) {
-        let known = self.notices.entry((broker, notice.topic_id, notice.partition)).or_insert(notice);
-        if (notice.leader_epoch, notice.fate) > (known.leader_epoch, known.fate) {
-            *known = notice;
+        let moves_producers = successor != partition.leader || image.is_relayed(&topic.name);
+        if moves_producers && serves(image, partition, partition.leader) {
+            let notice =
+                Notice { topic_id: topic.id, partition: change.partition, leader_epoch: partition.leader_epoch };
+            let replicas = partition.replicas.iter().filter(|id| serves(image, partition, **id));
+            self.replicas.extend(replicas.map(|id| (*id, notice)));
         }
     }
 
     /// Whether no replica takes part.
     pub fn is_empty(&self) -> bool {
-        self.notices.is_empty()
+        self.replicas.is_empty()
     }
 
     /// Adds the replicas of another plan, so that both share their steps.
     pub fn merge(&mut self, other: Self) {
+        self.replicas.extend(other.replicas);
         self.brokers.extend(other.brokers);
-        for ((broker, ..), notice) in other.notices {
-            self.add(broker, notice);
-        }
     }
 
     /// Whether the steps of this plan have also prepared `other`.
     pub fn covers(&self, other: &Self) -> bool {
-        other.notices.iter().all(|(key, wanted)| {
-            self.notices.get(key).is_some_and(|it| it.leader_epoch == wanted.leader_epoch && it.fate >= wanted.fate)
-        })
+        other.replicas.is_subset(&self.replicas)
     }
 
-    /// The replicas that still hold writes although no election follows, once the requests have been decided again. `next`
-    /// is the hand-over that they need in addition.
-    pub fn left_over(mut self, image: &MetadataImage, next: &Self) -> Self {
-        self.notices.retain(|key, notice| {
-            let partition = image.partition(notice.topic_id, notice.partition);
-            partition.is_some_and(|it| it.leader_epoch == notice.leader_epoch) && !next.notices.contains_key(key)
-        });
-        self
+    /// The rounds that precede the second decision.
+    pub fn before_election(&self) -> Vec<Round> {
+        vec![Round::new(Step::Finish, &self.replicas), Round::new(Step::Drain, &self.replicas).also_for(&self.brokers)]
     }
 
-    /// The notices for each broker. A broker without any of the replicas gets one, by which it recognises the election.
-    pub fn by_broker(&self) -> BTreeMap<BrokerId, Vec<Notice>> {
-        let mut notices = BTreeMap::<BrokerId, Vec<Notice>>::new();
-        for ((broker, ..), notice) in &self.notices {
-            notices.entry(*broker).or_default().push(*notice);
-        }
-        if let Some(first) = self.notices.values().next() {
-            for broker in &self.brokers {
-                notices.entry(*broker).or_insert_with(|| vec![Notice { fate: Fate::Stays, ..*first }]);
-            }
-        }
-        notices
+    /// The rounds that follow it, once `image` has its outcome.
+    pub fn after_election(&self, image: &MetadataImage) -> Vec<Round> {
+        let is_unchanged = |(_, notice): &&(BrokerId, Notice)| {
+            image.partition(notice.topic_id, notice.partition).is_some_and(|it| it.leader_epoch == notice.leader_epoch)
+        };
+        let (unchanged, elected): (Vec<_>, Vec<_>) = self.replicas.iter().partition(is_unchanged);
+        let end = Round::new(Step::End, []).also_for(&self.brokers);
+        vec![Round::new(Step::Resume, unchanged), Round::new(Step::Settle, elected), end]
     }
 }
 

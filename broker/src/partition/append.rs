@@ -19,6 +19,7 @@ use weir_storage::log::{Admission, AppendInfo, AppendOrigin, Log};
 use super::refusals::Refusals;
 use super::replica::Held;
 use super::{Partition, PartitionError};
+use crate::partition::decide::hand_over::Stage;
 use crate::partition::decide::{LeaderState, Role};
 
 /// The producer of the appended records.
@@ -124,8 +125,8 @@ impl Partition {
         let held = self.hold()?;
         if origin == ProduceOrigin::Client {
             self.refuse_if_cut_off_in(held.tenure())?;
-            if held.tenure().hand_over().is_some() {
-                self.pass_gate(held.tenure(), records)?;
+            if self.holds_until_ms(held.tenure(), Stage::Append).is_some() {
+                return Err(PartitionError::in_hand_over());
             }
         }
         let leader_epoch = held.tenure().check_leadership(LeaderEpoch::NONE)?;

@@ -11,25 +11,18 @@ use weir_protocol::error_code::ErrorCode;
 use super::purgatory::Wake;
 use super::tenure::Tenure;
 use super::{Partition, PartitionError};
-use crate::partition::decide::hand_over::{Gate, HandOver, Stage, Unfinished, Write};
+use crate::partition::decide::hand_over::{HandOver, Stage};
 
-/// The counters behind [`Unfinished`].
-#[derive(Debug, Default)]
-pub(super) struct Counters {
-    relayed: AtomicU32,
-    to_be_rejected: AtomicU32,
-}
-
-/// Counts a request among the [`Unfinished`] ones of a partition, until it is dropped.
+/// Counts a request among those that a step waits for, until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Counted {
     partition: Arc<Partition>,
-    counter: fn(&Counters) -> &AtomicU32,
+    counter: fn(&Partition) -> &AtomicU32,
 }
 
 impl Drop for Counted {
     fn drop(&mut self) {
-        (self.counter)(&self.partition.unfinished).fetch_sub(1, Ordering::Release);
+        (self.counter)(&self.partition).fetch_sub(1, Ordering::Release);
     }
 }
 
@@ -53,62 +46,44 @@ impl Partition {
     /// Whether a step that was taken is done.
     pub(crate) fn is_hand_over_step_done(&self, step: Step) -> bool {
         let is_done = |tenure: &Tenure| {
-            let unfinished = Unfinished {
-                relayed: self.unfinished.relayed.load(Ordering::Acquire),
-                to_be_rejected: self.unfinished.to_be_rejected.load(Ordering::Acquire),
-            };
+            let in_relay = self.in_relay.load(Ordering::Acquire);
             let leader = tenure.known_leader_state().map(|state| state.lock());
-            tenure.hand_over().is_none_or(|it| it.is_done(step, unfinished, leader.as_deref()))
+            self.lasting(tenure).is_none_or(|it| it.is_done(step, in_relay, leader.as_deref()))
         };
         self.replica.try_with_tenure(is_done).unwrap_or(false)
     }
 
     /// Whether a hand-over of this replica is under way.
     pub(crate) fn is_in_hand_over(&self) -> bool {
-        self.replica.with_tenure(|tenure| {
-            tenure.hand_over().is_some_and(|it| it.lasts(tenure.registration().leader_epoch, self.local.now_ms()))
-        })
+        self.replica.with_tenure(|tenure| self.lasting(tenure).is_some())
     }
 
-    /// Counts a request that is about to be forwarded or uploaded. The caller asks [`Self::gate`] afterwards: so a step
-    /// either finds the request counted, or holds it.
-    pub(crate) fn count_relayed(self: &Arc<Self>) -> Counted {
-        self.count(|counters| &counters.relayed)
+    fn lasting<'t>(&self, tenure: &'t Tenure) -> Option<&'t HandOver> {
+        tenure.hand_over().filter(|it| it.lasts(tenure.registration().leader_epoch, self.local.now_ms()))
     }
 
-    fn count(self: &Arc<Self>, counter: fn(&Counters) -> &AtomicU32) -> Counted {
-        counter(&self.unfinished).fetch_add(1, Ordering::AcqRel);
+    /// Counts a request that is about to be forwarded or uploaded; `None` if it is held.
+    pub(crate) fn enter_relay(self: &Arc<Self>) -> Option<Counted> {
+        // Counted first, so that a step either finds the request or holds it.
+        let counted = self.count(|partition| &partition.in_relay);
+        self.replica.with_tenure(|tenure| self.holds_until_ms(tenure, Stage::Relay)).is_none().then_some(counted)
+    }
+
+    fn count(self: &Arc<Self>, counter: fn(&Partition) -> &AtomicU32) -> Counted {
+        counter(self).fetch_add(1, Ordering::AcqRel);
         Counted { partition: Arc::clone(self), counter }
     }
 
-    /// The treatment of a client's batch.
-    pub(crate) fn gate(&self, write: Write) -> Gate {
-        self.replica.with_tenure(|tenure| self.gate_in(tenure, write))
+    #[inline]
+    pub(super) fn holds_until_ms(&self, tenure: &Tenure, stage: Stage) -> Option<i64> {
+        tenure.hand_over()?.holds_until_ms(stage, tenure.registration().leader_epoch, self.local.now_ms())
     }
 
-    /// Fails unless a client's `batch` may be appended now.
-    #[cold]
-    pub(super) fn pass_gate(&self, tenure: &Tenure, batch: &[u8]) -> Result<(), PartitionError> {
-        match self.gate_in(tenure, Write::new(batch, Stage::Append)) {
-            Gate::Open => Ok(()),
-            Gate::Held { .. } => Err(PartitionError::in_hand_over()),
-            Gate::Closed => Err(ErrorCode::NotLeaderOrFollower.into()),
-        }
-    }
-
-    fn gate_in(&self, tenure: &Tenure, write: Write) -> Gate {
-        let gate = |it: &HandOver| it.gate(write, tenure.registration().leader_epoch, self.local.now_ms());
-        tenure.hand_over().map_or(Gate::Open, gate)
-    }
-
-    /// Waits while `write` is held. The caller keeps the result until it has rejected the batch, or passed it on.
-    pub(crate) async fn while_held(self: &Arc<Self>, write: Write) -> Result<Option<Counted>, PartitionError> {
+    /// Waits while batches at this stage are held. The caller keeps the result until it has passed its batch on, or rejected it.
+    pub(crate) async fn while_held(self: &Arc<Self>, stage: Stage) -> Result<Counted, PartitionError> {
+        let counted = self.count(|partition| &partition.local.held_writes);
         let mut watch = self.local.committed().watch([self.key()], None);
-        let mut counted = None;
-        while let Gate::Held { until_ms, is_to_be_rejected } = self.gate(write) {
-            if is_to_be_rejected {
-                counted.get_or_insert_with(|| self.count(|counters| &counters.to_be_rejected));
-            }
+        while let Some(until_ms) = self.replica.with_tenure(|tenure| self.holds_until_ms(tenure, stage)) {
             let left_ms = (until_ms - self.local.now_ms()).max(1);
             watch.set_deadline(Instant::now() + Duration::from_millis(left_ms.unsigned_abs()));
             if matches!(watch.wake().await, Wake::Closed | Wake::Full) {

@@ -2,7 +2,7 @@
 //! partitions.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -44,6 +44,8 @@ pub struct LocalBroker {
     transaction_news: Notify,
     pub(crate) recent_markers: RecentMarkers,
     roll_calls: AtomicU64,
+    /// The requests that hand-overs hold. They may outlive their replicas.
+    pub(super) held_writes: AtomicU32,
     isr_requests: mpsc::UnboundedSender<Arc<Partition>>,
     isr_request_queue: Mutex<Option<mpsc::UnboundedReceiver<Arc<Partition>>>>,
     directory_reports: mpsc::UnboundedSender<ReplicaDirectory>,
@@ -77,6 +79,7 @@ impl LocalBroker {
             transaction_news: Notify::new(),
             recent_markers: RecentMarkers::default(),
             roll_calls: AtomicU64::new(RollCall::NONE.0),
+            held_writes: AtomicU32::new(0),
             isr_requests,
             isr_request_queue: Mutex::new(Some(isr_request_queue)),
             directory_reports,
@@ -145,6 +148,11 @@ impl LocalBroker {
 
     pub(super) fn next_roll_call(&self) -> RollCall {
         RollCall(self.roll_calls.fetch_add(1, Ordering::AcqRel) + 1)
+    }
+
+    /// Whether a request still waits for a hand-over, or has not been answered since.
+    pub(crate) fn holds_writes(&self) -> bool {
+        self.held_writes.load(Ordering::Acquire) > 0
     }
 
     /// The rate limits of throttled replicas.

@@ -153,7 +153,8 @@ pub struct Partition {
     /// The leader epoch that ends because a link has truncated the log in it.
     cut_epoch: AtomicI32,
     unconfirmed: Unconfirmed,
-    unfinished: hand_over::Counters,
+    /// The requests that are forwarded or uploaded, and not in the leader's log yet. A hand-over waits for them.
+    in_relay: AtomicU32,
     traffic: Traffic,
     rates: PartitionRates,
     tier: Tier,
@@ -188,7 +189,7 @@ impl Partition {
             path_switches: AtomicU32::new(0),
             cut_epoch: AtomicI32::new(LeaderEpoch::NONE.get()),
             unconfirmed: Unconfirmed::default(),
-            unfinished: hand_over::Counters::default(),
+            in_relay: AtomicU32::new(0),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),
             tier: Tier::default(),

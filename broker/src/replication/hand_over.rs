@@ -1,49 +1,48 @@
-//! Takes this broker's replicas through the steps of a hand-over, at the active controller's call.
+//! Takes this broker through the steps of a hand-over, at the active controller's call.
 //!
 //! It polls, because a hand-over is rare and must add no work to appends and fetches.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use weir_controller::hand_over::{Notice, Step};
-use weir_controller::image::MetadataImage;
 use weir_quorum::{LocalReplicas, PeerFuture};
 
-use crate::partition::{Partition, PartitionTable};
+use crate::partition::PartitionTable;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Longest delay of a Metadata answer after a step.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(1);
+/// Longest delay of Metadata after [`Step::Drain`]: its limit, and some time for the election.
+const METADATA_PATIENCE: Duration = Duration::from_secs(2);
 
-/// The elections that a hand-over has announced.
-///
-/// A producer that was rejected asks for the leader at once. If the answer named the old one, the producer would use up its
-/// retries there, and learn of the new one with batches in flight. So Metadata waits for the elections.
-#[derive(Debug, Default)]
-pub(crate) struct PendingElections(Mutex<Option<(Vec<Notice>, Instant)>>);
+/// The time until which Metadata is not answered, because producers must first get the errors of their held writes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct MetadataHold(watch::Sender<Option<Instant>>);
 
-impl PendingElections {
-    fn on_step(&self, step: Step, notices: &[Notice]) {
+impl MetadataHold {
+    fn on_step(&self, step: Step) {
         match step {
-            Step::Finish => {}
-            Step::Drain | Step::Release => {
-                *self.0.lock() = Some((notices.to_vec(), Instant::now() + ELECTION_PATIENCE))
-            }
-            Step::Resume => *self.0.lock() = None,
+            Step::Drain => drop(self.0.send_replace(Some(Instant::now() + METADATA_PATIENCE))),
+            Step::End => drop(self.0.send_replace(None)),
+            Step::Finish | Step::Resume | Step::Settle => {}
         }
     }
 
-    /// The time until which to wait for newer metadata than `image`, if it lacks one of the elections.
-    pub(crate) fn wait_until(&self, image: &MetadataImage, now: Instant) -> Option<Instant> {
-        let is_pending = |notice: &Notice| {
-            image.partition(notice.topic_id, notice.partition).is_some_and(|it| it.leader_epoch <= notice.leader_epoch)
-        };
-        let mut pending = self.0.lock();
-        pending.take_if(|(notices, until)| *until <= now || !notices.iter().any(is_pending));
-        pending.as_ref().map(|(_, until)| *until)
+    /// Whether an answer must wait.
+    pub(crate) fn is_on(&self) -> bool {
+        self.0.borrow().is_some_and(|until| Instant::now() < until)
+    }
+
+    /// Waits for the end of the present hold. A later hand-over does not prolong the wait.
+    pub(crate) async fn wait(&self) {
+        let mut changes = self.0.subscribe();
+        let until = *changes.borrow_and_update();
+        if let Some(until) = until {
+            // The limit ends it too.
+            let _ = timeout_at(until, changes.changed()).await;
+        }
     }
 }
 
@@ -51,26 +50,30 @@ impl PendingElections {
 pub(super) struct HandOvers {
     /// The controller outlives the partitions.
     pub(super) partitions: Weak<PartitionTable>,
-    pub(super) elections: Arc<PendingElections>,
+    pub(super) metadata: MetadataHold,
 }
 
 impl LocalReplicas for HandOvers {
     fn hand_over(&self, step: Step, notices: Vec<Notice>) -> PeerFuture<bool> {
-        self.elections.on_step(step, &notices);
-        let table = self.partitions.upgrade();
-        let find = |notice: Notice| Some((table.as_ref()?.get(notice.topic_id, notice.partition)?, notice));
-        let replicas = notices.into_iter().filter_map(find).collect();
-        Box::pin(async move { timeout(step.limit(), take_step(step, replicas)).await.is_ok() })
+        self.metadata.on_step(step);
+        let partitions = self.partitions.upgrade();
+        Box::pin(async move {
+            let Some(partitions) = partitions else { return true };
+            timeout(step.limit(), take_step(partitions, step, notices)).await.is_ok()
+        })
     }
 }
 
-async fn take_step(step: Step, mut waiting: Vec<(Arc<Partition>, Notice)>) {
+async fn take_step(partitions: Arc<PartitionTable>, step: Step, notices: Vec<Notice>) {
+    let find = |notice: Notice| Some((partitions.get(notice.topic_id, notice.partition)?, notice));
+    let mut waiting: Vec<_> = notices.into_iter().filter_map(find).collect();
     let mut begun = Vec::with_capacity(waiting.len());
     loop {
         let taken = waiting.extract_if(.., |(partition, notice)| partition.take_hand_over_step(step, notice));
         begun.extend(taken.map(|(partition, _)| partition));
         begun.retain(|partition| !partition.is_hand_over_step_done(step));
-        if waiting.is_empty() && begun.is_empty() {
+        let has_writes_to_answer = step == Step::Settle && partitions.local().holds_writes();
+        if waiting.is_empty() && begun.is_empty() && !has_writes_to_answer {
             return;
         }
         sleep(POLL_INTERVAL).await;

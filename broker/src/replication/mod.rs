@@ -78,7 +78,7 @@ use crate::peers::{ImageSource, Peers};
 use crate::replication::files::FileTask;
 
 pub(crate) use cleaned::OtherReplicas;
-use hand_over::{HandOvers, PendingElections};
+use hand_over::{HandOvers, MetadataHold};
 use lane::Lane;
 pub(crate) use lost_leaders::LostLeaders;
 pub(crate) use metrics::ReplicaMetrics;
@@ -125,7 +125,7 @@ pub(crate) struct Replicas {
     partitions: Arc<PartitionTable>,
     metrics: Arc<ReplicaMetrics>,
     lost_leaders: Arc<LostLeaders>,
-    elections: Arc<PendingElections>,
+    metadata_hold: MetadataHold,
     relay: RelaySlot,
     workers: Weak<LeaderWorkers>,
     control: Mutex<Option<JoinHandle<()>>>,
@@ -152,7 +152,16 @@ impl Replicas {
             control::Control::new(dependencies, tasks.clone(), metrics.clone(), lost_leaders.clone(), relay.clone());
         let thread = std::thread::Builder::new().name("weir-replicas".into()).spawn(move || control.run(&queue))?;
         let control = Mutex::new(Some(thread));
-        Ok(Self { tasks, partitions, metrics, lost_leaders, elections: Arc::default(), relay, workers, control })
+        Ok(Self {
+            tasks,
+            partitions,
+            metrics,
+            lost_leaders,
+            metadata_hold: MetadataHold::default(),
+            relay,
+            workers,
+            control,
+        })
     }
 
     /// Passes on a change of the metadata. Does not wait.
@@ -229,14 +238,14 @@ impl Replicas {
         &self.lost_leaders
     }
 
-    /// The elections that a hand-over has announced.
-    pub(crate) fn pending_elections(&self) -> &PendingElections {
-        &self.elections
+    /// The delay of Metadata during a hand-over.
+    pub(crate) fn metadata_hold(&self) -> &MetadataHold {
+        &self.metadata_hold
     }
 
     /// The handle by which the active controller takes these replicas through hand-overs.
     pub(crate) fn for_hand_overs(&self) -> Box<dyn LocalReplicas> {
-        Box::new(HandOvers { partitions: Arc::downgrade(&self.partitions), elections: self.elections.clone() })
+        Box::new(HandOvers { partitions: Arc::downgrade(&self.partitions), metadata: self.metadata_hold.clone() })
     }
 
     /// Stops fetching. When this returns, no follower's log is written any more.

@@ -4,8 +4,7 @@ use weir_controller::decide::{
     AlterPartitionReassignmentsRequest, BrokerHeartbeatRequest, ControllerRequest, ElectLeadersRequest, ElectionType,
     FenceBrokerRequest, PartitionReassignment,
 };
-use weir_controller::hand_over::Fate::{self, Leaves, StandsIn, Stays};
-use weir_controller::hand_over::Plan;
+use weir_controller::hand_over::{Plan, Round, Step};
 use weir_controller::image::ConfigResource;
 use weir_controller::record::{PartitionChangeRecord, RegisterBrokerRecord};
 use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex, TopicPartition};
@@ -13,22 +12,14 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex, TopicPartition};
 use crate::decide::broker_heartbeat::heartbeat;
 use crate::decide::cluster::{Cluster, ORDERS, brokers, directory, registration};
 
-/// One partition that prefers broker 1 and is led by 2, on brokers in these zones.
-fn in_zones(zones: [&str; 3]) -> Cluster {
-    let mut cluster = Cluster::of(&[]);
-    for (broker, zone) in (1..).zip(zones) {
-        cluster.apply(registration(broker, Some(zone), false));
-    }
-    let mut cluster = cluster.with_topic("orders", ORDERS, &[&[1, 2, 3]]);
+/// One partition on brokers 1 to 3 that prefers 1 and is led by 2. Broker 4 has no replica.
+fn direct() -> Cluster {
+    let mut cluster = Cluster::of(&[1, 2, 3, 4]).with_topic("orders", ORDERS, &[&[1, 2, 3]]);
     cluster.apply(PartitionChangeRecord {
         leader: Some(BrokerId(2)),
         ..PartitionChangeRecord::new(ORDERS, PartitionIndex(0))
     });
     cluster
-}
-
-fn direct() -> Cluster {
-    in_zones(["a", "b", "c"])
 }
 
 fn relayed(cluster: Cluster) -> Cluster {
@@ -42,8 +33,10 @@ fn plan(cluster: &Cluster, request: impl Into<ControllerRequest>) -> Plan {
     Plan::of(&cluster.image, &request, &records)
 }
 
-fn fates(plan: &Plan) -> Vec<(i32, Fate)> {
-    plan.by_broker().into_iter().map(|(broker, notices)| (broker.get(), notices[0].fate)).collect()
+/// Each step with its brokers, and the number of partitions that each is told of.
+fn calls(rounds: &[Round]) -> Vec<(Step, Vec<(i32, usize)>)> {
+    let of_round = |round: &Round| round.calls.iter().map(|(broker, notices)| (broker.get(), notices.len())).collect();
+    rounds.iter().map(|round| (round.step, of_round(round))).collect()
 }
 
 fn elect() -> ElectLeadersRequest {
@@ -66,7 +59,9 @@ fn every_planned_change_of_leader_needs_a_hand_over() {
     cluster.decide(heartbeat(1));
     let full = BrokerHeartbeatRequest { full_log_dirs: vec![directory(2)], ..heartbeat(2) };
     for request in [elect().into(), stop(2).into(), move_to(&[1, 3]).into(), ControllerRequest::from(full)] {
-        assert_eq!(fates(&plan(&cluster, request.clone())), [(1, Stays), (2, Leaves), (3, Stays)], "{request:?}");
+        let expected =
+            [(Step::Finish, vec![(1, 1), (2, 1), (3, 1)]), (Step::Drain, vec![(1, 1), (2, 1), (3, 1), (4, 0)])];
+        assert_eq!(calls(&plan(&cluster, request.clone()).before_election()), expected, "{request:?}");
     }
 }
 
@@ -76,49 +71,44 @@ fn the_answer_to_a_failure_waits_for_nothing() {
     assert!(plan(&cluster, FenceBrokerRequest { broker: BrokerId(2), broker_epoch: BrokerEpoch(20) }).is_empty());
     assert!(plan(&cluster, BrokerHeartbeatRequest { want_fence: true, ..heartbeat(2) }).is_empty());
     let log_dirs = vec![directory(2), directory(22)];
-    cluster.apply(RegisterBrokerRecord { log_dirs, ..registration(2, Some("b"), false) });
+    cluster.apply(RegisterBrokerRecord { log_dirs, ..registration(2, None, false) });
     assert!(plan(&cluster, BrokerHeartbeatRequest { offline_log_dirs: vec![directory(2)], ..heartbeat(2) }).is_empty());
 }
 
 #[test]
 fn a_fenced_broker_is_not_asked() {
-    assert_eq!(fates(&plan(&direct().fence(3), elect())), [(1, Stays), (2, Leaves)]);
+    let rounds = plan(&direct().fence(3), elect()).before_election();
+    assert_eq!(calls(&rounds)[1], (Step::Drain, vec![(1, 1), (2, 1), (4, 0)]));
     assert!(plan(&direct().fence(2), elect()).is_empty());
-}
-
-#[test]
-fn a_broker_without_a_replica_learns_of_the_election() {
-    let mut cluster = direct();
-    cluster.apply(registration(4, None, false));
-    assert_eq!(fates(&plan(&cluster, elect())), [(1, Stays), (2, Leaves), (3, Stays), (4, Stays)]);
 }
 
 #[test]
 fn a_follower_leaves_without_a_hand_over_unless_it_may_be_a_stand_in() {
     assert!(plan(&direct(), stop(3)).is_empty());
     assert!(plan(&direct(), move_to(&[1, 2])).is_empty());
-    assert_eq!(fates(&plan(&relayed(direct()), move_to(&[1, 2]))), [(1, Stays), (2, Stays), (3, Leaves)]);
+    assert!(!plan(&relayed(direct()), move_to(&[1, 2])).is_empty());
 }
 
 #[test]
-fn the_old_leader_of_a_relayed_partition_keeps_its_zone_unless_it_stops_or_its_successor_is_there() {
-    assert_eq!(fates(&plan(&relayed(direct()), elect())), [(1, Stays), (2, StandsIn), (3, Stays)]);
-    assert_eq!(fates(&plan(&relayed(direct()), stop(2))), [(1, Stays), (2, Leaves), (3, Stays)]);
-    assert_eq!(fates(&plan(&relayed(in_zones(["a", "a", "c"])), elect())), [(1, Stays), (2, Leaves), (3, Stays)]);
-    assert_eq!(fates(&plan(&relayed(in_zones(["a", "b", "a"])), elect())), [(1, Stays), (2, StandsIn), (3, Leaves)]);
+fn replicas_resume_unless_their_leader_epoch_has_ended() {
+    let mut cluster = direct();
+    let prepared = plan(&cluster, elect());
+    let replicas = vec![(1, 1), (2, 1), (3, 1)];
+    let end = (Step::End, vec![(1, 0), (2, 0), (3, 0), (4, 0)]);
+    let unchanged = [(Step::Resume, replicas.clone()), (Step::Settle, vec![]), end.clone()];
+    assert_eq!(calls(&prepared.after_election(&cluster.image)), unchanged);
+    cluster.decide(elect());
+    assert_eq!(
+        calls(&prepared.after_election(&cluster.image)),
+        [(Step::Resume, vec![]), (Step::Settle, replicas), end]
+    );
 }
 
 #[test]
-fn a_hand_over_covers_only_its_leader_epoch_and_no_larger_change() {
-    let mut cluster = relayed(direct());
-    let mut prepared = plan(&cluster, elect());
-    let of_stop = plan(&cluster, stop(2));
-    assert!(!prepared.covers(&of_stop));
-    prepared.merge(of_stop.clone());
-    assert!(prepared.covers(&of_stop) && prepared.covers(&plan(&cluster, elect())));
-    assert_eq!(prepared.clone().left_over(&cluster.image, &Plan::default()), prepared);
-    assert!(prepared.clone().left_over(&cluster.image, &of_stop).is_empty());
+fn a_hand_over_covers_any_election_in_its_leader_epoch_and_none_in_the_next() {
+    let mut cluster = direct();
+    let prepared = plan(&cluster, elect());
+    assert!(prepared.covers(&plan(&cluster, stop(2))));
     cluster.decide(move_to(&[1, 2]));
     assert!(!prepared.covers(&plan(&cluster, elect())));
-    assert!(prepared.left_over(&cluster.image, &Plan::default()).is_empty());
 }

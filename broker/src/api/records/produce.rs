@@ -43,7 +43,7 @@ use crate::api::zones::Transfer;
 use crate::coordinators::transactions::Enlistment;
 use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Frame, Response};
-use crate::partition::decide::hand_over::{Stage, Write};
+use crate::partition::decide::hand_over::Stage;
 use crate::partition::{Append, Appended, Counted, Partition, PartitionError, Placement, ProduceOrigin};
 use crate::relay::decide::Direct;
 use crate::relay::pieces::Extent;
@@ -51,7 +51,6 @@ use crate::security::refusals::Fault;
 use crate::security::{Operation, Resource};
 use crate::validation::Verdict;
 use answer::{Awaited, Pending, acknowledged, name_leaders, partition_answer, unanswered};
-use held::Held;
 
 /// First version that names topics by id (KIP-516).
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
@@ -129,7 +128,7 @@ enum Obstacle {
     /// The validator must judge the batch in this range of the frame.
     Validator(Arc<Partition>, Range<usize>),
     /// A hand-over holds the batch.
-    HandOver(Held),
+    HandOver(Arc<Partition>),
     /// A slice of the frame was kept, which is a bug.
     SharedFrame,
 }
@@ -156,9 +155,9 @@ impl Appends {
 
     fn forward_and_append(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
         if self.call.node.relay.get().is_some()
-            && let Err(held) = self.enter_relay()
+            && let Err(partition) = self.enter_relay()
         {
-            return self.route_after(held, transactional_id);
+            return self.route_after(partition, transactional_id);
         }
         let Self { call, topics, frame, acks, timeout_ms, arrived, forwarded, .. } = &mut self;
         if let Some(relay) = call.node.relay.get() {
@@ -248,8 +247,7 @@ impl Appends {
                         return Err(Obstacle::Validator(partition.clone(), part.records.clone().unwrap_or_default()));
                     }
                     (Err(refused), Ok(partition)) if refused.error.is_in_hand_over() => {
-                        let write = Write::new(&bytes[part.records.clone().unwrap_or_default()], Stage::Append);
-                        return Err(Obstacle::HandOver(Held { partition: partition.clone(), write }));
+                        return Err(Obstacle::HandOver(partition.clone()));
                     }
                     (Err(refused), _) => rejection::note(call, name.as_str(), topic.id, part, &refused.error),
                     _ => {}
@@ -279,8 +277,8 @@ impl Appends {
                     Obstacle::Validator(partition, batch) => {
                         Some(judge(&self.call, &partition, &self.frame.as_slice()[batch]).await)
                     }
-                    Obstacle::HandOver(held) => {
-                        _counted = self.wait_for(&held).await;
+                    Obstacle::HandOver(partition) => {
+                        _counted = self.wait_for(&partition, Stage::Append).await;
                         None
                     }
                     Obstacle::SharedFrame => {

@@ -96,13 +96,6 @@ impl Call {
         (!brokers.is_empty()).then(|| OldRoutes { relay: relay.clone(), brokers })
     }
 
-    /// Whether this broker is in the zone that the client names; `None` if the client gets the true leaders.
-    pub(in crate::api) fn is_in_clients_zone(&self) -> Option<bool> {
-        let image = self.image();
-        let routes = self.zone_routes(&image)?;
-        Some(image.broker(self.node.id()).is_some_and(|broker| broker.rack.as_ref() == Some(&routes.zone)))
-    }
-
     /// Notes that a batch is forwarded or staged. The caller keeps the result until it has the answer.
     pub(in crate::api) fn note_forwarded(&self, partition: &Partition) -> Rc<Unanswered> {
         let unanswered = Rc::new(Unanswered);

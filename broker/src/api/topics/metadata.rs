@@ -57,6 +57,7 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
     let is_repeated = is_repeated_request(&call, &image, asked.as_deref());
     if missing.is_empty()
         && !is_repeated
+        && !call.node.replicas.metadata_hold().is_on()
         && outdated_until(&call, &image, asked.as_deref()).is_none()
         && call.needs_agreement(&image).is_none()
     {
@@ -81,6 +82,7 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
             // The loop looks again after a change and after a timeout.
             let _ = timeout_at(until, call.node.other_metadata_than(&call.image())).await;
         }
+        call.node.replicas.metadata_hold().wait().await;
         let mut image = call.image();
         if let Some(relay) = call.needs_agreement(&image) {
             // An answer that waited behind slow writes would arrive after a newer one from another broker.
@@ -100,16 +102,14 @@ fn is_repeated_request(call: &Call, image: &MetadataImage, asked: Option<&[Asked
 }
 
 /// The time until which an answer waits because it would soon be outdated: this broker has just started and is not in
-/// service yet, a hand-over is about to change leaders, or this broker has just lost its connection to a leader, and the
-/// controller may not have reacted yet.
+/// service yet, or it has just lost its connection to a leader, and the controller may not have reacted yet.
 fn outdated_until(call: &Call, image: &MetadataImage, asked: Option<&[Asked]>) -> Option<Instant> {
     let lost = call.node.replicas.lost_leaders();
     let now = Instant::now();
     if let Some(until) = call.node.departures.wait_until(now.into_std()) {
         return Some(until.into());
     }
-    let for_elections = call.node.replicas.pending_elections().wait_until(image, now);
-    for_elections.or_else(|| lost.wait_until(image, leaders_of(image, asked), now))
+    lost.wait_until(image, leaders_of(image, asked), now)
 }
 
 /// The leaders of the requested topics, or of all topics.

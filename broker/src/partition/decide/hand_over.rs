@@ -1,77 +1,31 @@
-//! One replica's part in a hand-over: what it does with a client's write at each step, and when a step is done.
-//! [`weir_controller::hand_over`] tells the steps.
+//! One replica's part in a hand-over: which writes it holds, and when a step is done. [`weir_controller::hand_over`] tells
+//! the steps.
 //!
-//! Invariants: from [`Step::Drain`] on, no client's batch is appended until the leader epoch ends or the hold is over. A
-//! batch is rejected only if it was not appended, so its retry doubles nothing.
+//! Invariant: from [`Step::Drain`] on, no client's batch is appended until the leader epoch ends or the hold is over. So a
+//! batch that is rejected after the election was not appended, and its retry doubles nothing.
 
-use weir_controller::hand_over::{Fate, HOLD_LIMIT, Notice, Step};
+use weir_controller::hand_over::{HOLD_LIMIT, Notice, Step};
 use weir_protocol::ids::{LeaderEpoch, Offset};
-use weir_protocol::records::batch::BatchHeader;
 
 use super::leader::LeaderState;
 
-/// A client's batch, as a hand-over sees it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Write {
-    /// Whether it has a sequence, by which the next leader keeps its order.
-    pub is_idempotent: bool,
-    /// Its next stage.
-    pub stage: Stage,
-}
-
-impl Write {
-    /// Reads the header of `batch`. The log rejects one that cannot be read.
-    pub fn new(batch: &[u8], stage: Stage) -> Self {
-        Self { is_idempotent: BatchHeader::parse(batch).is_ok_and(|header| header.has_producer_id()), stage }
-    }
-}
-
-/// The next stage of a batch.
+/// The next stage of a client's batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// It is about to be forwarded or uploaded.
-    Relay {
-        /// Whether its client is in the zone of this broker.
-        is_near: bool,
-    },
+    Relay,
     /// It is about to be appended.
     Append,
-}
-
-/// The treatment of a batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Gate {
-    /// It goes on.
-    Open,
-    /// It waits, and is judged again at the next step or at this time.
-    Held {
-        /// The end of the hold.
-        until_ms: i64,
-        /// Whether [`Step::Release`] will reject it.
-        is_to_be_rejected: bool,
-    },
-    /// It gets NOT_LEADER_OR_FOLLOWER.
-    Closed,
-}
-
-/// The numbers of requests that a step may have to wait for.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Unfinished {
-    /// Those that are forwarded or uploaded, and not in the leader's log yet.
-    pub relayed: u32,
-    /// Those that are held, and will be rejected.
-    pub to_be_rejected: u32,
 }
 
 /// The state of a hand-over at one replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HandOver {
     leader_epoch: LeaderEpoch,
-    fate: Fate,
-    step: Step,
     until_ms: i64,
-    /// The end of the leader's log at the last step. Coordinators go on appending, and acknowledge only what is committed.
-    log_end: Offset,
+    /// The end of the leader's log when appends were held; `None` before that. Coordinators go on appending, and acknowledge
+    /// only what is committed.
+    log_end: Option<Offset>,
 }
 
 impl HandOver {
@@ -89,18 +43,14 @@ impl HandOver {
         if notice.leader_epoch < leader_epoch || before.is_some_and(|it| notice.leader_epoch < it.leader_epoch) {
             return before;
         }
-        if step == Step::Resume {
-            return None;
-        }
-        Some(Self {
-            leader_epoch: notice.leader_epoch,
-            // A second hand-over in the same epoch begins where the first has got to. An append after a rejection would
-            // overtake the rejected batch.
-            fate: before.map_or(notice.fate, |it| it.fate.max(notice.fate)),
-            step: before.map_or(step, |it| it.step.max(step)),
-            until_ms: now_ms + HOLD_LIMIT.as_millis() as i64,
-            log_end: leader.map_or(Offset(0), LeaderState::log_end),
-        })
+        let log_end = match step {
+            // Another controller may have got further, and its election may still be committed.
+            Step::Finish => before.and_then(|it| it.log_end),
+            Step::Drain => Some(leader.map_or(Offset(0), LeaderState::log_end)),
+            Step::Resume => return None,
+            Step::Settle | Step::End => return before,
+        };
+        Some(Self { leader_epoch: notice.leader_epoch, until_ms: now_ms + HOLD_LIMIT.as_millis() as i64, log_end })
     }
 
     /// Whether a replica that is in `leader_epoch` has seen the election. It may also lag behind the controller, and reach the
@@ -114,32 +64,20 @@ impl HandOver {
         !self.has_ended(leader_epoch) && now_ms < self.until_ms
     }
 
-    /// The treatment of a batch at a replica that is in `leader_epoch`.
-    pub fn gate(&self, write: Write, leader_epoch: LeaderEpoch, now_ms: i64) -> Gate {
-        if !self.lasts(leader_epoch, now_ms) || (self.step == Step::Finish && write.stage == Stage::Append) {
-            return Gate::Open;
-        }
-        let client_stays = match self.fate {
-            Fate::Stays => true,
-            Fate::StandsIn => write.stage == Stage::Relay { is_near: true },
-            Fate::Leaves => false,
-        };
-        // An idempotent batch is rejected after the election instead, with the name of the new leader (KIP-951).
-        let is_to_be_rejected = !client_stays && !write.is_idempotent;
-        if is_to_be_rejected && self.step == Step::Release {
-            Gate::Closed
-        } else {
-            Gate::Held { until_ms: self.until_ms, is_to_be_rejected }
-        }
+    /// The latest time until which a batch at this stage waits; `None` if it goes on.
+    pub fn holds_until_ms(&self, stage: Stage, leader_epoch: LeaderEpoch, now_ms: i64) -> Option<i64> {
+        let is_held = stage == Stage::Relay || self.log_end.is_some();
+        (is_held && self.lasts(leader_epoch, now_ms)).then_some(self.until_ms)
     }
 
-    /// Whether the replica has finished `step`.
-    pub fn is_done(&self, step: Step, unfinished: Unfinished, leader: Option<&LeaderState>) -> bool {
+    /// Whether a replica whose hold lasts has finished `step`. It has `in_relay` requests that are forwarded or uploaded, and
+    /// not in the leader's log yet.
+    pub fn is_done(&self, step: Step, in_relay: u32, leader: Option<&LeaderState>) -> bool {
         match step {
-            Step::Finish => unfinished.relayed == 0,
-            Step::Drain => self.fate == Fate::Stays || leader.is_none_or(|leader| is_replicated(leader, self.log_end)),
-            Step::Release => unfinished.to_be_rejected == 0,
-            Step::Resume => true,
+            Step::Finish => in_relay == 0,
+            Step::Drain => leader.zip(self.log_end).is_none_or(|(leader, end)| is_replicated(leader, end)),
+            Step::Settle => false,
+            Step::Resume | Step::End => true,
         }
     }
 }

@@ -1,24 +1,22 @@
 //! A planned change of leader: the steps of a hand-over, and the writes that wait across it.
 
-use weir_controller::hand_over::{Fate, HOLD_LIMIT, Notice, Step};
+use weir_controller::hand_over::{HOLD_LIMIT, Notice, Step};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
 
 use super::world::*;
-use crate::partition::decide::hand_over::{Gate, HandOver, Stage, Write};
+use crate::partition::decide::hand_over::{HandOver, Stage};
 
-fn notice(fate: Fate) -> Notice {
-    Notice { topic_id: TOPIC, partition: INDEX, leader_epoch: LeaderEpoch(0), fate }
-}
+const NOTICE: Notice = Notice { topic_id: TOPIC, partition: INDEX, leader_epoch: LeaderEpoch(0) };
 
 /// Takes a step in the first leader epoch, and returns whether it is done.
-fn take(world: &World, broker: i32, step: Step, fate: Fate) -> bool {
-    assert!(world.partition(broker).take_hand_over_step(step, &notice(fate)));
+fn take(world: &World, broker: i32, step: Step) -> bool {
+    assert!(world.partition(broker).take_hand_over_step(step, &NOTICE));
     world.partition(broker).is_hand_over_step_done(step)
 }
 
-fn is_held(world: &World, broker: i32, sequence: Option<i32>) -> bool {
-    world.append(broker, batch(1, sequence), false).is_err_and(|error| error.is_in_hand_over())
+fn is_held(world: &World, broker: i32) -> bool {
+    world.append(broker, batch(1, None), false).is_err_and(|error| error.is_in_hand_over())
 }
 
 fn replicate(world: &World) {
@@ -31,66 +29,55 @@ fn replicate(world: &World) {
 fn the_leader_holds_new_writes_until_its_followers_have_those_with_acks_1() {
     let world = World::new();
     world.append(1, batch(3, None), false).unwrap();
-    assert!(!take(&world, 1, Step::Drain, Fate::Leaves));
-    assert!(is_held(&world, 1, None));
+    assert!(!take(&world, 1, Step::Drain));
+    assert!(is_held(&world, 1));
     replicate(&world);
     assert!(world.partition(1).is_hand_over_step_done(Step::Drain));
     assert_eq!([1, 2, 3].map(|broker| world.log_end(broker)), [3, 3, 3]);
 }
 
 #[test]
-fn only_writes_without_idempotence_are_rejected_before_the_election() {
-    let world = World::new();
-    assert!(take(&world, 1, Step::Release, Fate::Leaves));
+fn the_old_leader_rejects_and_its_successor_appends_once_they_have_seen_the_election() {
+    let mut world = World::new();
+    for broker in [1, 2] {
+        take(&world, broker, Step::Drain);
+        assert!(is_held(&world, broker) && !take(&world, broker, Step::Settle));
+    }
+    world.elect(2, &[1, 2, 3]);
+    assert!(take(&world, 1, Step::Settle) && take(&world, 2, Step::Settle));
     let error = world.produce(1, 1).unwrap_err();
     assert_eq!((error.code, error.is_in_hand_over()), (ErrorCode::NotLeaderOrFollower, false));
-    assert!(is_held(&world, 1, Some(0)));
-    assert_eq!(world.log_end(1), 0);
-}
-
-#[test]
-fn the_successor_holds_writes_until_it_leads() {
-    let mut world = World::new();
-    assert!(take(&world, 2, Step::Drain, Fate::Stays) && take(&world, 2, Step::Release, Fate::Stays));
-    assert!(is_held(&world, 2, None));
-    world.elect(2, &[1, 2, 3]);
-    world.produce(2, 1).unwrap();
-    assert!(take(&world, 2, Step::Drain, Fate::Leaves), "a late step is of an epoch that is over");
+    assert!(take(&world, 2, Step::Drain), "a late step is of an epoch that is over");
     world.produce(2, 1).unwrap();
 }
 
 #[test]
 fn a_leader_that_stays_accepts_writes_again() {
     let world = World::new();
-    take(&world, 1, Step::Drain, Fate::Leaves);
-    take(&world, 1, Step::Resume, Fate::Leaves);
+    take(&world, 1, Step::Drain);
+    take(&world, 1, Step::Resume);
     world.produce(1, 1).unwrap();
 }
 
 #[test]
 fn a_hold_ends_by_itself_if_the_controller_fails() {
     let epoch = LeaderEpoch(0);
-    let hand_over = HandOver::after_step(None, Step::Drain, &notice(Fate::Stays), epoch, None, 0).unwrap();
-    let write = Write { is_idempotent: false, stage: Stage::Append };
+    let hand_over = HandOver::after_step(None, Step::Drain, &NOTICE, epoch, None, 0).unwrap();
     let until_ms = HOLD_LIMIT.as_millis() as i64;
-    assert_eq!(hand_over.gate(write, epoch, until_ms - 1), Gate::Held { until_ms, is_to_be_rejected: false });
-    assert_eq!(hand_over.gate(write, epoch, until_ms), Gate::Open);
+    assert_eq!(hand_over.holds_until_ms(Stage::Append, epoch, until_ms - 1), Some(until_ms));
+    assert_eq!(hand_over.holds_until_ms(Stage::Append, epoch, until_ms), None);
 }
 
 #[test]
-fn relayed_writes_are_finished_first_and_their_clients_stay_at_a_new_stand_in() {
+fn writes_that_are_in_the_relay_are_appended_first() {
     let world = World::new();
     let leader = world.partition(1);
-    let relayed = |is_near| leader.gate(Write { is_idempotent: false, stage: Stage::Relay { is_near } });
-    let uploading = leader.count_relayed();
-    assert!(!take(&world, 1, Step::Finish, Fate::StandsIn));
-    assert!(matches!(relayed(true), Gate::Held { .. }));
+    let uploading = leader.enter_relay().unwrap();
+    assert!(!take(&world, 1, Step::Finish));
+    assert!(leader.enter_relay().is_none());
     world.produce(1, 1).unwrap();
     drop(uploading);
     assert!(leader.is_hand_over_step_done(Step::Finish));
-    take(&world, 1, Step::Release, Fate::StandsIn);
-    assert!(matches!(relayed(true), Gate::Held { .. }));
-    assert_eq!(relayed(false), Gate::Closed);
 }
 
 #[test]

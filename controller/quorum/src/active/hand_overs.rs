@@ -1,7 +1,7 @@
 //! The shell around [`weir_controller::hand_over`]: postpones the requests that need a hand-over, and calls the brokers.
 //!
-//! One hand-over runs at a time, beside the loop, and serves all requests that were postponed before it began. At its end
-//! all postponed requests are decided again. Those that it has not prepared get the next one.
+//! One hand-over runs at a time, beside the loop, and serves all requests that were postponed before it began. Once its
+//! replicas have drained, all postponed requests are decided again. Those that it has not prepared get the next one.
 
 use std::collections::VecDeque;
 use std::mem::take;
@@ -14,7 +14,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use weir_controller::decide::{ControllerRequest, ControllerResponse, Decision};
-use weir_controller::hand_over::{Notice, Plan, STILL_IN_SERVICE, Step};
+use weir_controller::hand_over::{Notice, Plan, Round, STILL_IN_SERVICE, Step};
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerId;
 
@@ -37,10 +37,10 @@ pub(crate) struct HandOvers {
     postponed: Vec<Submission>,
     /// The hand-over that they need, until it begins.
     wanted: Plan,
-    /// The replicas that hold writes in vain.
-    left_over: Plan,
-    /// The task that takes the steps. It returns its plan.
+    /// The task that makes the calls. It returns the plan that it has prepared, or an empty one after an election.
     running: Option<JoinHandle<Plan>>,
+    /// Whether that task follows an election.
+    is_settling: bool,
     /// The hand-over that has just ended, while its requests are decided again.
     prepared: Plan,
 }
@@ -61,6 +61,14 @@ impl HandOvers {
         if sender.is_some() {
             self.postponed.retain(|earlier| heartbeat_sender(earlier) != sender);
         }
+        // A broker must not stop before it has answered the writes that it held. It asks again within milliseconds.
+        let lets_go =
+            matches!(decision.response, ControllerResponse::BrokerHeartbeat(Ok(state)) if state.should_shut_down);
+        let has_handed_over =
+            sender.and_then(|id| image.broker(id)).is_some_and(|it| it.in_controlled_shutdown && !it.fenced);
+        if self.is_settling && lets_go && has_handed_over {
+            return Some((submission, still_in_service()));
+        }
         let plan = Plan::of(image, &submission.request, &decision.records);
         if self.callers.is_none() || self.prepared.covers(&plan) {
             return Some((submission, decision));
@@ -72,21 +80,34 @@ impl HandOvers {
         }
         let (answer, _) = oneshot::channel();
         self.postponed.push(Submission { request: submission.request.clone(), answer });
-        let response = ControllerResponse::BrokerHeartbeat(Ok(STILL_IN_SERVICE));
-        Some((submission, Decision { records: Vec::new(), response }))
+        Some((submission, still_in_service()))
     }
 
-    /// Begins the next hand-over unless one runs, and returns its plan at its end. May be dropped and called again.
+    /// Begins the next hand-over when none runs, and returns its plan once it is prepared. May be dropped and called again.
     pub(super) async fn next_prepared(&mut self) -> Plan {
-        let has_work = !self.wanted.is_empty() || !self.left_over.is_empty();
-        if let Some(callers) = self.callers.as_ref().filter(|_| has_work && self.running.is_none()) {
-            let steps = callers.clone().take_steps(take(&mut self.left_over), take(&mut self.wanted));
-            self.running = Some(tokio::spawn(steps.boxed()));
+        loop {
+            if self.running.is_none() && !self.wanted.is_empty() {
+                let plan = take(&mut self.wanted);
+                self.run(plan.before_election(), plan);
+            }
+            let Some(running) = &mut self.running else { return std::future::pending().await };
+            let plan = running.await.unwrap_or_default();
+            self.running = None;
+            if !take(&mut self.is_settling) {
+                return plan;
+            }
         }
-        let Some(running) = &mut self.running else { return std::future::pending().await };
-        let plan = running.await.unwrap_or_default();
-        self.running = None;
-        plan
+    }
+
+    fn run(&mut self, rounds: Vec<Round>, prepared: Plan) {
+        let Some(callers) = self.callers.clone() else { return };
+        let task = async move {
+            for round in rounds {
+                callers.ask_all(round).await;
+            }
+            prepared
+        };
+        self.running = Some(tokio::spawn(task.boxed()));
     }
 }
 
@@ -98,9 +119,14 @@ pub(super) async fn elect(active: &mut ActiveController, prepared: Plan) {
     active.serve(postponed).await;
     let prepared = take(&mut active.hand_overs.prepared);
     // Otherwise the election may still be committed, so the holds stay until their limit.
-    if !prepared.is_empty() && active.deciding_term().await.is_ok() {
-        active.hand_overs.left_over = prepared.left_over(&active.publication.image(), &active.hand_overs.wanted);
+    if active.deciding_term().await.is_ok() {
+        active.hand_overs.is_settling = true;
+        active.hand_overs.run(prepared.after_election(&active.publication.image()), Plan::default());
     }
+}
+
+fn still_in_service() -> Decision {
+    Decision { records: Vec::new(), response: ControllerResponse::BrokerHeartbeat(Ok(STILL_IN_SERVICE)) }
 }
 
 fn heartbeat_sender(submission: &Submission) -> Option<BrokerId> {
@@ -120,16 +146,8 @@ pub(crate) struct Callers {
 }
 
 impl Callers {
-    async fn take_steps(self, left_over: Plan, plan: Plan) -> Plan {
-        self.ask_all(Step::Resume, &left_over).await;
-        for step in Step::BEFORE_ELECTION {
-            self.ask_all(step, &plan).await;
-        }
-        plan
-    }
-
-    async fn ask_all(&self, step: Step, plan: &Plan) {
-        let calls = plan.by_broker().into_iter().map(async |(broker, notices)| {
+    async fn ask_all(&self, Round { step, calls }: Round) {
+        let calls = calls.into_iter().map(async |(broker, notices)| {
             let partitions = notices.len();
             let cause = match self.ask(broker, step, notices).await {
                 Ok(true) => return,

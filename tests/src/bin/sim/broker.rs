@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 use weir_broker::config::catalog::Catalog;
-use weir_broker::partition::decide::hand_over::Gate;
 use weir_broker::partition::decide::{
     Candidate, FetchedPartition, FollowerFetch, FollowerStep, IsrProposal, LocalLog, Restart, RollCall,
 };
@@ -588,10 +587,8 @@ impl Broker {
     fn on_produce(&mut self, now_ms: i64, partition: usize, value: u64, out: &mut Outbox) {
         let replica = &mut self.replicas[partition];
         let refuse = |code| (Address::Client, Message::Produced { partition, value, outcome: Err(code) });
-        match replica.gate(value, now_ms) {
-            Gate::Open => {}
-            Gate::Held { .. } => return replica.held.push(value),
-            Gate::Closed => return out.push(refuse(ErrorCode::NotLeaderOrFollower)),
+        if replica.holds_writes(now_ms) {
+            return replica.held.push(value);
         }
         let Role::Leader { state, waiting, .. } = &mut replica.role else {
             return out.push(refuse(ErrorCode::NotLeaderOrFollower));

@@ -1,22 +1,21 @@
 //! The scene of planned changes: nothing fails, and an operator stops brokers, moves replicas and elects leaders.
 //!
-//! It has the brokers and the controller of [`crate::world`], whose rules hold too. Writes have `acks=1` or `acks=all`, with or
-//! without idempotence.
+//! It has the brokers and the controller of [`crate::world`], whose rules hold too. Writes have `acks=1` or `acks=all`.
 //!
 //! | rule | broken when |
 //! |---|---|
 //! | nothing is lost | an acknowledged record is not in the last leader's log |
 //! | nothing is doubled | a record that got an error is in that log, so that its retry would be a second one |
-//! | nothing is overtaken | the old leader holds a write without idempotence when its successor is elected |
+//! | nothing is overtaken | a broker still holds a write when clients can learn of the new leader |
 //! | writes go on | a step of a hand-over reaches its limit |
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;
 use std::sync::Arc;
 
 use rand::Rng;
 use weir_controller::decide::{BrokerHeartbeatRequest, ControllerRequest, ElectLeadersRequest, ElectionType};
-use weir_controller::hand_over::{Plan, Step};
+use weir_controller::hand_over::{Plan, Round, Step};
 use weir_controller::image::{BrokerRegistration, MetadataImage};
 use weir_controller::record::MetadataRecord;
 use weir_protocol::ids::{BrokerId, Offset};
@@ -30,11 +29,6 @@ const MAX_PAUSE_MS: i64 = 1_500;
 /// Whether the write of this value is answered at its append.
 pub(crate) fn has_acks_1(value: u64) -> bool {
     value.is_multiple_of(2)
-}
-
-/// Whether the write of this value has a sequence.
-pub(crate) fn is_idempotent(value: u64) -> bool {
-    value % 4 == 1
 }
 
 /// The requests that the controller has postponed.
@@ -67,8 +61,8 @@ impl Postponed {
 #[derive(Default)]
 pub(crate) struct Maintenance {
     plan: Plan,
-    /// The steps that follow the present one, the next one last.
-    steps: Vec<Step>,
+    /// The rounds that follow the present one.
+    rounds: VecDeque<Round>,
     awaited: BTreeSet<BrokerId>,
     deadline_ms: i64,
     /// By partition and value: whether the write was acknowledged.
@@ -76,6 +70,10 @@ pub(crate) struct Maintenance {
 }
 
 impl Maintenance {
+    fn is_idle(&self) -> bool {
+        self.plan.is_empty() && self.rounds.is_empty() && self.awaited.is_empty()
+    }
+
     pub(crate) fn on_answer(&mut self, partition: usize, value: u64, is_acknowledged: bool) {
         self.answers.insert((partition, value), is_acknowledged);
     }
@@ -89,7 +87,7 @@ impl World {
     /// The operator makes one or two changes, if every replica is in sync.
     pub(crate) fn make_planned_changes(&mut self) {
         self.stop_brokers_that_may();
-        if self.now_ms < FAULTS_MS && self.check_healed().is_ok() && self.maintenance.plan.is_empty() {
+        if self.now_ms < FAULTS_MS && self.check_healed().is_ok() && self.maintenance.is_idle() {
             self.faults.count += 1;
             match self.random.random_range(0..4) {
                 0 => self.ask_to_stop(),
@@ -111,7 +109,7 @@ impl World {
             let broker = &self.machines[index].broker;
             let is_let_go =
                 |it: &Arc<BrokerRegistration>| it.in_controlled_shutdown && Some(it.epoch) == broker.epoch();
-            if broker.image.broker(broker.id).is_some_and(is_let_go) && self.maintenance.plan.is_empty() {
+            if broker.image.broker(broker.id).is_some_and(is_let_go) && self.maintenance.is_idle() {
                 self.stop(index, MAX_PAUSE_MS);
             }
         }
@@ -140,20 +138,19 @@ impl World {
     /// Takes the next step of the hand-over, or begins one.
     pub(crate) fn drive_hand_over(&mut self) {
         let Some(postponed) = &mut self.controller.postponed else { return };
-        let Maintenance { plan, steps, awaited, deadline_ms, .. } = &mut self.maintenance;
+        let Maintenance { plan, rounds, awaited, deadline_ms, .. } = &mut self.maintenance;
         if !awaited.is_empty() {
             if self.now_ms > *deadline_ms {
                 self.checker.break_rule(format!("brokers {awaited:?} do not finish a step of a hand-over"));
             }
             return;
         }
-        if plan.is_empty() && !postponed.wanted.is_empty() {
+        if plan.is_empty() && rounds.is_empty() && !postponed.wanted.is_empty() {
             *plan = take(&mut postponed.wanted);
-            *steps = Step::BEFORE_ELECTION.into_iter().rev().collect();
+            *rounds = plan.before_election().into();
         }
-        if let Some(step) = steps.pop() {
-            let plan = plan.clone();
-            self.send_step(step, &plan);
+        if let Some(round) = rounds.pop_front() {
+            self.begin_round(round);
         } else if !plan.is_empty() {
             postponed.prepared = take(plan);
             postponed.wanted = Plan::default();
@@ -162,30 +159,24 @@ impl World {
         }
     }
 
-    fn send_step(&mut self, step: Step, plan: &Plan) {
+    fn begin_round(&mut self, Round { step, calls }: Round) {
+        let mut held = self.machines.iter().flat_map(|it| &it.broker.replicas).flat_map(|replica| &replica.held);
+        if let Some(value) = held.next().filter(|_| step == Step::End) {
+            self.checker.break_rule(format!("record {value} is still held when Metadata names the new leader"));
+        }
         self.maintenance.deadline_ms = self.now_ms + step.limit().as_millis() as i64;
-        for (broker, notices) in plan.by_broker() {
+        for (broker, notices) in calls {
             self.maintenance.awaited.insert(broker);
             self.send(Address::Controller, Address::Broker(broker), Message::HandOver { step, notices }.into());
         }
     }
 
     fn elect(&mut self, requests: Vec<ControllerRequest>) {
-        let before = self.controller.partitions.clone();
         for request in requests {
             self.administer(|controller, _| controller.decide(request));
         }
-        for (partition, before) in before.iter().enumerate() {
-            let old_leader = self.machines.iter().find(|it| it.broker.id == before.leader);
-            let held = old_leader.iter().flat_map(|it| &it.broker.replicas[partition].held);
-            let overtaken = held.copied().find(|value| !is_idempotent(*value));
-            if let Some(value) = overtaken.filter(|_| self.controller.partitions[partition].leader != before.leader) {
-                self.checker.break_rule(format!("record {value} waits at the old leader of partition {partition}"));
-            }
-        }
         let Some(postponed) = &mut self.controller.postponed else { return };
-        let left_over = take(&mut postponed.prepared).left_over(&self.controller.image, &postponed.wanted);
-        self.send_step(Step::Resume, &left_over);
+        self.maintenance.rounds = take(&mut postponed.prepared).after_election(&self.controller.image).into();
     }
 
     /// Compares the answers with the leaders' logs.

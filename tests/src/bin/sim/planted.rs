@@ -168,8 +168,8 @@ pub(crate) enum Bug {
     ForgetListings,
     /// An old leader reports a hand-over as drained before its followers have its log.
     YieldWithoutDrain,
-    /// It holds the writes without idempotence until it learns of the election.
-    HoldUntilElection,
+    /// It reports that it has settled while it still holds writes.
+    SettleEarly,
     /// A leader fails the writes that wait when it gets a new epoch.
     FailWritesOfEarlierEpoch,
 }
@@ -195,7 +195,7 @@ impl Bug {
             Bug::AcknowledgeUnrelayed | Bug::KeepLedger | Bug::JudgeAsDirect | Bug::IgnoreSwitch => Scene::Relay,
             Bug::ForwardWhenUploaded | Bug::HideSequences | Bug::TrustDownloads => Scene::Relay,
             Bug::IgnoreFailedUploads | Bug::NeverProbe | Bug::ForgetListings => Scene::Relay,
-            Bug::YieldWithoutDrain | Bug::HoldUntilElection | Bug::FailWritesOfEarlierEpoch => Scene::Maintenance,
+            Bug::YieldWithoutDrain | Bug::SettleEarly | Bug::FailWritesOfEarlierEpoch => Scene::Maintenance,
             _ if self.queue_rule().is_some() => Scene::Queue,
             _ if self.transaction_rule().is_some() => Scene::Transactions,
             _ => Scene::Cluster,

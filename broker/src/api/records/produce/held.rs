@@ -5,51 +5,32 @@
 
 use std::sync::Arc;
 
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::StrBytes;
 
 use super::{Appends, Part, response_of};
 use crate::net::Dispatch;
-use crate::partition::decide::hand_over::{Gate, Stage, Write};
+use crate::partition::decide::hand_over::Stage;
 use crate::partition::{Counted, Partition};
 
-/// A batch that waits for a hand-over.
-pub(super) struct Held {
-    pub(super) partition: Arc<Partition>,
-    pub(super) write: Write,
-}
-
 impl Appends {
-    /// Counts the request in its relayed partitions, unless one of them holds it.
+    /// Counts the request in its relayed partitions. Fails with a partition that holds it.
     #[inline(never)]
-    pub(super) fn enter_relay(&mut self) -> Result<(), Held> {
-        let Some(is_near) = self.call.is_in_clients_zone() else { return Ok(()) };
-        for part in self.topics.iter_mut().flat_map(|topic| &mut topic.parts) {
-            let Ok(partition) = &part.partition else { continue };
-            if !partition.is_relayed() && partition.path_switches() == 0 {
-                continue;
-            }
-            self.in_relay.push(partition.count_relayed());
-            let batch = &self.frame.as_slice()[part.records.clone().unwrap_or_default()];
-            let write = Write::new(batch, Stage::Relay { is_near });
-            match partition.gate(write) {
-                Gate::Open => {}
-                Gate::Closed => part.partition = Err(partition.refuse(ErrorCode::NotLeaderOrFollower.into())),
-                Gate::Held { .. } => {
-                    self.in_relay.clear();
-                    return Err(Held { partition: partition.clone(), write });
-                }
-            }
+    pub(super) fn enter_relay(&mut self) -> Result<(), Arc<Partition>> {
+        if self.call.zone_routes(&self.call.image()).is_none() {
+            return Ok(());
         }
+        let partitions = self.topics.iter().flat_map(|topic| &topic.parts).flat_map(|part| &part.partition);
+        let relayed = partitions.filter(|it| it.is_relayed() || it.path_switches() > 0);
+        self.in_relay = relayed.map(|it| it.enter_relay().ok_or_else(|| it.clone())).collect::<Result<_, _>>()?;
         Ok(())
     }
 
     /// Finds the request's routes anew after the hold.
     #[cold]
-    pub(super) fn route_after(mut self, held: Held, transactional_id: Option<StrBytes>) -> Dispatch {
+    pub(super) fn route_after(mut self, partition: Arc<Partition>, transactional_id: Option<StrBytes>) -> Dispatch {
         let turn = self.call.connection.hold_later_requests();
         Dispatch::Waiting(Box::pin(async move {
-            let counted = self.wait_for(&held).await;
+            let counted = self.wait_for(&partition, Stage::Relay).await;
             drop(turn);
             let dispatched = self.route(transactional_id);
             drop(counted);
@@ -57,13 +38,13 @@ impl Appends {
         }))
     }
 
-    /// Waits until the batch is no longer held. If that cannot be awaited, the batches of its partition fail.
-    pub(super) async fn wait_for(&mut self, held: &Held) -> Option<Counted> {
-        let error = match held.partition.while_held(held.write).await {
-            Ok(counted) => return counted,
-            Err(error) => held.partition.refuse(error),
+    /// Waits until `partition` no longer holds its batch. If that cannot be awaited, the batch fails.
+    pub(super) async fn wait_for(&mut self, partition: &Arc<Partition>, stage: Stage) -> Option<Counted> {
+        let error = match partition.while_held(stage).await {
+            Ok(counted) => return Some(counted),
+            Err(error) => partition.refuse(error),
         };
-        let is_held = |part: &&mut Part| part.partition.as_ref().is_ok_and(|it| Arc::ptr_eq(it, &held.partition));
+        let is_held = |part: &&mut Part| part.partition.as_ref().is_ok_and(|it| Arc::ptr_eq(it, partition));
         for part in self.topics.iter_mut().flat_map(|topic| &mut topic.parts).filter(is_held) {
             part.partition = Err(error.clone());
         }

@@ -5,7 +5,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
 use openraft::vote::RaftLeaderId;
-use weir_controller::hand_over::{Fate, Notice, Step};
+use weir_controller::hand_over::{Notice, Step};
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
 
 use super::*;
@@ -118,14 +118,13 @@ fn every_call_survives_the_round_trip_and_no_cut_of_one_is_a_call() {
     check(&Join { endpoints: leader().endpoints, to_vote: true }, &answers);
     let supported = [("group.version".into(), (0, 1)), ("metadata.version".into(), (7, 27))];
     check(&Features, &[supported.into(), [].into()]);
-    for (step, fate) in [(Step::Finish, Fate::Stays), (Step::Drain, Fate::StandsIn), (Step::Resume, Fate::Leaves)] {
-        check(&hand_over(step, fate), &[true, false]);
+    for step in [Step::Finish, Step::Drain, Step::Resume, Step::Settle, Step::End] {
+        check(&hand_over(step), &[true, false]);
     }
 }
 
-fn hand_over(step: Step, fate: Fate) -> HandOver {
-    let notice =
-        Notice { topic_id: Uuid::from_u128(9), partition: PartitionIndex(4), leader_epoch: LeaderEpoch(5), fate };
+fn hand_over(step: Step) -> HandOver {
+    let notice = Notice { topic_id: Uuid::from_u128(9), partition: PartitionIndex(4), leader_epoch: LeaderEpoch(5) };
     HandOver { step, notices: vec![notice] }
 }
 
@@ -240,8 +239,8 @@ fn the_bytes_of_probes_joins_and_features_never_change() {
     check_request_bytes(&Features, &[]);
     check_answer_bytes::<Features>([("f".into(), (7, 27))].into(), &[&[0, 0, 0, 1], b"\0\0\0\x01f", &[0, 7, 0, 27]]);
 
-    let notice = [&[0; 15][..], &[9], &[0, 0, 0, 4], &[0, 0, 0, 5], &[2]].concat();
-    check_request_bytes(&hand_over(Step::Release, Fate::Leaves), &[&[2], &[0, 0, 0, 1], &notice]);
+    let notice = [&[0; 15][..], &[9], &[0, 0, 0, 4], &[0, 0, 0, 5]].concat();
+    check_request_bytes(&hand_over(Step::Settle), &[&[3], &[0, 0, 0, 1], &notice]);
 }
 
 #[test]
