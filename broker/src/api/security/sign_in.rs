@@ -34,7 +34,7 @@ pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
 
 async fn link(call: &PrivateCall, expires_ms: Option<i64>) -> Outcome<SignIn> {
     let (site, session) = (site(call)?, &call.connection.state.session);
-    let url = site.url(&known_host(call));
+    let url = site.url(&call.known_host());
     if session.principal() == Principal::ANONYMOUS {
         return Ok(Answer::Link { url, user: None });
     }
@@ -90,15 +90,6 @@ fn site(call: &PrivateCall) -> Result<&Site, Refused> {
         Some(site) => return Ok(site),
     };
     Err(Refused::new(ErrorCode::ListenerNotFound, message))
-}
-
-/// The host that Metadata tells the caller for this broker.
-fn known_host(PrivateCall { node, connection, .. }: &PrivateCall) -> String {
-    let image = node.image();
-    let registered = image.broker(node.id).and_then(|broker| broker.endpoint(&connection.listener));
-    let told =
-        registered.map(|it| node.client_addresses.endpoint(connection, &connection.state.can_use_address_again, it));
-    told.map_or_else(|| connection.local_address.ip().to_string(), |it| it.host.to_string())
 }
 
 fn owner<'a>(site: &'a Site, user: &'a str) -> Owner<'a> {
