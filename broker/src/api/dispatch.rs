@@ -57,7 +57,7 @@ impl Handler for Apis {
             let request = framing::decode(frame.share()).ok();
             // The handler of ShareState meters only senders that are no brokers. Those of the relay disconnect them.
             let unmetered =
-                [PrivateApi::ShareState, PrivateApi::RelayLoad, PrivateApi::Forwarded, PrivateApi::HandOver];
+                [PrivateApi::ShareState, PrivateApi::RelayLoad, PrivateApi::Forwarded, PrivateApi::RouteChange];
             if request.as_ref().is_none_or(|request| !unmetered.contains(&request.api)) {
                 meter_without_call(connection, &administration.quotas, arrived);
             }

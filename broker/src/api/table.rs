@@ -227,7 +227,7 @@ static PRIVATE_TABLE: &[PrivateRow] = &[
     private_api!(Backups, copies::backups::handle, [DescribeConfigs on Cluster, Alter on Cluster]),
     private_api!(RelayLoad, relay::receiving::load, [ClusterAction on Cluster]),
     private_api!(Forwarded, relay::receiving::forwarded, []),
-    private_api!(HandOver, relay::receiving::hand_over, [ClusterAction on Cluster]),
+    private_api!(RouteChange, relay::receiving::route_change, [ClusterAction on Cluster]),
     private_api!(LinkStep, copies::links::handle_step, [ClusterAction on Cluster]),
 ];
 

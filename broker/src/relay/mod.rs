@@ -25,7 +25,7 @@
 //!
 //! A switch of the key or a change of the ISR moves a client between a stand-in and the leader, with requests in flight.
 //!
-//! 1. Metadata names a route only when all brokers know it (`hand_over`). So no later answer names the old one.
+//! 1. Metadata names a route only when all brokers know it (`route_change`). So no later answer names the old one.
 //! 2. The old route goes on working: the leader appends, and a follower in the client's zone forwards.
 //! 3. The first batch on the new route holds its connection ([`decide::Inlet`]), and has the old route's broker drain.
 //! 4. That broker reads the client's sockets empty, and answers when the leader has answered all those batches.
@@ -46,10 +46,10 @@
 mod channel;
 pub mod decide;
 mod downloads;
-pub(crate) mod hand_over;
 mod leading;
 pub mod pieces;
 mod report;
+pub(crate) mod route_change;
 mod silence;
 mod store;
 mod upkeep;
@@ -105,7 +105,7 @@ pub(crate) struct Relay {
     stopping: SetOnce<()>,
     cache: Mutex<downloads::Cache>,
     leaderships: leading::Leaderships,
-    agreement: hand_over::Agreement,
+    agreement: route_change::Agreement,
     probes: silence::Probes,
     pub(crate) report: Report,
 }

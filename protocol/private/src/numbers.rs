@@ -69,7 +69,7 @@ pub enum PrivateApi {
     /// A client's request that a broker in its zone forwards to the leader. The answer is that of the request.
     Forwarded = 20_027,
     /// A broker waits for another before a client changes between a stand-in and a leader.
-    HandOver = 20_028,
+    RouteChange = 20_028,
     /// The state of the balancer.
     Balancer = 20_029,
     /// Lets the balancer move partitions that an operator has placed.
@@ -109,7 +109,7 @@ impl PrivateApi {
         Self::Cost,
         Self::RelayLoad,
         Self::Forwarded,
-        Self::HandOver,
+        Self::RouteChange,
         Self::Balancer,
         Self::Unpin,
         Self::FindRegistry,

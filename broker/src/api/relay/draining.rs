@@ -1,4 +1,4 @@
-//! The old route's side of a hand-over: waits until the batches that a client has sent here are appended or have failed.
+//! The old route's side of a change of routes: waits until the batches that a client has sent here are appended or have failed.
 //!
 //! Another producer with the same client id may go on writing. So the wait covers only what has arrived when its socket is
 //! found empty. The waits poll, because they are rare and must add no work to other requests.
@@ -16,7 +16,7 @@ use crate::api::connection_state::Connection;
 use crate::broker::Broker;
 use crate::metering::clients::Errand;
 use crate::partition::PartitionKey;
-use crate::relay::hand_over::{MAX_DRAIN, MAX_SILENCE, Progress, Writes};
+use crate::relay::route_change::{MAX_DRAIN, MAX_SILENCE, Progress, Writes};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Time in which a client's send buffer refills a socket that was read empty.

@@ -16,7 +16,7 @@ use crate::api::connection_state::{Connection, ConnectionState};
 use crate::partition::{Partition, PartitionKey};
 use crate::relay::Relay;
 use crate::relay::decide::Inlet;
-use crate::relay::hand_over::{MAX_DRAIN, Progress, Writes};
+use crate::relay::route_change::{MAX_DRAIN, Progress, Writes};
 
 /// Time for which a connection skips a broker that has not drained. Otherwise it would wait again for each partition.
 const SKIP_TIME: Duration = Duration::from_secs(10);

@@ -14,8 +14,8 @@ use super::draining;
 use crate::api::dispatch::Apis;
 use crate::api::private_call::{PrivateCall, refuse_private};
 use crate::net::{Dispatch, Handler, Response};
-use crate::relay::hand_over::{HandOver, Step, offset_of};
 use crate::relay::pieces::{self, Extent, Piece};
+use crate::relay::route_change::{RouteChange, Step, offset_of};
 use crate::relay::{FORWARDED_VERSION, Hop, Load};
 use crate::security::Operation;
 
@@ -62,9 +62,9 @@ pub(in crate::api) fn load(call: PrivateCall) -> Dispatch {
     }))
 }
 
-pub(in crate::api) fn hand_over(call: PrivateCall) -> Dispatch {
-    let Some(HandOver { step, incarnation_id }) = call.question() else { return refuse_private(&call.connection) };
-    if let Some(refusal) = refuse_client::<HandOver>(&call, incarnation_id) {
+pub(in crate::api) fn route_change(call: PrivateCall) -> Dispatch {
+    let Some(RouteChange { step, incarnation_id }) = call.question() else { return refuse_private(&call.connection) };
+    if let Some(refusal) = refuse_client::<RouteChange>(&call, incarnation_id) {
         return refusal;
     }
     Dispatch::Waiting(Box::pin(async move {
@@ -75,7 +75,7 @@ pub(in crate::api) fn hand_over(call: PrivateCall) -> Dispatch {
             }
             Step::Drain(writes) => draining::drain(broker, writes).await,
         };
-        call.answer::<HandOver>(Ok(progress))
+        call.answer::<RouteChange>(Ok(progress))
     }))
 }
 

@@ -1,4 +1,4 @@
-//! The rule of the hand-over, for the batches that one client connection brings for one partition.
+//! The rule of a change of routes, for the batches that one client connection brings for one partition.
 //!
 //! A client moves only to the broker that Metadata names. So there the first batch after each change of routes waits until
 //! the client's other routes have drained. A batch on any other route never waits: it is the older one.

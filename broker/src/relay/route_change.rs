@@ -28,14 +28,14 @@ const HEAD_START: Duration = Duration::from_millis(20);
 
 /// Asks a broker to answer once it has taken a step.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct HandOver {
+pub(crate) struct RouteChange {
     pub(crate) step: Step,
     /// That of the broker that is asked. No API tells it to clients.
     pub(crate) incarnation_id: u128,
 }
 
-impl Question for HandOver {
-    const API: PrivateApi = PrivateApi::HandOver;
+impl Question for RouteChange {
+    const API: PrivateApi = PrivateApi::RouteChange;
     type Answer = Progress;
 }
 
@@ -130,13 +130,13 @@ impl Relay {
             Step::CatchUp(_) => Purpose::Relay,
             Step::Drain(_) => Purpose::Drain,
         };
-        let body = serde_json::to_vec(&HandOver { step, incarnation_id }).ok()?;
-        let ask = || self.parts.peers.ask_private(broker, purpose, HandOver::API, HandOver::VERSION, &body);
+        let body = serde_json::to_vec(&RouteChange { step, incarnation_id }).ok()?;
+        let ask = || self.parts.peers.ask_private(broker, purpose, RouteChange::API, RouteChange::VERSION, &body);
         let answer = match ask().await {
             Ok(answer) => answer,
             // The broker may have closed an idle connection.
             Err(_) => ask().await.ok()?,
         };
-        serde_json::from_slice::<Outcome<HandOver>>(&answer).ok()?.ok()
+        serde_json::from_slice::<Outcome<RouteChange>>(&answer).ok()?.ok()
     }
 }
