@@ -108,6 +108,23 @@ struct ErrorBody {
     message: String,
 }
 
+/// The answer to `/v1/metadata/id`.
+#[derive(Deserialize)]
+struct MetadataId {
+    scope: Scope,
+}
+
+#[derive(Deserialize)]
+struct Scope {
+    clusters: Clusters,
+}
+
+#[derive(Deserialize)]
+struct Clusters {
+    #[serde(rename = "kafka-cluster")]
+    kafka: String,
+}
+
 impl Registry {
     /// Requests that a command has under way at the same time.
     pub(crate) const AT_ONCE: usize = 8;
@@ -224,25 +241,19 @@ impl Servers {
         let base = &self.urls[index];
         let url = Route::to(&["v1", "metadata", "id"]).below(base)?;
         let request = Request { method: Method::GET, url, headers: self.headers(false)?, body: None };
-        let answer: serde_json::Value = self.attempt(base, &request).await.map_err(|error| match error {
+        let answer: MetadataId = self.attempt(base, &request).await.map_err(|error| match error {
             // Its code must not be taken for the answer to the caller's request.
             RegistryError::Refused { status: status @ StatusCode::NOT_FOUND, .. } => {
                 RegistryError::Foreign { url: shown(base), status }
             }
             other => other,
         })?;
-        match answer["scope"]["clusters"]["kafka-cluster"].as_str() {
-            Some(found) if found == expected => {
-                self.is_confirmed[index].store(true, Relaxed);
-                Ok(())
-            }
-            Some(found) => Err(RegistryError::OtherCluster {
-                url: shown(base),
-                found: found.to_owned(),
-                expected: expected.clone(),
-            }),
-            None => Err(RegistryError::Foreign { url: shown(base), status: StatusCode::OK }),
+        let found = answer.scope.clusters.kafka;
+        if found != *expected {
+            return Err(RegistryError::OtherCluster { url: shown(base), found, expected: expected.clone() });
         }
+        self.is_confirmed[index].store(true, Relaxed);
+        Ok(())
     }
 
     async fn attempt<T: DeserializeOwned>(&self, base: &Url, request: &Request) -> Result<T, RegistryError> {
