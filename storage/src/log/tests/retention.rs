@@ -96,7 +96,7 @@ fn retention_by_size_waits_for_a_firm_hold_until_it_ends_or_the_disk_is_nearly_f
     for (later_ms, is_tight) in [(i64::MAX, false), (NOW, true)] {
         let log = new_log(LogConfig { retention_bytes: 0, ..keep_all() });
         for _ in 0..4 {
-            log.append(stamped(2, 1, 0));
+            log.append(stamped(2, 1, NOW));
             log.roll(NOW).unwrap();
         }
         let hold = RetentionHold { from: Offset(3), extra_ms: NOW, is_firm: true };

@@ -206,7 +206,8 @@ impl Harness {
         change(&mut config, bytes as i64);
         self.log.set_config(Arc::new(config.clone()));
         let before = self.log.segments_count();
-        let deleted = self.log.delete_expired_segments(NOW + 1000).unwrap();
+        // Late enough that the real times of the files are old.
+        let deleted = self.log.delete_expired_segments(10 * NOW).unwrap();
         self.log.set_config(Arc::clone(&self.config));
         assert!(self.log.segments_count() >= before - deleted);
         if config.retention_bytes >= 0 {
