@@ -70,7 +70,8 @@ fn a_repeated_batch_waits_for_the_flush_of_its_first_attempt() {
 fn two_brokers_need_no_flush() {
     let world = world(&[1, 2]);
     let appended = world.produce(1, 3).unwrap();
-    (0..2).for_each(|_| drop(world.fetch(2)));
+    world.fetch(2);
+    world.fetch(2);
     world.broker(1).logs.flush_waiting();
     assert_eq!((is_acknowledged(&world, &appended), flushed_offset(&world)), (true, Offset(0)));
 }
