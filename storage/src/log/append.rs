@@ -181,6 +181,9 @@ impl Log {
             return Ok(self.info(&state, &none, 0, &config));
         }
         let extent = continuing_extent(records, &state, summary)?;
+        if extent.last_offset + 1 != state.log_end + summary.offset_count {
+            state.gaps_end = extent.last_offset + 1;
+        }
         let source = Source { origin: AppendOrigin::Replication, admission: &Admission::Unchecked };
         self.write_numbered(&mut state, records, &extent, source, &config, now_ms)?;
         Ok(self.info(&state, &extent, records.len(), &config))

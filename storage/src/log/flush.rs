@@ -304,7 +304,19 @@ impl Log {
     /// it. So is a flush after a truncation, as long as a start would trust the indexes beyond the recovery point.
     fn needs_only_active_segment(&self, state: &State) -> bool {
         let base_offset = state.active.base_offset();
-        (base_offset == Offset(0) || base_offset < state.recovery_point) && !self.owes_checkpoint()
+        (base_offset == Offset(0) || base_offset < state.recovery_point)
+            && !self.owes_checkpoint()
+            && !self.has_gap_beyond(state, state.recovery_point)
+    }
+
+    /// Whether flushed records survive a power cut only once the recovery point is written again.
+    pub(crate) fn has_gap_beyond_checkpoint(&self) -> bool {
+        self.lock_as_it_is().is_ok_and(|state| self.has_gap_beyond(&state, self.checkpointed.recovery_point.lowest()))
+    }
+
+    /// Whether a start from this recovery point would take missing offsets for a lost batch, and truncate the log there.
+    fn has_gap_beyond(&self, state: &State, recovery_point: Offset) -> bool {
+        state.gaps_end > recovery_point && !self.config().cleanup.compact
     }
 
     /// Syncs each file of the round. Returns `false` if the folder was renamed meanwhile: then another round is needed.

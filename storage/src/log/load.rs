@@ -144,6 +144,7 @@ impl Log {
             high_watermark: start,
             recovery_point: start,
             flushed_offset: start,
+            gaps_end: start,
             producers: ProducerState::new(start, Vec::new()),
             epochs: LeaderEpochCache::default(),
             stop_entry: None,
@@ -230,6 +231,7 @@ impl Loader<'_> {
             high_watermark: log_start,
             recovery_point: self.recovery_point,
             flushed_offset: self.recovery_point,
+            gaps_end: Offset(0),
             producers,
             epochs,
             stop_entry: self.stop_entry.clone(),
@@ -445,6 +447,7 @@ impl Loader<'_> {
         let visit_from = producers_from.min(epochs_from.max(self.recovery_point.min(state.log_start + -1)));
         let mut replay = Replay::new(&mut state.producers, &mut state.epochs, &self.how.config);
         replay.indexed_to = indexed_to;
+        replay.next_offset = self.recovery_point;
         if visit_from < active_base {
             replay_sealed(&mut replay, &state.sealed, &dir, &how.context, visit_from, active_base)?;
         } else if self.stop_entry.is_some() {
@@ -466,6 +469,7 @@ impl Loader<'_> {
         };
         let loaded =
             load::load(last.segment, &dir, &how.context, &load, &mut |file, scanned| replay.take_in(file, scanned))?;
+        state.gaps_end = replay.gaps_end;
         let mut aborted = (producers_from, replay.aborted);
         state.active = loaded.active;
         state.log_end = loaded.next_offset;

@@ -40,12 +40,24 @@ pub(super) struct Replay<'a> {
     pub(super) aborted: Vec<AbortedTransaction>,
     /// The transaction indexes have every abort below this offset, so the outcome of a corrupt marker there is not needed.
     pub(super) indexed_to: Offset,
+    /// The offset at which the next batch begins, unless there is a gap. Gaps below it are not noted.
+    pub(super) next_offset: Offset,
+    /// The end of the last batch that follows a gap.
+    pub(super) gaps_end: Offset,
     first_own_epoch: LeaderEpoch,
 }
 
 impl<'a> Replay<'a> {
     pub(super) fn new(producers: &'a mut ProducerState, epochs: &'a mut LeaderEpochCache, config: &LogConfig) -> Self {
-        Self { producers, epochs, aborted: Vec::new(), indexed_to: Offset(0), first_own_epoch: config.first_own_epoch }
+        Self {
+            producers,
+            epochs,
+            aborted: Vec::new(),
+            indexed_to: Offset(0),
+            next_offset: Offset(0),
+            gaps_end: Offset(0),
+            first_own_epoch: config.first_own_epoch,
+        }
     }
 
     /// Begins the segment at `base_offset`, after all batches before it. Takes a producer snapshot there if none
@@ -63,6 +75,10 @@ impl<'a> Replay<'a> {
     pub(super) fn take_in(&mut self, file: &DataFile, scanned: &Scanned) -> Result<(), SegmentLoadError> {
         let header = &scanned.header;
         let (epoch, base_offset) = (LeaderEpoch(header.partition_leader_epoch), Offset(header.base_offset));
+        if base_offset > self.next_offset {
+            self.gaps_end = Offset(header.next_offset());
+        }
+        self.next_offset = self.next_offset.max(Offset(header.next_offset()));
         // An epoch that began before the replay does not begin again here.
         if self.epochs.epoch_for_offset(base_offset) != Some(epoch) {
             self.epochs.assign(epoch, base_offset);

@@ -197,7 +197,7 @@ impl Log {
             // Only the name of the empty file preserves the log end over a restart.
             self.make_active_file(&state)?;
         }
-        if !state.sealed[0].synced && front.end_offset <= state.recovery_point {
+        if !state.sealed[0].synced && front.end_offset <= state.flushed_offset {
             self.sync_snapshot(&state.dir, front.end_offset)?;
         }
         // The files are renamed under the lock, because a truncation may create a new segment with this base offset

@@ -27,6 +27,8 @@ pub(super) struct State {
     pub(super) recovery_point: Offset,
     /// The offset below which the batches are fsynced. Their indexes are so only below the recovery point.
     pub(super) flushed_offset: Offset,
+    /// No offset is missing from here on. Followers and links copy batches with gaps.
+    pub(super) gaps_end: Offset,
     pub(super) producers: ProducerState,
     pub(super) epochs: LeaderEpochCache,
     /// The log's entry in the directory's stop checkpoint.

@@ -197,6 +197,7 @@ impl Log {
         state.high_watermark = offset;
         state.recovery_point = offset;
         state.flushed_offset = offset;
+        state.gaps_end = Offset(0);
         state.progress = Default::default();
         state.bytes_since_snapshot = 0;
         state.epochs.clear();
@@ -299,6 +300,7 @@ impl Log {
         state.high_watermark = state.high_watermark.min(log_end);
         state.recovery_point = state.recovery_point.min(log_end);
         state.flushed_offset = state.flushed_offset.min(log_end);
+        state.gaps_end = state.gaps_end.min(log_end);
         if state.recovery_point == log_end {
             state.progress = Default::default();
         } else if state.flushed_offset == log_end {

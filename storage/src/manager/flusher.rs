@@ -251,6 +251,7 @@ fn commit_each(shared: &Shared, directory: &Directory, mut waiting: Vec<Waiting>
         if is_short(&outcome) {
             postponed.waiting.extend(group);
         } else {
+            let outcome = outcome.and_then(|()| checkpoint_gaps(shared, directory, &[log]));
             answer(shared, group, &outcome);
         }
     }
@@ -265,8 +266,17 @@ fn commit_all(shared: &Shared, directory: &Directory, waiting: Vec<Waiting>, pos
         // Some of the logs may not need the resource that is short, so each is tried by itself.
         commit_each(shared, directory, waiting, postponed);
     } else {
-        answer(shared, waiting, &outcome);
+        answer(shared, waiting, &outcome.and_then(|()| checkpoint_gaps(shared, directory, &logs)));
     }
+}
+
+/// Writes the recovery points if a start would otherwise truncate one of these flushed logs at a gap in its offsets.
+fn checkpoint_gaps(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -> io::Result<()> {
+    if !logs.iter().any(|log| log.has_gap_beyond_checkpoint()) {
+        return Ok(());
+    }
+    super::relief::checkpoint(shared, directory);
+    check_online(directory)
 }
 
 /// Whether the operation failed because of a shortage, and can be repeated.

@@ -466,7 +466,11 @@ fn what_waits_for_the_disk_while_something_is_short_has_its_answer_once_that_is_
     let no_handles = Trouble { operation: Operation::Open, os_error: 24, after: 0 };
     for logs in [1, BULK_FLUSH_LOGS] {
         let mut node = Node::new();
-        (0..BULK_FLUSH_LOGS).for_each(|log| node.append(log));
+        for log in 0..BULK_FLUSH_LOGS {
+            node.append(log);
+            // Without a roll, a sync of the file system would open no file.
+            node.log(log).roll(node.wall_ms.load(Ordering::Relaxed)).unwrap();
+        }
         (0..logs).for_each(|log| node.flush(log));
         node.apply(&Op::Delete { log: 2, permille: 1000 });
         let answered = |node: &Node| node.answered.load(Ordering::Relaxed);

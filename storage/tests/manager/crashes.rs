@@ -10,7 +10,7 @@ const DAY_MS: i64 = 86_400_000;
 
 impl Node {
     /// Simulates a reboot of the host.
-    fn reboot(&mut self) {
+    pub(super) fn reboot(&mut self) {
         self.config.boot_id = self.config.boot_id.as_ref().map(|id| format!("{id}+"));
     }
 
@@ -297,14 +297,14 @@ fn a_gap_in_the_offsets_ends_a_log_only_where_it_is_known_what_was_flushed() {
 }
 
 #[test]
-fn a_start_flushes_what_is_beyond_half_of_what_may_be_unflushed() {
+fn a_start_flushes_what_is_beyond_a_quarter_of_what_may_be_unflushed() {
     let mut node = Node::new(1);
     let name = partition("t", 0);
     let log = create(&node.start(), &name);
     append(&log, 1_000);
     let size = log.size_bytes();
     drop(log);
-    for (max_unflushed_bytes, recovery_point) in [(2 * size, 0), (2 * size - 2, 1)] {
+    for (max_unflushed_bytes, recovery_point) in [(4 * size, 0), (4 * size - 4, 1)] {
         node.config.max_unflushed_bytes = max_unflushed_bytes;
         let manager = node.start();
         manager.flush_waiting();

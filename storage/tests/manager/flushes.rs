@@ -207,3 +207,19 @@ fn a_directory_is_at_its_limit_until_a_flush_or_a_deletion_ends_that() {
     manager.delete(logs[1].topic_partition(), TOPIC).unwrap();
     assert!(!manager.is_at_unflushed_limit());
 }
+
+#[test]
+fn acknowledged_records_behind_a_gap_that_was_copied_survive_a_power_cut() {
+    let mut node = Node::new(1);
+    let manager = node.start();
+    let log = create(&manager, &partition("t", 0));
+    let mut batch = BatchBuilder::new(Codec::None).base_offset(5);
+    batch.append(NOW_MS, None, Some(b"copied"), &[]).unwrap();
+    log.append_as_follower(&batch.build().unwrap(), LeaderEpoch(0), NOW_MS).unwrap();
+    append(&log, 10);
+    manager.commit_flush(&log, Offset(7), |outcome| outcome.unwrap());
+    manager.flush_waiting();
+    drop((log, manager));
+    node.reboot();
+    assert_eq!(node.start().get(&partition("t", 0)).unwrap().log_end_offset(), Offset(7));
+}

@@ -37,6 +37,10 @@ impl Harness {
     pub(super) fn power_cut_after_acknowledgement(&mut self, seed: u64) {
         let end = self.log.flush_records(Offset(i64::MAX)).unwrap();
         assert_eq!(end.0, self.model.log_end);
+        if self.log.recovery_point().0 > self.model.flushed {
+            // The model writes each recovery point at once.
+            self.flush();
+        }
         self.durable
             .extend(files(&self.dir()).into_iter().filter(|(path, _)| path.to_str().unwrap().ends_with(".log")));
         self.power_cut(seed);
