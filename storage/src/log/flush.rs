@@ -534,7 +534,7 @@ mod tests {
     #[test]
     fn what_is_deleted_while_it_is_flushed_takes_nothing_offline() {
         let delete: [fn(&Log); 4] = [
-            |log| assert_eq!(log.delete_expired_segments(10).unwrap(), 2),
+            |log| assert_eq!(log.delete_expired_segments(i64::MAX).unwrap(), 2),
             |log| log.truncate_fully_and_start_at(Offset(100), 0).unwrap(),
             |log| assert_eq!(log.truncate_to(Offset(1), 0).unwrap(), Offset(1)),
             |log| assert_eq!(log.truncate_to(Offset(0), 0).unwrap(), Offset(0)),
