@@ -9,7 +9,18 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from bucket import KEYS, Bucket
-from machine import ROOT, WEIR, Failure, certify, expect, free_ports, kill, run, start, until
+from machine import (
+    ROOT,
+    WEIR,
+    Failure,
+    certify,
+    expect,
+    free_ports,
+    kill,
+    run,
+    start,
+    until,
+)
 
 BUNDLE = "etc/ssl/certs/ca-certificates.crt"
 # For the checks that start no node.
