@@ -15,7 +15,6 @@ DRILLS_KEEP=1 keeps the folders with the nodes' logs, and prints where they are.
 """
 
 import os
-import os
 import shutil
 import socket
 import struct
