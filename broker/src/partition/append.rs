@@ -77,10 +77,7 @@ impl Partition {
     /// Appends the records, and wakes the requests that wait for them. If the outcome says `needs_fsync`, the caller
     /// calls [`Self::flush_then`]: until then no consumer sees the records.
     pub fn append(&self, append: Append<'_, '_>) -> Result<Appended, PartitionError> {
-        if append.origin == ProduceOrigin::Client
-            && self.refusals.is_recent(|| self.local.now_ms())
-            && self.continues_unknown_producer(append.records)
-        {
+        if append.origin == ProduceOrigin::Client && self.may_overtake(append.records) {
             return Err(Refusals::send_again());
         }
         if matches!(append.admission, Admission::Verified(_) | Admission::Added(_))
@@ -113,11 +110,18 @@ impl Partition {
         self.refusals.note(error, self.local.now_ms())
     }
 
-    /// Whether `batch` continues a producer's sequence while the log knows nothing of that producer.
-    fn continues_unknown_producer(&self, batch: &[u8]) -> bool {
-        let header =
-            BatchHeader::parse(batch).ok().filter(|header| header.has_producer_id() && header.base_sequence > 0);
-        header.is_some_and(|header| self.log().is_ok_and(|log| !log.knows_producer(ProducerId(header.producer_id))))
+    /// Whether `batch` continues the sequence of an unknown producer, whose earlier batches may still arrive.
+    fn may_overtake(&self, batch: &[u8]) -> bool {
+        let Ok(header) = BatchHeader::parse(batch) else { return false };
+        if !header.has_producer_id()
+            || header.base_sequence <= 0
+            || !self.log().is_ok_and(|log| !log.knows_producer(ProducerId(header.producer_id)))
+        {
+            return false;
+        }
+        let now_ms = self.local.now_ms();
+        // A transaction whose batch is overtaken cannot commit.
+        self.refusals.is_recent(|| now_ms) || !header.is_transactional() && !self.continuations.admit(&header, now_ms)
     }
 
     fn try_append(&self, append: Append<'_, '_>) -> Result<Appended, PartitionError> {
@@ -322,10 +326,14 @@ mod tests {
 
         /// Appends one record of a producer, in a batch of its own.
         fn append(&self, sequence: i32) -> Appended {
+            self.try_append(sequence).unwrap()
+        }
+
+        fn try_append(&self, sequence: i32) -> Result<Appended, ErrorCode> {
             let mut batch = BatchBuilder::new(Codec::None).producer(9, 0, sequence);
             batch.append(1, None, Some(b"value"), &[]).unwrap();
             let mut batch = batch.build().unwrap();
-            self.partition.append(Append::new(&mut batch, ProduceOrigin::Client, 1)).unwrap()
+            self.partition.append(Append::new(&mut batch, ProduceOrigin::Client, 1)).map_err(|error| error.code)
         }
 
         fn flush(&self, appended: &Appended) {
@@ -346,6 +354,23 @@ mod tests {
             image.apply(&record).unwrap();
         }
         image.partition(TOPIC, PartitionIndex(0)).unwrap().clone()
+    }
+
+    #[test]
+    fn a_batch_does_not_overtake_the_first_one_of_its_producer() {
+        let flushed = Flushed::new();
+        assert_eq!(flushed.try_append(1).err(), Some(ErrorCode::NotLeaderOrFollower));
+        assert_eq!([0, 1].map(|sequence| flushed.append(sequence).info.last_offset), [Offset(0), Offset(1)]);
+    }
+
+    #[test]
+    fn a_forgotten_producer_goes_on_with_its_first_retry() {
+        let flushed = Flushed::new();
+        assert_eq!(
+            [5, 6].map(|sequence| flushed.try_append(sequence).err()),
+            [Some(ErrorCode::NotLeaderOrFollower); 2]
+        );
+        assert_eq!([5, 6].map(|sequence| flushed.append(sequence).info.last_offset), [Offset(0), Offset(1)]);
     }
 
     #[test]

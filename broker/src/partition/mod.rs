@@ -109,7 +109,7 @@ pub(crate) use tier::Start;
 pub use traffic::{Traffic, Volume};
 
 use follow::Following;
-use refusals::{Refusals, Unconfirmed};
+use refusals::{Continuations, Refusals, Unconfirmed};
 use replica::Replica;
 use tenure::Tenure;
 use tier::Tier;
@@ -153,6 +153,7 @@ pub struct Partition {
     /// The leader epoch that ends because a link has truncated the log in it.
     cut_epoch: AtomicI32,
     unconfirmed: Unconfirmed,
+    continuations: Continuations,
     /// The requests that are forwarded or uploaded, and not in the leader's log yet. A hand-over waits for them.
     in_relay: AtomicU32,
     traffic: Traffic,
@@ -189,6 +190,7 @@ impl Partition {
             path_switches: AtomicU32::new(0),
             cut_epoch: AtomicI32::new(LeaderEpoch::NONE.get()),
             unconfirmed: Unconfirmed::default(),
+            continuations: Continuations::default(),
             in_relay: AtomicU32::new(0),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),

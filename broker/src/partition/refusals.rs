@@ -8,8 +8,8 @@
 //!
 //! The first batches of a producer need more care. A log that knows nothing of a producer accepts any first sequence,
 //! because the producer's earlier records may have been deleted. It would accept the second batch, and the first could
-//! never be written any more. So for a while after a refusal, a producer must begin at 0 or is told to retry. Kafka
-//! does not do this; a producer whose records were deleted loses that time.
+//! never be written any more. So for a while after a refusal, a producer must begin at 0 or is told to retry. Its first
+//! batch may also wait at another broker, which has gone silent: see [`Continuations`]. Kafka has neither guard.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 
@@ -88,6 +88,34 @@ impl Unconfirmed {
             |it: &BatchHeader| it.producer_epoch == batch.producer_epoch && it.base_sequence < batch.base_sequence;
         refused.retain(|(it, refused_ms)| now_ms - refused_ms < GRACE_MS && (is_other(it) || is_earlier(it)));
         !refused.iter().all(|(it, _)| is_other(it))
+    }
+}
+
+/// The rejected batches that continue the sequence of an unknown producer, with the time of each.
+///
+/// Such a batch is rejected once. Clients retry a batch only after all earlier ones have an outcome, so a retry has
+/// overtaken nothing. A producer that the log has forgotten loses one `retry.backoff.ms`.
+#[derive(Debug, Default)]
+pub(super) struct Continuations(Mutex<Vec<(BatchHeader, i64)>>);
+
+impl Continuations {
+    /// Further batches are accepted at their first attempt.
+    const LIMIT: usize = 1_000;
+    /// Longer than a client's backoff.
+    const KEPT_MS: i64 = 120_000;
+
+    /// Whether `batch` may be appended. If not, its retry may.
+    #[cold]
+    pub(super) fn admit(&self, batch: &BatchHeader, now_ms: i64) -> bool {
+        let identity = |it: &BatchHeader| (it.producer_id, it.producer_epoch, it.base_sequence);
+        let mut rejected = self.0.lock();
+        rejected.retain(|(_, rejected_ms)| now_ms - rejected_ms < Self::KEPT_MS);
+        let is_admitted =
+            rejected.len() >= Self::LIMIT || rejected.iter().any(|(it, _)| identity(it) == identity(batch));
+        if !is_admitted {
+            rejected.push((*batch, now_ms));
+        }
+        is_admitted
     }
 }
 
