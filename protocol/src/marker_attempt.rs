@@ -46,7 +46,7 @@ impl MarkerAttempt {
 
     /// The attempt in this place of such a field; `None` if the field is too short.
     pub fn read(field: &[u8], place: usize) -> Option<Self> {
-        let mut bytes = field.chunks_exact(ATTEMPT_BYTES).nth(place)?;
+        let mut bytes = field.as_chunks::<ATTEMPT_BYTES>().0.get(place)?.as_slice();
         Some(Self {
             topic_id: TopicId::from_u128(bytes.get_u128()),
             leader_epoch: LeaderEpoch(bytes.get_i32()),

@@ -226,7 +226,7 @@ run_macos() { counted macos check_for_macos; }
 
 # The binary depends on every crate of the product. Tests and examples need Linux.
 check_for_macos() {
-  PATH="$cache/rust-macos/bin:$PATH" cargo check --locked --keep-going --target aarch64-apple-darwin \
+  PATH="$cache/rust-macos/bin:$PATH" cargo check --locked --ignore-rust-version --keep-going --target aarch64-apple-darwin \
     --target-dir target/macos --config tests/runner/macos.toml && echo "macos: 1 passed, 0 failed"
 }
 

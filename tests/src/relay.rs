@@ -11,7 +11,7 @@ use std::{env, io};
 
 use kafka_protocol::messages::MetadataRequest;
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 use crate::cluster::{Cluster, Node};

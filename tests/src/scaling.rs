@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IteratorRandom;
 use rustix::process::{Pid, Signal, kill_process};
 use weir_controller::autoscale::Status;
@@ -86,7 +86,7 @@ impl Scaling {
     }
 
     /// Kills an added broker, if one runs, and returns its id.
-    pub fn kill_any(&self, random: &mut impl Rng) -> Option<i32> {
+    pub fn kill_any(&self, random: &mut impl RngExt) -> Option<i32> {
         let (id, pid) = self.pids().into_iter().choose(random)?;
         kill_process(Pid::from_raw(pid as i32)?, Signal::KILL).ok().map(|()| id)
     }

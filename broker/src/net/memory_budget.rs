@@ -36,7 +36,7 @@ impl MemoryBudget {
 
     fn take(&self, bytes: u64) -> bool {
         let fits = |used: u64| used.checked_add(bytes).filter(|&used| used <= self.limit_bytes);
-        self.used_bytes.fetch_update(Ordering::SeqCst, Ordering::SeqCst, fits).is_ok()
+        self.used_bytes.try_update(Ordering::SeqCst, Ordering::SeqCst, fits).is_ok()
     }
 
     fn give(&self, bytes: u64) {

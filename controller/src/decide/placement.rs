@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use uuid::Uuid;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
@@ -237,7 +237,7 @@ impl Random {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::{Random, RngCore};
+    use super::{Random, Rng};
 
     /// The expected numbers come from the authors' own program, for these seeds.
     #[test]

@@ -83,7 +83,7 @@ impl Meter {
     /// Replaces the time of payment, and returns the new one.
     fn update(&self, after: impl Fn(u64) -> u64) -> u64 {
         let (Ok(before) | Err(before)) =
-            self.paid_at_ns.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |before| Some(after(before)));
+            self.paid_at_ns.try_update(Ordering::Relaxed, Ordering::Relaxed, |before| Some(after(before)));
         after(before)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use rand_xoshiro::SplitMix64;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 use weir_controller::autoscale::{BrokerLoad, DiskLoad, Now, PartitionTraffic, Reports};
 use weir_controller::balancer::{Balancer, Policy};
 use weir_controller::decide::{

@@ -11,7 +11,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD as BASE64, Engine};
 use hyper::StatusCode;
 use hyper::header::{HeaderValue, LOCATION};
-use maud::Render;
+use maud::{Output, ToHtml};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use weir_services::web::{self, Response};
 
@@ -101,9 +101,9 @@ impl Display for Link {
     }
 }
 
-impl Render for Link {
-    fn render_to(&self, html: &mut String) {
-        self.to_string().render_to(html);
+impl ToHtml for Link {
+    fn append_html_to(&self, html: &mut Output) {
+        self.to_string().append_html_to(html);
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio::time::sleep;
 use weir_client::{AcquiredRecords, Client, CoordinatorKind, ShareConfig, ShareConsumer, ShareRecord};

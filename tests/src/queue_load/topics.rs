@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use tokio::time::sleep;
 use weir_client::{Admin, Client, ConfigChange, ConfigResource, NewRecord, NewTopic, Producer, ProducerConfig};

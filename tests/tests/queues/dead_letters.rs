@@ -1,7 +1,7 @@
 //! Dead letters whose topic takes none, and those that are too many or too large for one batch.
 
 use rand::rngs::StdRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::Record;

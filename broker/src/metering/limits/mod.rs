@@ -134,7 +134,7 @@ impl Limits {
         let limit = self.value(Bound::Groups).unwrap_or(u64::MAX);
         let room = limit.saturating_sub(self.groups_elsewhere.load(Ordering::Relaxed));
         let one_more = |here| (here < room).then_some(here + 1);
-        self.groups_here.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok()
+        self.groups_here.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok()
     }
 
     /// Whether the clients of a partition have used more than one of its limits allows so far.

@@ -44,7 +44,7 @@ impl PartitionRate {
         let (start, mask) = (round << BYTES_BITS, (1 << BYTES_BITS) - 1);
         let after = |before: u64| if before & !mask == start { before } else { start }.wrapping_add(bytes);
         let (Ok(before) | Err(before)) =
-            self.in_round.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |before| Some(after(before)));
+            self.in_round.try_update(Ordering::Relaxed, Ordering::Relaxed, |before| Some(after(before)));
         after(before) & mask
     }
 }

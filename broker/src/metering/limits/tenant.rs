@@ -85,7 +85,7 @@ impl Tenant {
     pub(super) fn open_connection(&self) -> bool {
         let Use { max_count, counted, .. } = &self.uses[Shared::Connections as usize];
         let one_more = |open| (open < max_count.load(Ordering::Relaxed)).then_some(open + 1);
-        counted.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok()
+        counted.try_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_ok()
     }
 
     pub(super) fn close_connection(&self) {

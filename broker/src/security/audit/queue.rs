@@ -52,7 +52,7 @@ impl Queue {
     pub(super) fn push(&self, line: Bytes, is_change: bool) -> bool {
         let limit = if is_change { 2 * MAX_QUEUED_CHANGES } else { MAX_QUEUED_EVENTS };
         let add = |waiting| (waiting < limit).then_some(waiting + 1);
-        self.waiting.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok() && self.lines.send(line).is_ok()
+        self.waiting.try_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok() && self.lines.send(line).is_ok()
     }
 
     pub(super) fn has_room_for_changes(&self) -> bool {

@@ -31,8 +31,10 @@ impl MembershipChanges {
         if !self.leads() {
             return None;
         }
-        let learners =
-            membership.learner_ids().next().map(|_| self.silent_learners.patience() / SILENCE_CHECKS_PER_PATIENCE);
+        let learners = membership
+            .non_write_voter_ids()
+            .next()
+            .map(|_| self.silent_learners.patience() / SILENCE_CHECKS_PER_PATIENCE);
         let voters = membership.voter_ids().nth(1).map(|_| self.silent_voters.patience() / SILENCE_CHECKS_PER_PATIENCE);
         let left_to_do = is_joint(&membership) || self.has_moved(&membership);
         let left_to_do = left_to_do.then_some(FINISH_INTERVAL);
@@ -86,7 +88,8 @@ impl MembershipChanges {
         let metrics = self.context.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
-        let ids: Vec<_> = if voters { membership.voter_ids().collect() } else { membership.learner_ids().collect() };
+        let ids: Vec<_> =
+            if voters { membership.voter_ids().collect() } else { membership.non_write_voter_ids().collect() };
         let others = ids.into_iter().filter(|id| *id != metrics.id);
         others.map(|id| (id, acknowledged_ago(&metrics, &id))).collect()
     }

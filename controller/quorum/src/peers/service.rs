@@ -15,7 +15,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use weir_controller::decide::SupportedFeatures;
@@ -23,8 +23,8 @@ use weir_controller::hand_over::{Notice, Step};
 
 use super::client::PeerIdentity;
 use super::rpc::{
-    self, AppendEntries, Features, HandOver, Join, PeerRefusal, PreVote, Probe, ProbeAnswer, RequestHeader,
-    RequestVote, Rpc, SnapshotChunk, SnapshotChunkAnswer, TransferLeader,
+    self, AppendAnswer, AppendEntries, Features, HandOver, Join, PeerRefusal, PreVote, Probe, ProbeAnswer,
+    RequestHeader, RequestVote, Rpc, SnapshotChunk, SnapshotChunkAnswer, TransferLeader,
 };
 use super::transport::{PeerFuture, PeerRpcKind};
 use crate::active::broker_watch::BrokerWatch;
@@ -134,8 +134,9 @@ impl Inner {
                 let append = async |AppendEntries(request), header: RequestHeader| {
                     let arrived = Instant::now();
                     self.check_history(&request)?;
-                    let answer = unless_fatal(self.raft.append_entries(request).await)?;
-                    if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
+                    let last = request.last_log_id();
+                    let answer = AppendAnswer::new(unless_fatal(self.raft.append_entries(request).await)?, last);
+                    if !matches!(answer, AppendAnswer::HigherVote(_)) {
                         self.identity.hear_leader(arrived);
                         if let Some(watch) = &self.watch {
                             watch.on_controller_heard(header.sender.node_id);
@@ -146,10 +147,12 @@ impl Inner {
                 self.handle(body, append).await
             }
             PeerRpcKind::Vote => {
-                self.handle(body, async |ask: RequestVote, _| unless_fatal(self.raft.vote(ask.0).await)).await
+                let own = self.raft.metrics().borrow_watched().vote;
+                self.handle(body, async |ask: RequestVote, _| unless_fatal(self.raft.vote(ask.for_voter(own)).await))
+                    .await
             }
             PeerRpcKind::PreVote => {
-                self.handle(body, async |ask: PreVote, _| unless_fatal(self.raft.pre_vote(ask.0).await)).await
+                self.handle(body, async |ask: PreVote, _| unless_fatal(self.raft.pre_vote(ask.request).await)).await
             }
             PeerRpcKind::TransferLeader => {
                 let transfer =

@@ -17,8 +17,8 @@ use bytes::Bytes;
 use openraft::errors::{ErrorSource, NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{Backoff, RPCOption, RPCTypes};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2, StorageError};
 use weir_storage::data_file::DataFile;
@@ -183,11 +183,11 @@ impl RaftNetworkV2<RaftTypes> for Peer {
         &mut self,
         rpc: AppendEntriesRequest<RaftTypes>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<RaftTypes>, RPCError<RaftTypes>> {
+    ) -> Result<AppendResult<RaftTypes>, RPCError<RaftTypes>> {
         let timeout = option.soft_ttl().max(APPEND_TIMEOUT);
         let request = AppendEntries(rpc);
         let answer = self.ask(&request, RPCTypes::AppendEntries, timeout).await?;
-        request.check(answer).map_err(|error| self.unreachable(&error.into()).into())
+        request.result(answer).map_err(|error| self.unreachable(&error.into()).into())
     }
 
     async fn vote(

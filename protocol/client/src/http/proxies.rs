@@ -130,7 +130,7 @@ impl Proxies {
     fn is_in_no_proxy(&self, host: &str, port: Option<u16>) -> bool {
         let entries: Vec<_> = self.no_proxy.split([',', ' ']).filter_map(|entry| for_matcher(entry, port)).collect();
         // Only the matcher's list counts here: it names a proxy for every host that is not on it.
-        let matcher = Matcher::builder().all("proxy").no(entries.join(",")).build();
+        let matcher = Matcher::builder().all("proxy").no(entries.join(",")).build_lossy();
         let is_listed = |url: Uri| matcher.intercept(&url).is_none();
         self.no_proxy == "*" || format!("http://{host}").parse().is_ok_and(is_listed)
     }

@@ -92,7 +92,7 @@ mod tests {
     fn a_partition_that_is_named_only_for_an_acknowledgement_is_forgotten_at_once() {
         let mut session = Session::default();
         fetch(&mut session, &[1]);
-        session.unsent.add(key(0), [7..=7], Accept);
+        session.unsent.add(key(0), Some(7..=7), Accept);
         assert_eq!(fetch(&mut session, &[1]), (1, vec![0], vec![0]));
         assert!(session.unsent.is_empty() && !session.sent.is_empty());
     }

@@ -91,7 +91,7 @@ mod tests {
     fn verdicts_ascend_and_only_equal_neighbours_are_joined() {
         let mut verdicts = Verdicts::default();
         verdicts.add(KEY, [9..=9, 2..=2, 1..=1, 7..=7], Accept);
-        verdicts.add(KEY, [3..=6], Gap);
+        verdicts.add(KEY, Some(3..=6), Gap);
         assert_eq!(verdicts.ranges()[&KEY], [(1..=2, Accept), (3..=6, Gap), (7..=7, Accept), (9..=9, Accept)]);
     }
 
@@ -100,9 +100,9 @@ mod tests {
         let mut verdicts = Verdicts::default();
         verdicts.add(KEY, [], Accept);
         assert!(verdicts.is_empty());
-        verdicts.add(KEY, [1..=1], Renew);
+        verdicts.add(KEY, Some(1..=1), Renew);
         assert!(verdicts.has_renewal());
-        verdicts.add(KEY, [1..=1], Accept);
+        verdicts.add(KEY, Some(1..=1), Accept);
         assert_eq!((verdicts.has_renewal(), &verdicts.ranges()[&KEY][..]), (false, &[(1..=1, Accept)][..]));
     }
 }

@@ -10,6 +10,6 @@ pub fn decode(bytes: &[u8]) -> Option<String> {
         _ => return None,
     };
     let unit: fn([u8; 2]) -> u16 = if is_little_endian { u16::from_le_bytes } else { u16::from_be_bytes };
-    let units = text.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
+    let units = text.as_chunks().0.iter().copied().map(unit);
     Some(char::decode_utf16(units).map(|letter| letter.unwrap_or(char::REPLACEMENT_CHARACTER)).collect())
 }

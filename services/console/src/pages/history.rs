@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::brokers;
 use weir_private::history::{Coverage, History, HistoryQuestion, MAX_STEPS, Rates, STRIDES, Sample, Subject, add_up};
 use weir_protocol::ids::BrokerId;
@@ -32,7 +32,7 @@ const LINES: [(Lines, &str, &str); 3] = [
 ];
 
 /// A section with the traffic of a topic.
-pub(crate) async fn topic_charts(visit: &Visit, topic: &str) -> Markup {
+pub(crate) async fn topic_charts(visit: &Visit, topic: &str) -> Html {
     let mut past = Past::ask(visit, &question(visit, Subject::Topic(topic.to_owned()))).await;
     past.offered.push(Lines::Partitions);
     let charts = if past.lines() == Lines::Partitions {
@@ -44,7 +44,7 @@ pub(crate) async fn topic_charts(visit: &Visit, topic: &str) -> Markup {
 }
 
 /// A section with the lag of a group or a queue. One broker has all of it.
-pub(crate) async fn group_charts(visit: &Visit, group: &str) -> Markup {
+pub(crate) async fn group_charts(visit: &Visit, group: &str) -> Html {
     let of_group = question(visit, Subject::Group(group.to_owned()));
     // The samples of a group do not count the brokers in service. Those of topics do.
     let of_topics = question(visit, Subject::Topics);
@@ -66,7 +66,7 @@ pub(crate) async fn group_charts(visit: &Visit, group: &str) -> Markup {
 }
 
 /// A section with the throughput and the lag of a delivery.
-pub(crate) async fn delivery_charts(visit: &Visit, delivery: &str) -> Markup {
+pub(crate) async fn delivery_charts(visit: &Visit, delivery: &str) -> Html {
     let question = HistoryQuestion {
         delivery: Some(delivery.to_owned()),
         intervals: intervals(chosen_period(visit)),
@@ -212,11 +212,11 @@ impl Past {
         })
     }
 
-    fn by_partition(&self, title: &'static str, unit: Unit) -> Markup {
+    fn by_partition(&self, title: &'static str, unit: Unit) -> Html {
         partition_lines::draw(Chart::new(title, unit).zoomed(self.zoom), &self.answers)
     }
 
-    pub(super) fn traffic(&self) -> Markup {
+    pub(super) fn traffic(&self) -> Html {
         let bytes: [(&str, Figure); 2] = [("in", |it| it.rates.bytes_in), ("out", |it| it.rates.bytes_out)];
         let records: [(&str, Figure); 2] = [("in", |it| it.rates.records_in), ("out", |it| it.rates.records_out)];
         html! {
@@ -230,7 +230,7 @@ impl Past {
         }
     }
 
-    pub(super) fn lag(&self) -> Markup {
+    pub(super) fn lag(&self) -> Html {
         let records: Figure = |it| it.lag.records;
         let seconds: Figure = |it| it.lag.seconds;
         html! {
@@ -239,7 +239,7 @@ impl Past {
         }
     }
 
-    pub(super) fn resources(&self) -> Markup {
+    pub(super) fn resources(&self) -> Html {
         let chart = |title: &'static str, unit: Unit, label: &str, figure: Figure| {
             if self.lines() == Lines::Brokers {
                 self.chart_by_broker(title, unit, figure)
@@ -254,7 +254,7 @@ impl Past {
     }
 
     /// Charts with the choice of their period, and the reasons for which they may be incomplete.
-    pub(super) fn section(&self, visit: &Visit, title: &str, charts: Markup) -> Markup {
+    pub(super) fn section(&self, visit: &Visit, title: &str, charts: Html) -> Html {
         if self.answers.is_empty() {
             return html! {};
         }
@@ -296,7 +296,7 @@ impl Past {
         parts::section_with(title, controls, content)
     }
 
-    fn caveat(&self, broker: BrokerId, history: &History, interval_ms: i64) -> Markup {
+    fn caveat(&self, broker: BrokerId, history: &History, interval_ms: i64) -> Html {
         // Series may begin a step or two apart, because brokers answer at different moments.
         let is_late = |first: &&Sample| self.samples.get(2).is_some_and(|early| early.time_ms < first.time_ms);
         html! {

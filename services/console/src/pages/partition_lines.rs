@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, Render};
+use maud::{Html, ToHtml};
 use weir_private::history::History;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::ordered::Ordered;
@@ -11,7 +11,7 @@ use crate::ui::{Chart, MAX_LINES, parts};
 
 type Points = BTreeMap<i64, f64>;
 
-pub(super) fn draw(chart: Chart, answers: &BTreeMap<BrokerId, History>) -> Markup {
+pub(super) fn draw(chart: Chart, answers: &BTreeMap<BrokerId, History>) -> Html {
     let mut lines = BTreeMap::<&TopicPartition, Points>::new();
     for series in answers.values().flat_map(|it| &it.partitions).filter(|it| !it.points.is_empty()) {
         lines.entry(&series.partition).or_default().extend(series.points.iter().copied());
@@ -32,5 +32,5 @@ pub(super) fn draw(chart: Chart, answers: &BTreeMap<BrokerId, History>) -> Marku
         let label = if has_one_topic { format!("partition {}", partition.partition) } else { partition.to_string() };
         chart.line(&label, times.iter().map(|time_ms| (*time_ms, points.get(time_ms).copied().unwrap_or(f64::NAN))))
     };
-    lines.into_iter().fold(chart, draw_line).render()
+    lines.into_iter().fold(chart, draw_line).to_html()
 }

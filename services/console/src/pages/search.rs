@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::time::timeout;
 use weir_admin::clients::clients_of_cluster;
 use weir_admin::queues::readers::{self, GroupNames};
@@ -105,7 +105,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn entry(Named { name, look: (label, strokes), link }: &Named) -> Markup {
+fn entry(Named { name, look: (label, strokes), link }: &Named) -> Html {
     let completion = (name.len() <= MAX_COMPLETION_BYTES).then_some(name);
     html! { a href=(link) data-name=[completion] { (icon::icon(strokes)) (text::name(name)) small { (label) } } }
 }

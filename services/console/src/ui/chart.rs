@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 use weir_client::timestamp;
 use weir_protocol::ordered::Ordered;
 
@@ -133,7 +133,7 @@ impl Chart {
     }
 
     /// Each line's colour, label and last value.
-    fn legend(&self, times: &[i64], lines: &[Vec<Extremes>]) -> Markup {
+    fn legend(&self, times: &[i64], lines: &[Vec<Extremes>]) -> Html {
         html! {
             @for (index, ((label, points), values)) in self.lines.iter().zip(lines).enumerate() {
                 @let last = points.iter().rfind(|(time, _)| self.zoom.unwrap_or_default().contains(**time));
@@ -148,7 +148,7 @@ impl Chart {
         }
     }
 
-    fn drawing(&self, times: &[i64], lines: &[Vec<Extremes>]) -> Markup {
+    fn drawing(&self, times: &[i64], lines: &[Vec<Extremes>]) -> Html {
         let first = times[0];
         let last = times[times.len() - 1];
         let x = |time: &i64| (time.abs_diff(first) as f64 / last.abs_diff(first).max(1) as f64 * SIZE) as i32;
@@ -185,10 +185,10 @@ impl Chart {
     }
 }
 
-impl Render for Chart {
-    fn render(&self) -> Markup {
+impl ToHtml for Chart {
+    fn append_html_to(&self, output: &mut Output) {
         let (times, lines) = self.columns();
-        html! {
+        output.push(html! {
             figure.chart data-times=(listed(times.iter().map(i64::to_string))) data-zooms[self.zoom.is_some()]
                 data-starts=[self.starts(&times)] data-utc[self.clock != Clock::Reader]
                 data-zoneless[self.clock == Clock::Zoneless] data-dates[self.clock == Clock::Dates] {
@@ -205,7 +205,7 @@ impl Render for Chart {
                     p.waiting { "The line begins with the next samples." }
                 }
             }
-        }
+        });
     }
 }
 
@@ -218,7 +218,7 @@ fn extremes(mut values: impl Iterator<Item = f64> + Clone) -> Extremes {
 }
 
 /// A line for each run of values between gaps.
-fn strokes(xs: &[i32], values: &[Extremes], axis: &Axis, has_area: bool) -> Markup {
+fn strokes(xs: &[i32], values: &[Extremes], axis: &Axis, has_area: bool) -> Html {
     let y = |value: f64| (SIZE - axis.share(value) * SIZE).round();
     let points = xs.iter().zip(values).flat_map(|(x, both)| both.iter().flatten().map(move |value| (*x, y(*value))));
     let mut points = Vec::from_iter(points);
@@ -253,7 +253,8 @@ mod tests {
     #[test]
     fn a_nan_is_a_gap_and_a_moment_of_another_line_is_none() {
         let values = [Some(1.0), None, Some(2.0), Some(f64::NAN), Some(2.0)].map(|it| it.map(|value| [value; 2]));
-        let drawn = strokes(&[0, 1, 2, 3, 4], &values, &Axis::around(Unit::Count, [2.0].into_iter()), true).0;
+        let drawn =
+            strokes(&[0, 1, 2, 3, 4], &values, &Axis::around(Unit::Count, [2.0].into_iter()), true).into_string();
         assert!(drawn.contains(r#""M 0 500 2 0h0""#) && drawn.contains(r#""M 4 0h0""#), "{drawn}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use maud::{Markup, Render};
+use maud::{Html, Output, ToHtml};
 use weir_admin::text::shell::quoted;
 
 use super::{parts, text};
@@ -57,7 +57,7 @@ impl Command {
     }
 
     /// Shows `weir` with arguments that are complete and not quoted.
-    pub(crate) fn line(arguments: &[String]) -> Markup {
+    pub(crate) fn line(arguments: &[String]) -> Html {
         parts::command(&arguments.iter().fold("weir".to_owned(), |line, word| line + " " + &shell_word(word)))
     }
 }
@@ -83,9 +83,9 @@ impl Display for Command {
     }
 }
 
-impl Render for Command {
-    fn render(&self) -> Markup {
-        parts::command(&self.to_string())
+impl ToHtml for Command {
+    fn append_html_to(&self, output: &mut Output) {
+        output.push(parts::command(&self.to_string()));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::text;
 use crate::visit::Visit;
@@ -24,7 +24,7 @@ impl<'a> Field<'a> {
     }
 
     /// Carries a parameter of the address into the posted form.
-    pub(crate) fn hidden(visit: &Visit, name: &str) -> Markup {
+    pub(crate) fn hidden(visit: &Visit, name: &str) -> Html {
         html! { @for value in visit.values(name) { input type="hidden" name=(name) value=(value); } }
     }
 
@@ -47,7 +47,7 @@ impl<'a> Field<'a> {
         Self { is_required: true, ..self }
     }
 
-    pub(crate) fn text(self) -> Markup {
+    pub(crate) fn text(self) -> Html {
         self.labelled(html! {
             input name=(self.name) value=[&self.value] placeholder=[self.example] required[self.is_required]
                 data-names=[self.kind_of_names()] autocomplete="off" autocapitalize="none" spellcheck="false";
@@ -66,14 +66,14 @@ impl<'a> Field<'a> {
     }
 
     /// Never shows its value.
-    pub(crate) fn password(self) -> Markup {
+    pub(crate) fn password(self) -> Html {
         self.labelled(
             html! { input type="password" name=(self.name) required[self.is_required] autocomplete="new-password"; },
         )
     }
 
     /// Browsers send each line break as CR LF.
-    pub(crate) fn area(self, rows: usize) -> Markup {
+    pub(crate) fn area(self, rows: usize) -> Html {
         self.labelled(html! {
             textarea name=(self.name) rows=(rows) placeholder=[self.example] required[self.is_required]
                 spellcheck="false" {
@@ -84,7 +84,7 @@ impl<'a> Field<'a> {
     }
 
     /// Offers values with their labels.
-    pub(crate) fn select(self, options: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Markup {
+    pub(crate) fn select(self, options: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>) -> Html {
         self.labelled(html! {
             select name=(self.name) {
                 @for (value, label) in options {
@@ -97,7 +97,7 @@ impl<'a> Field<'a> {
         })
     }
 
-    pub(crate) fn checkbox(self) -> Markup {
+    pub(crate) fn checkbox(self) -> Html {
         html! {
             label.check {
                 input type="checkbox" name=(self.name) checked[self.value.is_some_and(|it| !it.is_empty())];
@@ -106,7 +106,7 @@ impl<'a> Field<'a> {
         }
     }
 
-    fn labelled(&self, input: Markup) -> Markup {
+    fn labelled(&self, input: Html) -> Html {
         html! {
             label.field {
                 span { (text::plain(self.label)) }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use weir_admin::text::quantity::rough_duration;
 use weir_client::timestamp;
 use weir_protocol::clock;
@@ -12,7 +12,7 @@ use weir_protocol::clock;
 pub(crate) const NONE: &str = "–";
 
 /// A value, or the sign for an unknown one.
-pub(crate) fn or_none(value: Option<impl Render>) -> Markup {
+pub(crate) fn or_none(value: Option<impl ToHtml>) -> Html {
     html! { @if let Some(value) = value { (value) } @else { (NONE) } }
 }
 
@@ -84,13 +84,13 @@ pub(crate) fn span(ms: i64) -> String {
 }
 
 /// `2026-01-02 03:04:05.678`.
-pub(crate) fn time(timestamp_ms: i64) -> Markup {
+pub(crate) fn time(timestamp_ms: i64) -> Html {
     let exact = timestamp::format(timestamp_ms);
     html! { time.exact datetime=(exact) title=(exact) { (exact.trim_end_matches('Z').replace('T', " ")) } }
 }
 
 /// `2h 3m ago`, with the time under the pointer.
-pub(crate) fn ago(timestamp_ms: i64) -> Markup {
+pub(crate) fn ago(timestamp_ms: i64) -> Html {
     if timestamp_ms < 0 {
         return html! { span.muted { "unknown" } };
     }

@@ -5,7 +5,7 @@
 //! | GET, or POST without `do` | the form with its [`Plan`]; `updates.js` asks for this while the user types |
 //! | POST with `do`, and with `sure` if the action destroys | the action's reply, or the form with its problem |
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::{Command, Page, Reply, Tone, parts, text};
 use crate::link::Link;
@@ -20,7 +20,7 @@ pub(crate) struct Plan<T> {
 
 struct Shown {
     command: Command,
-    preview: Markup,
+    preview: Html,
     loss: Option<String>,
 }
 
@@ -30,7 +30,7 @@ impl<T> Plan<T> {
     }
 
     /// Shows the effect beforehand.
-    pub(crate) fn preview(mut self, preview: Markup) -> Self {
+    pub(crate) fn preview(mut self, preview: Html) -> Self {
         self.shown.preview = preview;
         self
     }
@@ -45,7 +45,7 @@ impl<T> Plan<T> {
 pub(crate) struct Form {
     /// The page around it. Its title is also the label of the button.
     pub(crate) page: Page,
-    pub(crate) fields: Markup,
+    pub(crate) fields: Html,
     /// The target of "Cancel".
     pub(crate) back: Link,
 }
@@ -110,7 +110,7 @@ impl Form {
 }
 
 /// Kafka's errors do not name the right that is missing, but the brokers note it.
-fn remedy(visit: &Visit, problem: &Problem) -> Markup {
+fn remedy(visit: &Visit, problem: &Problem) -> Html {
     html! {
         @if let Some(command) = &problem.command {
             (parts::command(command))

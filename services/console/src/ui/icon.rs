@@ -1,6 +1,6 @@
 //! Symbols, as strokes on a grid of 16 by 16.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 pub(crate) const WEIR: &str = "M1 4h5c4 0 2 5 6 5h3M1 8h3c4 0 2 5 6 5h5";
 pub(crate) const OVERVIEW: &str = "M1.5 8.5h3l2-5.5 3 10 2-4.5h3";
@@ -25,6 +25,6 @@ pub(crate) const SEARCH: &str = "M2.5 7a4.5 4.5 0 1 0 9 0 4.5 4.5 0 1 0-9 0M10.5
 pub(crate) const CLOCK: &str = "M2 8a6 6 0 1 0 12 0A6 6 0 1 0 2 8M8 4.5V8l2.5 1.5";
 pub(crate) const MORE: &str = "M3 8h.01M8 8h.01M13 8h.01";
 
-pub(crate) fn icon(strokes: &str) -> Markup {
+pub(crate) fn icon(strokes: &str) -> Html {
     html! { svg.icon viewBox="0 0 16 16" aria-hidden="true" { path d=(strokes) {} } }
 }

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 use super::{figures, parts};
 use crate::visit::Visit;
@@ -27,18 +27,18 @@ pub(crate) struct Column<'a, R> {
     title: &'static str,
     is_number: bool,
     is_minor: bool,
-    cell: Box<dyn Fn(&R) -> Markup + 'a>,
+    cell: Box<dyn Fn(&R) -> Html + 'a>,
     order: Option<Order<'a, R>>,
 }
 
 impl<'a, R> Column<'a, R> {
     /// A column without a title holds the buttons of each row.
-    pub(crate) fn text<C: Render>(title: &'static str, cell: impl Fn(&R) -> C + 'a) -> Self {
-        Self { title, is_number: false, is_minor: false, cell: Box::new(move |row| cell(row).render()), order: None }
+    pub(crate) fn text<C: ToHtml>(title: &'static str, cell: impl Fn(&R) -> C + 'a) -> Self {
+        Self { title, is_number: false, is_minor: false, cell: Box::new(move |row| cell(row).to_html()), order: None }
     }
 
     /// Aligned at the right. The first click on its title puts the greatest first.
-    pub(crate) fn number<C: Render>(title: &'static str, cell: impl Fn(&R) -> C + 'a) -> Self {
+    pub(crate) fn number<C: ToHtml>(title: &'static str, cell: impl Fn(&R) -> C + 'a) -> Self {
         Self { is_number: true, ..Self::text(title, cell) }
     }
 
@@ -76,8 +76,8 @@ pub(crate) struct Listing<'a, R> {
     rows: &'a [R],
     columns: Vec<Column<'a, R>>,
     words: Option<Words<'a, R>>,
-    tools: Markup,
-    empty: Option<Markup>,
+    tools: Html,
+    empty: Option<Html>,
 }
 
 impl<'a, R> Listing<'a, R> {
@@ -101,12 +101,12 @@ impl<'a, R> Listing<'a, R> {
     }
 
     /// Puts controls beside the filter.
-    pub(crate) fn tools(self, tools: Markup) -> Self {
+    pub(crate) fn tools(self, tools: Html) -> Self {
         Self { tools, ..self }
     }
 
     /// Replaces a table without rows.
-    pub(crate) fn empty(self, empty: Markup) -> Self {
+    pub(crate) fn empty(self, empty: Html) -> Self {
         Self { empty: Some(empty), ..self }
     }
 
@@ -148,7 +148,7 @@ impl<'a, R> Listing<'a, R> {
         rows[self.page(rows.len()).1].to_vec()
     }
 
-    fn heading(&self, column: &Column<'a, R>) -> Markup {
+    fn heading(&self, column: &Column<'a, R>) -> Html {
         let descends = self.descends_by(column);
         let sign = if descends.map_or(column.is_number, |it| !it) { "-" } else { "" };
         let first_page = self.visit.here().without(&self.parameter("page"));
@@ -167,7 +167,7 @@ impl<'a, R> Listing<'a, R> {
         }
     }
 
-    fn table(&self, rows: &[&R]) -> Markup {
+    fn table(&self, rows: &[&R]) -> Html {
         let (parameter, pages) = (self.parameter("page"), rows.len().div_ceil(ROWS_PER_PAGE));
         let (page, shown) = self.page(rows.len());
         html! {
@@ -195,12 +195,12 @@ impl<'a, R> Listing<'a, R> {
     }
 }
 
-impl<R> Render for Listing<'_, R> {
-    fn render(&self) -> Markup {
+impl<R> ToHtml for Listing<'_, R> {
+    fn append_html_to(&self, output: &mut Output) {
         let (rows, label) = (self.chosen(), format!("Filter {}", self.name));
         let wanted = self.words.as_ref().and(self.visit.field("q"));
         let kept = self.visit.here().without("q").without(&self.parameter("page"));
-        html! {
+        output.push(html! {
             div.listing {
                 div.tools {
                     @if self.words.is_some() && (wanted.is_some() || !rows.is_empty()) {
@@ -224,7 +224,7 @@ impl<R> Render for Listing<'_, R> {
                     }
                 }
             }
-        }
+        });
     }
 }
 

@@ -1,7 +1,7 @@
 //! The document around a page's content: navigation, heading, tabs, and the warnings about missing parts.
 
 use hyper::StatusCode;
-use maud::{DOCTYPE, Markup, Render, html};
+use maud::{DOCTYPE, Html, ToHtml, html};
 use weir_services::web::{self, Response};
 
 use super::icon::{self, icon};
@@ -68,12 +68,12 @@ impl From<Link> for Reply {
 pub(crate) struct Page {
     status: StatusCode,
     title: String,
-    parents: Markup,
-    remark: Markup,
-    tools: Markup,
+    parents: Html,
+    remark: Html,
+    tools: Html,
     buttons: Vec<(String, Link)>,
-    tabs: Markup,
-    content: Markup,
+    tabs: Option<Html>,
+    content: Html,
     is_refreshed: bool,
 }
 
@@ -107,12 +107,12 @@ impl Page {
     }
 
     /// Badges or a count beside the title.
-    pub(crate) fn remark(self, remark: impl Render) -> Self {
-        Self { remark: remark.render(), ..self }
+    pub(crate) fn remark(self, remark: impl ToHtml) -> Self {
+        Self { remark: remark.to_html(), ..self }
     }
 
     /// Puts controls before the buttons.
-    pub(crate) fn tools(self, tools: Markup) -> Self {
+    pub(crate) fn tools(self, tools: Html) -> Self {
         Self { tools, ..self }
     }
 
@@ -124,7 +124,9 @@ impl Page {
 
     pub(crate) fn tab(self, label: &str, link: Link, is_current: bool) -> Self {
         Self {
-            tabs: html! { (self.tabs) a href=(link) aria-current=[is_current.then_some("page")] { (label) } },
+            tabs: Some(
+                html! { (self.tabs.unwrap_or_default()) a href=(link) aria-current=[is_current.then_some("page")] { (label) } },
+            ),
             ..self
         }
     }
@@ -134,8 +136,8 @@ impl Page {
         Self { is_refreshed: true, ..self }
     }
 
-    pub(crate) fn content(self, content: impl Render) -> Self {
-        Self { content: content.render(), ..self }
+    pub(crate) fn content(self, content: impl ToHtml) -> Self {
+        Self { content: content.to_html(), ..self }
     }
 
     pub(crate) fn response(&self, frame: &Frame, gaps: &[String]) -> Response {
@@ -161,12 +163,12 @@ impl Page {
                 }
             }
         };
-        let mut response = web::whole("text/html; charset=utf-8", document.0);
+        let mut response = web::whole("text/html; charset=utf-8", document.into_string());
         *response.status_mut() = self.status;
         response
     }
 
-    fn buttons(&self, frame: &Frame) -> Markup {
+    fn buttons(&self, frame: &Frame) -> Html {
         let destroys = |link: &Link| link.path().rsplit('/').next().is_some_and(|it| frame.destructive.contains(&it));
         let (in_menu, plain): (Vec<_>, Vec<_>) = self.buttons.iter().partition(|(_, link)| destroys(link));
         html! {
@@ -180,12 +182,12 @@ impl Page {
         }
     }
 
-    fn main(&self, frame: &Frame, gaps: &[String]) -> Markup {
+    fn main(&self, frame: &Frame, gaps: &[String]) -> Html {
         html! {
             div.top {
                 div.title { (self.parents) h1 { (text::name(&self.title)) } span.remark { (self.remark) } }
                 div.buttons { (self.tools) (self.buttons(frame)) }
-                @if !self.tabs.0.is_empty() { nav.tabs aria-label="Views" { (self.tabs) } }
+                @if let Some(tabs) = &self.tabs { nav.tabs aria-label="Views" { (tabs) } }
             }
             div.content {
                 @if !gaps.is_empty() { div #gaps .notice.warning { @for gap in gaps { p { (text::sentence(gap)) } } } }
@@ -195,7 +197,7 @@ impl Page {
     }
 }
 
-fn side(frame: &Frame) -> Markup {
+fn side(frame: &Frame) -> Html {
     let current = frame.section.strip_prefix("new-").map_or_else(|| frame.section.clone(), |noun| format!("{noun}s"));
     let entry = |link: Link, (segment, label, strokes): Section| {
         html! { a href=(link) aria-current=[(segment == current).then_some("page")] { (icon(strokes)) (label) } }

@@ -1,6 +1,6 @@
 //! The small parts of pages.
 
-use maud::{Markup, Render, html};
+use maud::{Html, Output, ToHtml, html};
 
 use super::text;
 use crate::link::Link;
@@ -20,60 +20,60 @@ pub(crate) enum Tone {
 }
 
 /// Its CSS class.
-impl Render for Tone {
-    fn render_to(&self, html: &mut String) {
-        html.push_str(["plain", "good", "warning", "bad"][*self as usize]);
+impl ToHtml for Tone {
+    fn append_html_to(&self, html: &mut Output) {
+        html.push(["plain", "good", "warning", "bad"][*self as usize]);
     }
 }
 
 /// Content under a heading.
-pub(crate) fn section(title: &str, content: impl Render) -> Markup {
+pub(crate) fn section(title: &str, content: impl ToHtml) -> Html {
     section_with(title, "", content)
 }
 
 /// The same with a remark or buttons beside the heading.
-pub(crate) fn section_with(title: &str, aside: impl Render, content: impl Render) -> Markup {
+pub(crate) fn section_with(title: &str, aside: impl ToHtml, content: impl ToHtml) -> Html {
     html! { section { div.heading { h2 { (text::name(title)) } div.aside { (aside) } } (content) } }
 }
 
 /// One large figure. Several stand in a `dl.stats`.
-pub(crate) fn stat(label: &str, value: impl Render, remark: impl Render) -> Markup {
+pub(crate) fn stat(label: &str, value: impl ToHtml, remark: impl ToHtml) -> Html {
     html! { div { dt { (label) } dd.figure { (value) } dd.muted { (remark) } } }
 }
 
 /// A label with its value. Several stand in a `dl.facts`.
-pub(crate) fn fact(label: &str, value: impl Render) -> Markup {
+pub(crate) fn fact(label: &str, value: impl ToHtml) -> Html {
     html! { dt { (text::name(label)) } dd { (value) } }
 }
 
-pub(crate) fn badge(tone: Tone, label: &str) -> Markup {
+pub(crate) fn badge(tone: Tone, label: &str) -> Html {
     html! { span.badge.(tone) { (text::plain(label)) } }
 }
 
 /// A finding, and below it the next step.
-pub(crate) fn notice(tone: Tone, finding: &str, next: impl Render) -> Markup {
+pub(crate) fn notice(tone: Tone, finding: &str, next: impl ToHtml) -> Html {
     let class = OPENING_WORDS.iter().any(|word| finding.starts_with(*word)).then_some("capital");
     html! { div.notice.(tone) { p class=[class] { (text::sentence(finding)) } (next) } }
 }
 
 /// Stands for a list without rows, and teaches the next step.
-pub(crate) fn empty(title: &str, explanation: &str, next: impl Render) -> Markup {
+pub(crate) fn empty(title: &str, explanation: &str, next: impl ToHtml) -> Html {
     html! { div.empty { strong { (text::sentence(title)) } p { (text::sentence(explanation)) } (next) } }
 }
 
 /// A link to the page of `name` in a section.
-pub(crate) fn named(section: Link, name: &str) -> Markup {
+pub(crate) fn named(section: Link, name: &str) -> Html {
     html! { a href=(section.join(name)) { (text::name(name)) } }
 }
 
 /// A bar that is filled to `share`, from 0 to 1. Its figure must stand beside it.
-pub(crate) fn meter(tone: Tone, share: f64) -> Markup {
+pub(crate) fn meter(tone: Tone, share: f64) -> Html {
     let percent = (share.clamp(0.0, 1.0) * 100.0).ceil() as u8;
     html! { svg.meter.(tone) aria-hidden="true" { rect height="100%" width={ (percent) "%" } {} } }
 }
 
 /// Links of which one is chosen: label, address, and whether it is.
-pub(crate) fn choices<'a>(name: &str, links: impl IntoIterator<Item = (&'a str, Link, bool)>) -> Markup {
+pub(crate) fn choices<'a>(name: &str, links: impl IntoIterator<Item = (&'a str, Link, bool)>) -> Html {
     html! {
         nav.choices aria-label=(name) {
             @for (label, link, is_chosen) in links {
@@ -84,7 +84,7 @@ pub(crate) fn choices<'a>(name: &str, links: impl IntoIterator<Item = (&'a str, 
 }
 
 /// A command line with a button that copies it.
-pub(crate) fn command(line: &str) -> Markup {
+pub(crate) fn command(line: &str) -> Html {
     html! {
         @if line.len() > MAX_COMMAND_BYTES {
             p.muted { "The command is too long to be shown." }
@@ -98,7 +98,7 @@ pub(crate) fn command(line: &str) -> Markup {
 }
 
 /// A document, such as a record's value or a schema, that is cut after `max_bytes`.
-pub(crate) fn document(bytes: &[u8], max_bytes: usize) -> Markup {
+pub(crate) fn document(bytes: &[u8], max_bytes: usize) -> Html {
     // A browser drops the first line break of a `pre`.
     html! { pre.document tabindex="0" { @if bytes.starts_with(b"\n") { "\n" } (text::lines(bytes, max_bytes)) } }
 }

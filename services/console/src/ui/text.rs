@@ -1,6 +1,6 @@
 //! Shows a stranger's text: escaped, cut, and with visible control characters, direction characters and broken UTF-8.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 /// The most bytes of a name that are shown. The name of any topic fits.
 const MAX_NAME_BYTES: usize = 256;
@@ -8,7 +8,7 @@ const MAX_NAME_BYTES: usize = 256;
 const MAX_SENTENCE_BYTES: usize = 2048;
 
 /// A name. Right-to-left letters in it do not reorder its neighbours.
-pub(crate) fn name(text: &str) -> Markup {
+pub(crate) fn name(text: &str) -> Html {
     html! { bdi { (plain(text)) } }
 }
 
@@ -60,7 +60,7 @@ mod tests {
 
     #[test]
     fn hidden_letters_and_broken_bytes_become_visible() {
-        assert_eq!(name("<b>\u{202e}\n").0, r"<bdi>&lt;b&gt;\u{202e}\n</bdi>");
+        assert_eq!(name("<b>\u{202e}\n").into_string(), r"<bdi>&lt;b&gt;\u{202e}\n</bdi>");
         assert_eq!(lines(b"a\n\0\xff", 99), "a\n\\u{0}\\xff");
     }
 

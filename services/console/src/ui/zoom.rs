@@ -1,6 +1,6 @@
 //! The time range to which the user has narrowed the charts of a page. `charts.js` writes it into the address.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::visit::Visit;
 
@@ -32,7 +32,7 @@ impl Zoom {
     }
 
     /// The button that ends the zoom, or else a hint at how to begin one.
-    pub(crate) fn control(self, visit: &Visit) -> Markup {
+    pub(crate) fn control(self, visit: &Visit) -> Html {
         html! {
             @if self.is_set() {
                 a.button.small href=(visit.here().without(PARAMETER)) { "Reset zoom" }

@@ -135,7 +135,7 @@ impl<'a> Writer<'a> {
         let fits = files.fits();
         let Some(bundle) = self.pack(files, stem).await? else { return Ok(false) };
         let intent = Intent { fingerprint: bundle.fingerprint, records: counts.records, lost_in: None };
-        let intent = Some(&intent).filter(|_| !bundle.files.is_empty());
+        let intent = (!bundle.files.is_empty()).then_some(&intent);
         if intent.is_some() {
             stage.put(&name, &bundle).await?;
             job.step("files-staged");

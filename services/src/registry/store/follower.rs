@@ -102,7 +102,7 @@ impl Follower<'_> {
         }
         let Replica { topic: known, is_loaded, .. } = *self.store.replica.read();
         if known != topic {
-            self.store.replica.write().topic = topic;
+            self.store.replica_mut().topic = topic;
         }
         if let Some((topic, end)) = described {
             self.read_to(topic, end).await?;
@@ -141,7 +141,7 @@ impl Follower<'_> {
                 }
                 self.apply(records, max_bytes)?;
             }
-            self.store.replica.write().position = chunk.next;
+            self.store.replica_mut().position = chunk.next;
             offset = chunk.next.offset;
         }
         Ok(())
@@ -177,7 +177,7 @@ impl Follower<'_> {
     }
 
     fn update<T>(&self, change: impl FnOnce(&mut Replica) -> T) -> T {
-        let mut replica = self.store.replica.write();
+        let mut replica = self.store.replica_mut();
         self.store.revision.fetch_add(1, Ordering::Release);
         change(&mut replica)
     }

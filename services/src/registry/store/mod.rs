@@ -20,7 +20,9 @@ use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use hyper::StatusCode;
-use parking_lot::{MappedRwLockReadGuard, RwLock, RwLockReadGuard};
+use parking_lot::{
+    MappedRecursiveRwLockReadGuard, RecursiveRwLock, RecursiveRwLockReadGuard, RecursiveRwLockWriteGuard,
+};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, timeout_at};
 
@@ -70,7 +72,9 @@ pub(super) struct Store {
     host: Arc<dyn Host>,
     log: Arc<dyn Log>,
     patience: Patience,
-    replica: RwLock<Replica>,
+    replica: RecursiveRwLock<Replica>,
+    /// Held while a replay waits for the readers of `replica`, so that new requests cannot starve it.
+    turnstile: parking_lot::Mutex<()>,
     revision: AtomicU64,
     follower: Once,
     tickets: watch::Sender<u64>,
@@ -85,7 +89,8 @@ impl Store {
             host,
             log,
             patience,
-            replica: RwLock::default(),
+            replica: RecursiveRwLock::default(),
+            turnstile: parking_lot::Mutex::default(),
             revision: AtomicU64::new(0),
             follower: Once::new(),
             tickets: watch::Sender::default(),
@@ -104,13 +109,20 @@ impl Store {
     }
 
     /// The state as far as this node has applied it. The guard is for quick work only.
-    pub(super) fn state(&self) -> Result<MappedRwLockReadGuard<'_, State>, Refusal> {
-        RwLockReadGuard::try_map(self.replica.read(), |it| it.is_loaded.then_some(&it.state)).map_err(|_| loading())
+    pub(super) fn state(&self) -> Result<MappedRecursiveRwLockReadGuard<'_, State>, Refusal> {
+        drop(self.turnstile.lock());
+        RecursiveRwLockReadGuard::try_map(self.replica.read(), |it| it.is_loaded.then_some(&it.state))
+            .map_err(|_| loading())
+    }
+
+    fn replica_mut(&self) -> RecursiveRwLockWriteGuard<'_, Replica> {
+        let _closed = self.turnstile.lock();
+        self.replica.write()
     }
 
     /// Asks the same state, for a thread of the broker: it does not queue behind a replay that waits for other readers.
     pub(super) fn holds(&self, question: impl FnOnce(&State) -> bool) -> bool {
-        let replica = self.replica.read_recursive();
+        let replica = self.replica.read();
         replica.is_loaded && question(&replica.state)
     }
 

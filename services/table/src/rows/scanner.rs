@@ -161,7 +161,6 @@ impl<'a> Scanner<'a> {
     /// Takes the next byte, if it is one of `choices`.
     #[inline]
     fn skip(&mut self, choices: &[u8]) -> bool {
-        // Rust 1.95 miscompiles `at += usize::from(is_next)` in a release build if the caller then branches on `is_next`.
         if !choices.contains(&self.byte()) {
             return false;
         }

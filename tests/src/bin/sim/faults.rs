@@ -5,7 +5,7 @@
 //! unregistered. Disks stop answering, fill up or fail. Meanwhile an operator changes settings, moves partitions and
 //! stops brokers.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
 use weir_controller::decide::{

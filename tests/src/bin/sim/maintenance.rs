@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 use weir_controller::decide::{BrokerHeartbeatRequest, ControllerRequest, ElectLeadersRequest, ElectionType};
 use weir_controller::hand_over::{Plan, Round, Step};
 use weir_controller::image::{BrokerRegistration, MetadataImage};

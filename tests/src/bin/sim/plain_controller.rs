@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use uuid::Uuid;
 use weir_broker::partition::decide::IsrProposal;

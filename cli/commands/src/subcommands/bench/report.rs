@@ -82,9 +82,9 @@ fn ms(latency: f64) -> String {
 }
 
 /// Prints a line a second on a terminal, for as long as it is polled.
-pub(super) async fn tell_progress(tally: &Tally) -> std::convert::Infallible {
+pub(super) async fn tell_progress(tally: &Tally) -> ! {
     if !io::stderr().is_terminal() {
-        return std::future::pending().await;
+        std::future::pending::<()>().await;
     }
     loop {
         tokio::time::sleep(PROGRESS_EVERY).await;

@@ -15,7 +15,7 @@ use weir_protocol::ordered::Ordered;
 use crate::error::{CommandError, Failure};
 use crate::output::remark;
 
-const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 const COLUMNS: &str = "write topic,partition,offset or group,topic,partition,offset";
 /// Most numbers of lines in one remark.
 const MAX_TOLD_LINES: usize = 10;

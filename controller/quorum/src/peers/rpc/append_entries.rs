@@ -9,34 +9,58 @@
 //! An entry is sent as a batch in the format of the log (see `entry_batch`), so the batch's CRC protects it.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, StreamAppendError};
 use weir_protocol::clock::now_ms;
 
 use super::wire::{get_count, get_i8, get_log_id, get_vote, put_count, put_log_id, put_vote};
 use super::{Rpc, RpcDecodeError};
 use crate::disk::entry_batch::{EntryError, batch_size, decode_batch, encode_entry};
 use crate::peers::transport::PeerRpcKind;
-use crate::raft::types::{Entry, RaftTypes};
+use crate::raft::types::{Entry, LogId, RaftTypes, Vote};
 
 #[derive(Debug)]
 pub(crate) struct AppendEntries(pub(crate) AppendEntriesRequest<RaftTypes>);
 
-impl AppendEntries {
-    /// Refuses a conflict before the first entry of the log. No follower can have one, and openraft would panic.
-    pub(crate) fn check(
-        &self,
-        answer: AppendEntriesResponse<RaftTypes>,
-    ) -> Result<AppendEntriesResponse<RaftTypes>, RpcDecodeError> {
-        if answer == AppendEntriesResponse::Conflict && self.0.prev_log_id.is_none() {
-            return Err(RpcDecodeError::Entry("a conflict before the first entry of the log".into()));
+/// A follower's answer.
+#[derive(Debug, PartialEq)]
+pub(crate) enum AppendAnswer {
+    Accepted,
+    AcceptedUpTo(Option<LogId>),
+    /// It lacks the entry before those of the request.
+    Conflict,
+    HigherVote(Vote),
+}
+
+impl AppendAnswer {
+    /// The answer to a request that ends at `last`.
+    pub(crate) fn new(result: AppendResult<RaftTypes>, last: Option<LogId>) -> Self {
+        match result {
+            Ok(accepted) if accepted == last => Self::Accepted,
+            Ok(accepted) => Self::AcceptedUpTo(accepted),
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
         }
-        Ok(answer)
+    }
+}
+
+impl AppendEntries {
+    /// The answer as openraft takes it. Refuses a conflict before the first entry of the log, which no follower can have.
+    pub(crate) fn result(&self, answer: AppendAnswer) -> Result<AppendResult<RaftTypes>, RpcDecodeError> {
+        Ok(match (answer, self.0.prev_log_id) {
+            (AppendAnswer::Accepted, _) => Ok(self.0.last_log_id()),
+            (AppendAnswer::AcceptedUpTo(accepted), _) => Ok(accepted),
+            (AppendAnswer::Conflict, Some(before)) => Err(StreamAppendError::Conflict(before).into()),
+            (AppendAnswer::Conflict, None) => {
+                return Err(RpcDecodeError::Entry("a conflict before the first entry of the log".into()));
+            }
+            (AppendAnswer::HigherVote(vote), _) => Err(AppendError::HigherVote(vote)),
+        })
     }
 }
 
 impl Rpc for AppendEntries {
     const KIND: PeerRpcKind = PeerRpcKind::AppendEntries;
-    type Answer = AppendEntriesResponse<RaftTypes>;
+    type Answer = AppendAnswer;
 
     fn encode(&self, out: &mut BytesMut) -> Result<(), EntryError> {
         let request = &self.0;
@@ -74,13 +98,13 @@ impl Rpc for AppendEntries {
 
     fn encode_answer(answer: &Self::Answer, out: &mut BytesMut) {
         match answer {
-            AppendEntriesResponse::Success => out.put_i8(0),
-            AppendEntriesResponse::PartialSuccess(up_to) => {
+            AppendAnswer::Accepted => out.put_i8(0),
+            AppendAnswer::AcceptedUpTo(up_to) => {
                 out.put_i8(1);
                 put_log_id(out, *up_to);
             }
-            AppendEntriesResponse::Conflict => out.put_i8(2),
-            AppendEntriesResponse::HigherVote(vote) => {
+            AppendAnswer::Conflict => out.put_i8(2),
+            AppendAnswer::HigherVote(vote) => {
                 out.put_i8(3);
                 put_vote(out, vote);
             }
@@ -89,10 +113,10 @@ impl Rpc for AppendEntries {
 
     fn decode_answer(input: &mut Bytes) -> Result<Self::Answer, RpcDecodeError> {
         Ok(match get_i8(input)? {
-            0 => AppendEntriesResponse::Success,
-            1 => AppendEntriesResponse::PartialSuccess(get_log_id(input)?),
-            2 => AppendEntriesResponse::Conflict,
-            3 => AppendEntriesResponse::HigherVote(get_vote(input)?),
+            0 => AppendAnswer::Accepted,
+            1 => AppendAnswer::AcceptedUpTo(get_log_id(input)?),
+            2 => AppendAnswer::Conflict,
+            3 => AppendAnswer::HigherVote(get_vote(input)?),
             other => return Err(RpcDecodeError::UnknownValue("outcome", other.into())),
         })
     }

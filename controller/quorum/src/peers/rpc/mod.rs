@@ -33,7 +33,7 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes, BytesMut};
 use uuid::Uuid;
 
-pub(crate) use append_entries::AppendEntries;
+pub(crate) use append_entries::{AppendAnswer, AppendEntries};
 pub(crate) use features::Features;
 pub(crate) use hand_over::HandOver;
 pub(crate) use join::{Join, JoinAnswer};

@@ -1,9 +1,7 @@
 //! Tests of the calls between members: round trips, damaged bytes, and the bytes that released versions send.
 
 use openraft::EntryPayload;
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse};
 use openraft::vote::RaftLeaderId;
 use weir_controller::hand_over::{Notice, Step};
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex};
@@ -82,10 +80,10 @@ fn every_call_survives_the_round_trip_and_no_cut_of_one_is_a_call() {
     check(
         &append(),
         &[
-            AppendEntriesResponse::Success,
-            AppendEntriesResponse::PartialSuccess(Some(log_id(3, 8))),
-            AppendEntriesResponse::Conflict,
-            AppendEntriesResponse::HigherVote(vote(4)),
+            AppendAnswer::Accepted,
+            AppendAnswer::AcceptedUpTo(Some(log_id(3, 8))),
+            AppendAnswer::Conflict,
+            AppendAnswer::HigherVote(vote(4)),
         ],
     );
     let request = || VoteRequest::new(vote(3), Some(log_id(2, 7)));
@@ -185,7 +183,7 @@ fn the_bytes_of_a_vote_never_change() {
     let mut request = VoteRequest::new(vote(3), Some(log_id(2, 7)));
     check_request_bytes(&RequestVote::with(request.clone()), &[&vote_bytes(3), &log_id_bytes(2, 7), &[0]]);
     check_request_bytes(&PreVote::with(request.clone()), &[&vote_bytes(3), &log_id_bytes(2, 7), &[0]]);
-    request.leadership_transfer = true;
+    request.leadership_transfer_from = Some(vote(2));
     check_request_bytes(&RequestVote::with(request), &[&vote_bytes(3), &log_id_bytes(2, 7), &[1]]);
     let granted = VoteResponse { vote: vote(3), last_log_id: None, vote_granted: true };
     check_answer_bytes::<RequestVote>(granted, &[&vote_bytes(3), &NO_LOG_ID, &[1]]);
@@ -197,9 +195,9 @@ fn the_bytes_of_an_append_never_change() {
     let heartbeat = AppendEntriesRequest { entries: Vec::new(), leader_commit: Some(log_id(2, 5)), ..append().0 };
     let body = [&vote_bytes(3)[..], &log_id_bytes(2, 7), &log_id_bytes(2, 5), &[0; 4]];
     check_request_bytes(&AppendEntries(heartbeat), &body);
-    check_answer_bytes::<AppendEntries>(AppendEntriesResponse::Success, &[&[0]]);
-    check_answer_bytes::<AppendEntries>(AppendEntriesResponse::Conflict, &[&[2]]);
-    check_answer_bytes::<AppendEntries>(AppendEntriesResponse::HigherVote(vote(4)), &[&[3], &vote_bytes(4)]);
+    check_answer_bytes::<AppendEntries>(AppendAnswer::Accepted, &[&[0]]);
+    check_answer_bytes::<AppendEntries>(AppendAnswer::Conflict, &[&[2]]);
+    check_answer_bytes::<AppendEntries>(AppendAnswer::HigherVote(vote(4)), &[&[3], &vote_bytes(4)]);
 }
 
 #[test]
@@ -288,7 +286,16 @@ fn entries_that_do_not_follow_one_another_are_refused() {
 #[test]
 fn a_conflict_before_the_first_entry_is_no_answer() {
     let mut request = append();
-    assert_eq!(request.check(AppendEntriesResponse::Conflict), Ok(AppendEntriesResponse::Conflict));
+    assert!(matches!(request.result(AppendAnswer::Conflict), Ok(Err(_))));
     request.0.prev_log_id = None;
-    assert!(request.check(AppendEntriesResponse::Conflict).is_err());
+    assert!(request.result(AppendAnswer::Conflict).is_err());
+}
+
+#[test]
+fn a_transfer_overrides_only_the_lease_of_the_leader_that_began_it() {
+    let leader = |term| Vote { committed: true, ..vote(term) };
+    let request = VoteRequest { leadership_transfer_from: Some(leader(2)), ..VoteRequest::new(vote(3), None) };
+    let from = |own| RequestVote::with(request.clone()).for_voter(own).leadership_transfer_from;
+    assert_eq!([1, 2, 3].map(|term| from(leader(term))), [None, Some(leader(2)), None]);
+    assert_eq!(RequestVote::with(VoteRequest::new(vote(3), None)).for_voter(leader(2)).leadership_transfer_from, None);
 }

@@ -7,7 +7,7 @@ use aws_lc_rs::cipher::{self, DecryptionContext, PaddedBlockDecryptingKey, Unbou
 use aws_lc_rs::iv::FixedLength;
 use aws_lc_rs::{digest, hmac, pbkdf2};
 use cbc::cipher::block_padding::Pkcs7;
-use cbc::cipher::{BlockCipher, BlockDecryptMut, InnerIvInit, KeyInit};
+use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, InnerIvInit, KeyInit};
 
 use super::{StoreFault, jks};
 use crate::tls::x509::Malformed;
@@ -135,8 +135,8 @@ impl Cipher {
 }
 
 /// Decrypts in place, and returns the length without the padding.
-fn decrypt_cbc<C: BlockCipher + BlockDecryptMut>(cipher: C, iv: &[u8], data: &mut [u8]) -> Option<usize> {
-    Some(cbc::Decryptor::inner_iv_slice_init(cipher, iv).ok()?.decrypt_padded_mut::<Pkcs7>(data).ok()?.len())
+fn decrypt_cbc<C: BlockCipherDecrypt>(cipher: C, iv: &[u8], data: &mut [u8]) -> Option<usize> {
+    Some(cbc::Decryptor::inner_iv_slice_init(cipher, iv).ok()?.decrypt_padded::<Pkcs7>(data).ok()?.len())
 }
 
 /// The bytes that PKCS #12 derives keys from: UTF-16 with a terminator. Some tools take no bytes at all for an empty

@@ -1,6 +1,6 @@
 //! Adds ACLs, with the shortcuts of `weir acl`, and removes one.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::access::acls::{Fault, Selection, operation, principal};
 use weir_admin::access::overlaps;
 use weir_admin::text::acl_words::{operation_word, resource_option, sentence};
@@ -62,7 +62,7 @@ pub(crate) async fn create(visit: &Visit) -> Result<Reply, Problem> {
     form(visit, "ACLs", "Add ACLs", fields(visit)).run(visit, plan_creation(visit, &known, &present), action).await
 }
 
-fn fields(visit: &Visit) -> Markup {
+fn fields(visit: &Visit) -> Html {
     let field = |name, label| Field::new(visit, name, label);
     let single = Operation::VALUES.iter().map(|it| (operation_word(*it), it.name()));
     let rights = SHORTCUTS.map(|(value, label)| (value.to_owned(), label)).into_iter().chain(single);
@@ -161,7 +161,7 @@ fn with_options(mut command: Command, selection: &Selection) -> Command {
         .options("host", &selection.hosts)
 }
 
-fn preview(acls: &[Acl]) -> Markup {
+fn preview(acls: &[Acl]) -> Html {
     html! { div.card { @for acl in acls { p { (text::sentence(&sentence(acl))) } } } }
 }
 

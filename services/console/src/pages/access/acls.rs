@@ -1,6 +1,6 @@
 //! The list of ACLs: all, those of one principal, or those that apply to a topic.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::access::acls::{Selection, is_topic_name, principal};
 use weir_admin::text::acl_words::{operation_word, resources, sentence};
 use weir_admin::topics::lookup;
@@ -129,14 +129,14 @@ fn listing<'a>(visit: &'a Visit, acls: &'a [Acl]) -> Listing<'a, Acl> {
         .column_if(can_change(visit), Column::text("", remove))
 }
 
-fn permission(acl: &Acl) -> Markup {
+fn permission(acl: &Acl) -> Html {
     match acl.permission {
         Permission::Allow => parts::badge(Tone::Good, "allow"),
         Permission::Deny => parts::badge(Tone::Bad, "deny"),
     }
 }
 
-fn without_authoriser() -> Markup {
+fn without_authoriser() -> Html {
     parts::empty(
         "Every client may do everything",
         "ACLs need authorizer.class.name on every node. This command makes the files of a secured cluster.",

@@ -1,6 +1,6 @@
 //! The users and topics that exist. An ACL or a quota may name others, so a name that is not among them gets only a remark.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_client::host::Resource;
 use weir_protocol::acl::{ANONYMOUS, Acl, Operation, PatternType, ResourceType, WILDCARD};
 use weir_protocol::ordered::Ordered;
@@ -27,7 +27,7 @@ impl KnownNames {
     }
 
     /// A warning if `user` does not exist.
-    pub(super) fn remark_on_user(&self, user: &str) -> Markup {
+    pub(super) fn remark_on_user(&self, user: &str) -> Html {
         let is_unknown = ANONYMOUS.strip_prefix("User:") != Some(user) && lacks(self.users.as_deref(), user);
         let remark = format!(
             "No user {user} has a password or an access key here. Check the name, unless it logs in another way."
@@ -36,7 +36,7 @@ impl KnownNames {
     }
 
     /// A warning for each user and each topic in `acls` that does not exist.
-    pub(super) fn remarks(&self, visit: &Visit, acls: &[Acl]) -> Markup {
+    pub(super) fn remarks(&self, visit: &Visit, acls: &[Acl]) -> Html {
         let users = acls.iter().filter_map(|acl| acl.principal.strip_prefix("User:")).into_set();
         let on_topics =
             acls.iter().filter(|it| it.resource_type == ResourceType::Topic && it.pattern_type == PatternType::Literal);

@@ -15,14 +15,14 @@ pub(crate) mod quotas;
 pub(crate) mod user_forms;
 pub(crate) mod users;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_protocol::acl::ANONYMOUS;
 
 use crate::ui::{Command, Form, Page, Tone, parts};
 use crate::visit::Visit;
 
 /// Tells a visitor that has come in without a login what that means for this page.
-fn without_logins(visit: &Visit, consequence: &str) -> Markup {
+fn without_logins(visit: &Visit, consequence: &str) -> Html {
     let next = html! {
         p { (consequence) " This command makes the files of a cluster with TLS, logins and ACLs:" }
         (Command::new("security init"))
@@ -32,7 +32,7 @@ fn without_logins(visit: &Visit, consequence: &str) -> Markup {
 }
 
 /// A form that belongs to the list with the title `list`.
-fn form(visit: &Visit, list: &str, title: &str, fields: Markup) -> Form {
+fn form(visit: &Visit, list: &str, title: &str, fields: Html) -> Form {
     let back = visit.link(&list.to_lowercase());
     Form { page: Page::new(title).below(list, back.clone()), fields, back }
 }

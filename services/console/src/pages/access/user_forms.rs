@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::access::users::{delete_access_key, user_name, user_text};
 use weir_protocol::sasl::{ScramMechanism, Secret};
 
@@ -71,7 +71,7 @@ fn command(words: &'static str, name: &str) -> Command {
     Command::new(words).word(user_text(name))
 }
 
-fn password_fields(visit: &Visit) -> Markup {
+fn password_fields(visit: &Visit) -> Html {
     html! {
         div.row {
             (Field::new(visit, "password", "New password").required().password())

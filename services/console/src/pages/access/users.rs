@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::access::users::access_keys;
 use weir_client::PrivateApiError;
 use weir_client::host::Resource;
@@ -81,7 +81,7 @@ fn mechanisms((_, account): &Row) -> String {
     if names.is_empty() { figures::NONE.to_owned() } else { names.join(", ") }
 }
 
-fn buttons(visit: &Visit, (name, account): &Row, can_change: bool) -> Markup {
+fn buttons(visit: &Visit, (name, account): &Row, can_change: bool) -> Html {
     let form = |action| visit.link("users").join(name).join(action);
     let buttons = [
         (true, "ACLs", visit.link("acls").with("principal", format_args!("User:{name}"))),

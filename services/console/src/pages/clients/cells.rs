@@ -1,6 +1,6 @@
 //! The columns that several tables of clients have.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::clients::acks_word;
 use weir_private::clients::{Client, Flow, Kind};
 
@@ -26,7 +26,7 @@ pub(super) fn listing<'a>(visit: &'a Visit, name: &'static str, clients: &'a [Cl
         .column(Column::text("Library", library).sorted_by(|it| it.identity.library.clone()).minor())
 }
 
-pub(super) fn badges(client: &Client) -> Markup {
+pub(super) fn badges(client: &Client) -> Html {
     let kind = match client.identity.kind {
         Kind::Kafka => None,
         Kind::Http => Some("HTTP"),
@@ -41,7 +41,7 @@ pub(super) fn badges(client: &Client) -> Markup {
     }
 }
 
-pub(super) fn library(client: &Client) -> Markup {
+pub(super) fn library(client: &Client) -> Html {
     match client.identity.library.as_deref().and_then(|library| library.split_once(' ')) {
         Some((name, version)) => html! { (text::name(name)) small { (text::name(version)) } },
         None => html! { (figures::NONE) },

@@ -1,6 +1,6 @@
 //! All clients, each with its connections to all brokers.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::clients::clients_of_cluster;
 use weir_private::clients::{Client, Flows, ListClients};
 
@@ -42,7 +42,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 }
 
 /// The sums over some clients.
-pub(super) fn stats(clients: &[Client], other_connections: u64) -> Markup {
+pub(super) fn stats(clients: &[Client], other_connections: u64) -> Html {
     let connections = other_connections + clients.iter().map(|it| it.connections).sum::<u64>();
     let requests = figures::rough(clients.iter().map(|it| it.requests_per_second).sum());
     let throttled = clients.iter().filter(|it| !it.throttled_by.is_empty()).count();

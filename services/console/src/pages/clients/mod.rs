@@ -13,7 +13,7 @@ pub(crate) mod one;
 pub(crate) mod refusals;
 mod topic;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::clients::OWN_ONLY;
 use weir_private::clients::Clients;
 
@@ -38,7 +38,7 @@ const RECORDS_NOTE: &str = "“Records” counts over open and lately closed con
     client that has left.";
 
 /// Says which clients a list lacks.
-fn omissions(all: &Clients) -> Markup {
+fn omissions(all: &Clients) -> Html {
     html! {
         @if all.is_own_only { p.muted { "Clients: " (OWN_ONLY) "." } }
         @if all.other_connections > 0 {

@@ -1,6 +1,6 @@
 //! The clients with one user and client id, which is the pair that a quota names: their topics, brokers and refusals.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::access::users::user_text;
 use weir_admin::clients::{clients_of_cluster, refusals_of_cluster};
 use weir_client::host::Resource;
@@ -54,7 +54,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn throttle(visit: &Visit, limit: &str) -> Markup {
+fn throttle(visit: &Visit, limit: &str) -> Html {
     let next = html! {
         @if QuotaKey::from_name(limit).is_none() {
             (Command::new("cluster usage"))
@@ -65,7 +65,7 @@ fn throttle(visit: &Visit, limit: &str) -> Markup {
     parts::notice(Tone::Warning, &format!("This client has lately been throttled by {limit}."), next)
 }
 
-fn topics<'a>(visit: &Visit, title: &str, name: &'static str, of_clients: impl Iterator<Item = &'a Flows>) -> Markup {
+fn topics<'a>(visit: &Visit, title: &str, name: &'static str, of_clients: impl Iterator<Item = &'a Flows>) -> Html {
     let mut flows = Flows::default();
     flows.extend(of_clients.flat_map(Flows::ranked).cloned());
     let rows = flows.ranked();

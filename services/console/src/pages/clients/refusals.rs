@@ -1,6 +1,6 @@
 //! The last refusals of all brokers, each with its cause and the remedy.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::clients::{NOT_LISTED, OWN_ONLY, attempt, is_first_step, missing_right, reason, refusals_of_cluster};
 use weir_client::host::Resource;
 use weir_private::refusals::{Cause, Denial, ListRefusals, Refusal, Standing};
@@ -54,7 +54,7 @@ fn words(Refusal { user, client_id, host, via, cause, .. }: &Refusal) -> String 
     format!("{user} {client_id} {host} {via} {} {}", attempt(cause), reason(cause))
 }
 
-fn client(visit: &Visit, refusal: &Refusal) -> Markup {
+fn client(visit: &Visit, refusal: &Refusal) -> Html {
     html! {
         @if let (Some(user), Some(id)) = (&refusal.user, &refusal.client_id) {
             a href=(visit.link("clients").join(user).join(id)) { (text::name(cells::label(id))) }
@@ -63,7 +63,7 @@ fn client(visit: &Visit, refusal: &Refusal) -> Markup {
     }
 }
 
-fn cause(Refusal { cause, .. }: &Refusal) -> Markup {
+fn cause(Refusal { cause, .. }: &Refusal) -> Html {
     match cause {
         Cause::Acl(denial) if denial.standing == Some(Standing::Allowed) && !is_first_step(denial) => {
             parts::badge(Tone::Good, &reason(cause))

@@ -1,6 +1,6 @@
 //! The clients that write and read one topic.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::clients::clients_of_cluster;
 use weir_private::clients::ListClients;
 
@@ -9,7 +9,7 @@ use crate::ui::{Column, Command, parts};
 use crate::visit::Visit;
 
 /// Two sections for the page of a topic.
-pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Markup {
+pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Html {
     let question = ListClients { topic: Some(topic.to_owned()), with_internal: true, ..ListClients::default() };
     let Some(answers) = visit.optional("clients", visit.ask_all("clients", &question).await) else { return html! {} };
     let all = clients_of_cluster(answers.into_values());

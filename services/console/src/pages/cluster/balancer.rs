@@ -1,6 +1,6 @@
 //! The state of the balancer, with the reason for each of its moves.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::brokers::{self, Unanswered};
 use weir_client::host::Resource;
 use weir_private::balancer::{DescribeBalancer, State, Status};
@@ -23,7 +23,7 @@ pub(super) async fn ask(visit: &Visit) -> Option<Status> {
     visit.optional("state of the balancer", status).filter(|status| status.state != State::Off)
 }
 
-pub(super) fn section(visit: &Visit, status: &Status) -> Markup {
+pub(super) fn section(visit: &Visit, status: &Status) -> Html {
     let content = html! {
         @for problem in &status.problems { (parts::notice(Tone::Warning, problem, "")) }
         dl.facts {

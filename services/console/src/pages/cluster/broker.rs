@@ -1,6 +1,6 @@
 //! One broker: its role, its directories and its last hours; and its settings.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::setting::{self, Setting, Source};
 use weir_client::host::Resource;
 use weir_client::{ConfigResource, LogDir};
@@ -73,14 +73,14 @@ fn page(visit: &Visit, id: BrokerId, is_settings: bool) -> Page {
     page.tab("Overview", link.clone(), !is_settings).tab("Settings", link.join("settings"), is_settings)
 }
 
-fn down(id: BrokerId) -> Markup {
+fn down(id: BrokerId) -> Html {
     let finding = format!("Broker {id} is down, so its directories, its history and its settings are missing.");
     let next = html! { p { "This command shows the effect and the remedy:" } (Command::new("health")) };
     parts::notice(Tone::Bad, &finding, next)
 }
 
 /// The parts that only the broker itself knows.
-async fn details(visit: &Visit, id: BrokerId) -> Markup {
+async fn details(visit: &Visit, id: BrokerId) -> Html {
     let (admin, question) = (visit.admin(), history::question(visit, Subject::Broker));
     let (dirs, history) =
         tokio::join!(admin.describe_log_dirs(id), weir_admin::brokers::ask(visit.client(), id, &question));
@@ -91,7 +91,7 @@ async fn details(visit: &Visit, id: BrokerId) -> Markup {
     }
 }
 
-fn directories(visit: &Visit, dirs: &[LogDir]) -> Markup {
+fn directories(visit: &Visit, dirs: &[LogDir]) -> Html {
     let state = |dir: &LogDir| match dir.full_in {
         _ if !dir.is_online => parts::badge(Tone::Bad, "offline"),
         Some(left) if left.is_zero() => parts::badge(Tone::Bad, "full"),

@@ -1,6 +1,6 @@
 //! The list of brokers, and the members of the metadata quorum.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::quorum::{Member, Quorum};
 use weir_private::history::{HistoryQuestion, Sample, Subject};
 
@@ -47,7 +47,7 @@ fn table<'a>(visit: &'a Visit, brokers: &'a [Broker], past: &'a Past) -> Listing
         .column(sampled("On disks", |it| it.stored_bytes, |bytes| figures::bytes(bytes as u64)).minor())
 }
 
-fn voters(visit: &Visit, quorum: &Quorum) -> Markup {
+fn voters(visit: &Visit, quorum: &Quorum) -> Html {
     let state = |voter: &Member| match quorum.leader {
         // Only a leader hears the others.
         None => parts::badge(Tone::Bad, "no active controller"),

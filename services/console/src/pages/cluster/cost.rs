@@ -1,6 +1,6 @@
 //! The monthly cost of traffic between zones and of requests to the bucket, and the changes that would lower it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::brokers;
 use weir_admin::cost::{Advice, Amount, ClientCost, Report, TopicCost, money};
 use weir_private::cost::{Cause, DescribeCost};
@@ -23,7 +23,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn content(visit: &Visit, report: &Report) -> Markup {
+fn content(visit: &Visit, report: &Report) -> Html {
     let Some(total) = report.total() else {
         let explanation = "This page prices the traffic between zones and the requests to an object store. \
                            A broker counts that traffic once broker.rack names its zone.";
@@ -41,7 +41,7 @@ fn content(visit: &Visit, report: &Report) -> Markup {
     }
 }
 
-fn causes(report: &Report, total: &str) -> Markup {
+fn causes(report: &Report, total: &str) -> Html {
     let label = if report.missing_brokers.is_empty() { "Total" } else { "Brokers that answered" };
     let basis = match report.traffic.filter(Amount::is_estimate) {
         Some(traffic) => format!("{} of it estimated", money(traffic.estimated_per_month, false)),
@@ -93,7 +93,7 @@ fn clients<'a>(visit: &'a Visit, report: &'a Report) -> Listing<'a, ClientCost> 
 }
 
 /// A cost, with a bar for its share of all traffic.
-fn share(report: &Report, amount: &Amount) -> Markup {
+fn share(report: &Report, amount: &Amount) -> Html {
     let all = report.traffic.unwrap_or_default().bytes_per_second.max(f64::MIN_POSITIVE);
     html! { (amount.money()) " " (parts::meter(Tone::Plain, amount.bytes_per_second / all)) }
 }

@@ -1,13 +1,13 @@
 //! The outcomes of the checks of `weir health`, each with its next step.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::finding::{Finding, Outcome, Severity};
 use weir_admin::health::{Survey, checks};
 
 use crate::ui::{Tone, figures, parts, text};
 
 /// Problems come first and in full. Notes and the list of all checks are folded.
-pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Markup {
+pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Html {
     let outcomes = checks::run(survey);
     let found =
         outcomes.iter().filter_map(|(_, it)| if let Outcome::Found(finding) = it { Some(finding) } else { None });
@@ -59,7 +59,7 @@ pub(super) fn section(survey: &Survey, sees_cluster: bool) -> Markup {
     }
 }
 
-fn in_short(outcome: &Outcome) -> Markup {
+fn in_short(outcome: &Outcome) -> Html {
     match outcome {
         Outcome::Well => parts::badge(Tone::Good, "well"),
         Outcome::Found(finding) if finding.severity == Severity::Problem => parts::badge(Tone::Bad, "problem"),
@@ -72,7 +72,7 @@ fn headline(finding: &Finding) -> String {
     text::sentence(&finding.headline())
 }
 
-fn advice(finding: &Finding) -> Markup {
+fn advice(finding: &Finding) -> Html {
     // The backticks in the name of a group must not make its text look like a command of ours.
     let is_plain = finding.objects.iter().any(|name| name.contains('`'));
     let next = text::sentence(&finding.next);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::finding::named;
 use weir_admin::moves::directory_moves;
 use weir_client::host::Resource;
@@ -107,7 +107,7 @@ fn table<'a>(visit: &'a Visit, moves: &'a [Move]) -> Listing<'a, Move> {
         .empty(parts::empty("Nothing moves", explanation, Command::new("cluster balance").flag("dry-run")))
 }
 
-fn progress(it: &Move) -> Markup {
+fn progress(it: &Move) -> Html {
     match it.copied_bytes {
         Ok(copied) => {
             let share = if copied < it.size_bytes { copied as f64 / it.size_bytes as f64 } else { 1.0 };

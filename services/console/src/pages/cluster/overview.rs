@@ -2,7 +2,7 @@
 //!
 //! A user who may not describe the cluster gets the same for the topics and groups that the user may see.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::health::{self, Replicas, Survey};
 use weir_client::host::{Resource, SCHEMAS_TOPIC};
 use weir_client::{Address, Metadata, TopicMetadata};
@@ -96,7 +96,7 @@ fn users_topics(metadata: &Metadata) -> impl Iterator<Item = &TopicMetadata> {
     metadata.topics.iter().filter(|(name, topic)| is_users_topic(name, topic)).map(|(_, topic)| topic)
 }
 
-fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: bool, groups: &RankedGroups) -> Markup {
+fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: bool, groups: &RankedGroups) -> Html {
     let (mut topics, mut partitions, mut internal) = (0_usize, 0_usize, 0_usize);
     let mut lacks_leader = false;
     for (name, topic) in &metadata.topics {
@@ -137,7 +137,7 @@ fn stats(brokers: &[Broker], metadata: &Metadata, past: &Past, sees_cluster: boo
     }
 }
 
-fn first_steps(visit: &Visit, brokers: &[Broker]) -> Markup {
+fn first_steps(visit: &Visit, brokers: &[Broker]) -> Html {
     if !visit.caller.may(Operation::Create, Resource::Cluster) {
         let user = format!("User:{}", visit.caller.name());
         let allow = Command::new("acl allow").word(user).option("topic", "orders").option("operation", "read");

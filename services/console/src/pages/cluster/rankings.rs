@@ -4,7 +4,7 @@
 
 use std::cmp::Reverse;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::Level;
 use weir_admin::health::{Answer, NoAnswer, Reader};
@@ -61,7 +61,7 @@ impl RankedGroups {
         Ok(self.rows.iter().filter_map(|row| Reader::new(&row.group, None)).collect())
     }
 
-    pub(super) fn section(&self, visit: &Visit, past: &Past) -> Markup {
+    pub(super) fn section(&self, visit: &Visit, past: &Past) -> Html {
         let lags = |row: &&GroupRow| row.group.records() > Some(0) || row.level() > Some(Level::Unknown);
         let rows: Vec<&GroupRow> = self.rows.iter().filter(lags).take(ROWS).collect();
         let none = no_rows(
@@ -86,7 +86,7 @@ impl RankedGroups {
     }
 }
 
-pub(super) fn topics(visit: &Visit, past: &Past, metadata: &Metadata) -> Markup {
+pub(super) fn topics(visit: &Visit, past: &Past, metadata: &Metadata) -> Html {
     type Row = (String, Rates);
     let mut rows = Vec::from_iter(past.topics());
     rows.retain(|(name, _)| metadata.topics.get(name.as_str()).is_some_and(|topic| is_users_topic(name, topic)));
@@ -102,7 +102,7 @@ pub(super) fn topics(visit: &Visit, past: &Past, metadata: &Metadata) -> Markup 
 }
 
 /// An empty ranking proves nothing without a complete sample.
-fn no_rows(past: &Past, title: &str, explanation: &str) -> Markup {
+fn no_rows(past: &Past, title: &str, explanation: &str) -> Html {
     if past.present().is_none() {
         return parts::empty("Not measured yet", "This list needs a complete sample from the brokers.", "");
     }

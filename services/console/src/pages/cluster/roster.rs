@@ -1,6 +1,6 @@
 //! The registered brokers, also those that are down, with the partitions that the user may see on them.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::quorum::Quorum;
 use weir_client::host::Resource;
 use weir_client::{Address, LogDir, Metadata, Reassignment};
@@ -88,7 +88,7 @@ pub(super) fn brokers<'a>(
 }
 
 impl Broker {
-    pub(super) fn state(&self) -> Markup {
+    pub(super) fn state(&self) -> Html {
         if self.is_down {
             parts::badge(Tone::Bad, "down")
         } else if self.behind > 0 {
@@ -108,13 +108,13 @@ impl Broker {
 }
 
 /// A broker's `label`, as a link if the user may open its page.
-pub(crate) fn link(visit: &Visit, id: BrokerId, label: &str) -> Markup {
+pub(crate) fn link(visit: &Visit, id: BrokerId, label: &str) -> Html {
     let may_open = visit.caller.may(Operation::Describe, Resource::Cluster);
     html! { @if may_open { a href=(visit.link("brokers").join(id)) { (label) } } @else { (label) } }
 }
 
 /// A bar for the fullest disk of these directories.
-pub(super) fn fullest<'a>(dirs: impl IntoIterator<Item = &'a LogDir>) -> Option<Markup> {
+pub(super) fn fullest<'a>(dirs: impl IntoIterator<Item = &'a LogDir>) -> Option<Html> {
     let spaces = dirs.into_iter().filter_map(|dir| dir.space).filter(|(total, _)| *total > 0);
     let used = spaces.map(|(total, free)| 1.0 - free as f64 / total as f64).reduce(f64::max)?;
     let tone = if used < NEARLY_FULL { Tone::Plain } else { Tone::Warning };

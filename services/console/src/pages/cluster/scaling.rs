@@ -1,6 +1,6 @@
 //! The size of a serverless cluster over time, with the reason for each change.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::scaling::{self, Decision, Status, Unexplained};
 
 use crate::pages::history::Past;
@@ -16,7 +16,7 @@ pub(super) async fn ask(visit: &Visit) -> Option<Status> {
     }
 }
 
-pub(super) fn section(visit: &Visit, status: &Status, past: &Past) -> Markup {
+pub(super) fn section(visit: &Visit, status: &Status, past: &Past) -> Html {
     let target = format!("{}: {}", figures::counted(status.target, "broker"), status.reason);
     let content = html! {
         @for problem in &status.problems { (parts::notice(Tone::Warning, problem, "")) }
@@ -38,7 +38,7 @@ pub(super) fn section(visit: &Visit, status: &Status, past: &Past) -> Markup {
 }
 
 /// A table of the cluster's own decisions, newest first.
-pub(super) fn decisions(visit: &Visit, decisions: &[Decision], if_empty: &str) -> Markup {
+pub(super) fn decisions(visit: &Visit, decisions: &[Decision], if_empty: &str) -> Html {
     let decisions = Vec::from_iter(decisions.iter().rev().cloned());
     let listing = Listing::new(visit, "decisions", &decisions)
         .column(Column::text("When", |it: &Decision| figures::ago(it.time_ms)))

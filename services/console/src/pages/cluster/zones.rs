@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::health::{Contact, Survey};
 
 use super::roster::{self, Broker};
@@ -22,7 +22,7 @@ pub(super) struct Picture<'a> {
 }
 
 impl Picture<'_> {
-    pub(super) fn section(&self, brokers: &[Broker]) -> Markup {
+    pub(super) fn section(&self, brokers: &[Broker]) -> Html {
         let mut shown = Vec::from_iter(brokers);
         shown.sort_by_key(|broker| !broker.is_down);
         let mut zones = BTreeMap::<_, BTreeMap<_, _>>::new();
@@ -43,7 +43,7 @@ impl Picture<'_> {
         parts::section_with("Zones and brokers", remark, picture)
     }
 
-    fn tile(&self, broker: &Broker) -> Markup {
+    fn tile(&self, broker: &Broker) -> Html {
         let dirs = Vec::from_iter(self.survey.log_dirs().filter(|(id, _)| *id == broker.id).map(|(_, dir)| dir));
         let state = match self.survey.contacts.get(&broker.id) {
             Some(Contact::Unreachable(_)) if !broker.is_down => parts::badge(Tone::Bad, "unreachable"),

@@ -1,6 +1,6 @@
 //! Creates and alters a delivery.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_delivery::api::{self, Alter, ApiError, Create};
 use weir_delivery::filter::Filter;
 use weir_delivery::settings::{self, Kind, Options};
@@ -88,7 +88,7 @@ fn check_filters(options: &Options) -> Result<(), Problem> {
 }
 
 /// Says which records a new delivery takes.
-fn selection(kind: Kind, options: &Options) -> Markup {
+fn selection(kind: Kind, options: &Options) -> Html {
     let default = if matches!(kind, Kind::Http | Kind::Lambda) { "end" } else { "beginning" };
     let start = match options.get("from").unwrap_or(default) {
         "beginning" if kind == Kind::Table => "A new table starts at the oldest record.",

@@ -1,6 +1,6 @@
 //! The deliveries whose topics the user may describe.
 
-use maud::Render;
+use maud::ToHtml;
 use weir_delivery::api::{self, Description};
 
 use super::{can_change, source, status, target};
@@ -34,5 +34,5 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             Command::new("delivery create").word("TOPIC").flag("table"),
         ));
     let page = Page::new("Deliveries").button(can_change(visit), "Create a delivery", visit.link("new-delivery"));
-    Ok(page.remark(figures::count(deliveries.len())).refreshed().content(listing.render()))
+    Ok(page.remark(figures::count(deliveries.len())).refreshed().content(listing.to_html()))
 }

@@ -14,7 +14,7 @@ pub(crate) mod list;
 mod option_fields;
 pub(crate) mod overview;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_client::host::Resource;
 use weir_delivery::api::{self, ApiError, Changed, Description, Status};
 use weir_protocol::acl::Operation;
@@ -40,7 +40,7 @@ fn home(visit: &Visit) -> Link {
 }
 
 /// A form that changes the delivery of the path.
-fn form(visit: &Visit, title: &str, fields: Markup) -> Form {
+fn form(visit: &Visit, title: &str, fields: Html) -> Form {
     let page =
         Page::new(title).below("Deliveries", visit.link("deliveries")).below(visit.name("delivery"), home(visit));
     Form { page, fields, back: home(visit) }
@@ -60,18 +60,18 @@ fn outcome(changed: &Changed, next: Link) -> Reply {
 }
 
 /// A link to the topic, or the globs of a pattern.
-fn source(visit: &Visit, delivery: &Description) -> Markup {
+fn source(visit: &Visit, delivery: &Description) -> Html {
     if delivery.topics.is_some() {
         return html! { code { (text::name(&delivery.topic)) } };
     }
     parts::named(visit.link("topics"), &delivery.topic)
 }
 
-fn status(delivery: &Description) -> Markup {
+fn status(delivery: &Description) -> Html {
     badge(delivery.status)
 }
 
-fn badge(status: Status) -> Markup {
+fn badge(status: Status) -> Html {
     let tone = match status {
         Status::Starting | Status::Paused => Tone::Plain,
         Status::Running => Tone::Good,

@@ -1,6 +1,6 @@
 //! The table of a delivery's options as inputs, each with a label and its flag.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_delivery::settings::{Flag, Kind, Options, SECTIONS, Takes, flag, flags};
 use weir_protocol::ordered::Ordered;
 
@@ -18,7 +18,7 @@ pub(super) struct OptionFields<'a> {
 
 impl OptionFields<'_> {
     /// Shows the target's address and the common options. Folds each section of further ones that has no value.
-    pub(super) fn show(&self) -> Markup {
+    pub(super) fn show(&self) -> Html {
         let [target, further @ ..] = SECTIONS;
         let common = labels::common(self.kind);
         let has_input =
@@ -99,7 +99,7 @@ impl OptionFields<'_> {
         (values != values_in(&self.first_text(flag), flag)).then_some(values)
     }
 
-    fn input(&self, flag: &Flag) -> Markup {
+    fn input(&self, flag: &Flag) -> Html {
         let is_kept = is_withheld(flag) && self.is_present(flag);
         let usage = match flag.takes {
             _ if is_kept => " Leave it empty to keep the present one.",

@@ -1,6 +1,6 @@
 //! One delivery: its obstacles with their ways out, its totals and charts, its options and its partitions.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_client::host::Resource;
 use weir_delivery::api::{Description, MatchCount, Obstacle, PartitionProgress, PatternTopic, Status};
 use weir_delivery::settings::{self, Kind, Takes};
@@ -59,7 +59,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn obstacle(Obstacle { halt, since_ms, .. }: &Obstacle) -> Markup {
+fn obstacle(Obstacle { halt, since_ms, .. }: &Obstacle) -> Html {
     let (tone, state) = if halt.is_final { (Tone::Bad, "Stopped") } else { (Tone::Warning, "Retrying") };
     let next = html! {
         p { "Next: " (text::sentence(&halt.next)) "." }
@@ -68,7 +68,7 @@ fn obstacle(Obstacle { halt, since_ms, .. }: &Obstacle) -> Markup {
     parts::notice(tone, &format!("{state}: {}.", halt.cause), next)
 }
 
-fn stats(visit: &Visit, delivery: &Description) -> Markup {
+fn stats(visit: &Visit, delivery: &Description) -> Html {
     let Description { counts, dead_letter_topic, .. } = delivery;
     let unit = figures::offset_unit(delivery.lag);
     let advanced = html! { (unit) @if let Some(ms) = delivery.advanced_ms { ", advanced " (figures::ago(ms)) } };
@@ -104,7 +104,7 @@ fn stats(visit: &Visit, delivery: &Description) -> Markup {
     }
 }
 
-fn matches(visit: &Visit, delivery: &Description) -> Markup {
+fn matches(visit: &Visit, delivery: &Description) -> Html {
     let option =
         |it: &MatchCount| html! { code { "--" (it.option) " " (text::line(it.value.as_bytes(), MAX_OPTION_BYTES)) } };
     let listing = Listing::new(visit, "matches", &delivery.matching.matches)
@@ -114,7 +114,7 @@ fn matches(visit: &Visit, delivery: &Description) -> Markup {
     parts::section("Masks and filters", listing)
 }
 
-fn definition(visit: &Visit, delivery: &Description) -> Markup {
+fn definition(visit: &Visit, delivery: &Description) -> Html {
     let code = |value: &str| html! { code { (text::line(value.as_bytes(), MAX_OPTION_BYTES)) } };
     html! {
         dl.facts {
@@ -138,7 +138,7 @@ fn definition(visit: &Visit, delivery: &Description) -> Markup {
     }
 }
 
-fn topics(visit: &Visit, topics: &[PatternTopic]) -> Markup {
+fn topics(visit: &Visit, topics: &[PatternTopic]) -> Html {
     type Row = PatternTopic;
     let delivery =
         |it: &Row| html! { @if let Some(name) = &it.delivery { (parts::named(visit.link("deliveries"), name)) } };
@@ -156,7 +156,7 @@ fn topics(visit: &Visit, topics: &[PatternTopic]) -> Markup {
     parts::section("Topics", listing)
 }
 
-fn partitions(visit: &Visit, delivery: &Description) -> Markup {
+fn partitions(visit: &Visit, delivery: &Description) -> Html {
     type Row = PartitionProgress;
     let is_held_up = |it: &Row| delivery.obstacles.iter().any(|obstacle| obstacle.partitions.contains(&it.partition));
     let index = |it: &Row| html! { (it.partition) @if is_held_up(it) { " " (parts::badge(Tone::Warning, "blocked")) } };

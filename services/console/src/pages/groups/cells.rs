@@ -1,6 +1,6 @@
 //! States, lags and members as markup, for the pages of groups, queues and transactions.
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use uuid::Uuid;
 use uuid::fmt::Hyphenated;
 use weir_admin::groups::omitted;
@@ -17,11 +17,11 @@ const MAX_NAMES: usize = 2;
 /// The letters of a member's random part that are shown.
 const RANDOM_LETTERS: usize = 8;
 
-pub(crate) fn name(visit: &Visit, group: &Group) -> Markup {
+pub(crate) fn name(visit: &Visit, group: &Group) -> Html {
     html! { a href=(super::home(visit, group)) { (text::name(&group.name)) } }
 }
 
-pub(crate) fn state(group: &Group) -> Markup {
+pub(crate) fn state(group: &Group) -> Html {
     let tone = match group.state.as_str() {
         "Stable" => Tone::Good,
         // Kafka's word would say that the queue has no records.
@@ -42,11 +42,11 @@ pub(super) fn tone(level: Level) -> Tone {
 }
 
 /// A badge, with the reason under the pointer.
-pub(crate) fn verdict(verdict: &Verdict) -> Markup {
+pub(crate) fn verdict(verdict: &Verdict) -> Html {
     html! { span title=(text::sentence(&verdict.reason)) { (parts::badge(tone(verdict.level), verdict.level.name())) } }
 }
 
-pub(crate) fn count(count: Option<u64>) -> Markup {
+pub(crate) fn count(count: Option<u64>) -> Html {
     or_none(count.map(figures::count))
 }
 
@@ -55,29 +55,29 @@ pub(crate) fn span(ms: Option<u64>) -> String {
 }
 
 /// A lag in offsets, which may leave out partitions.
-pub(crate) fn bounded_count(offsets: Option<u64>, is_lower_bound: bool) -> Markup {
+pub(crate) fn bounded_count(offsets: Option<u64>, is_lower_bound: bool) -> Html {
     html! { @if is_lower_bound && offsets.is_some() { (at_least()) } (count(offsets)) }
 }
 
 /// The same in time.
-pub(crate) fn bounded_span(ms: Option<u64>, is_lower_bound: bool) -> Markup {
+pub(crate) fn bounded_span(ms: Option<u64>, is_lower_bound: bool) -> Html {
     html! { @if is_lower_bound && ms.is_some() { (at_least()) } (span(ms)) }
 }
 
-fn at_least() -> Markup {
+fn at_least() -> Html {
     html! { span title="At least: partitions without a valid committed offset or a leader, and hidden topics, are not counted." { "≥ " } }
 }
 
-pub(crate) fn lag(group: &Group) -> Markup {
+pub(crate) fn lag(group: &Group) -> Html {
     bounded_count(group.records(), omitted::in_group(group))
 }
 
-pub(crate) fn time_lag(group: &Group) -> Markup {
+pub(crate) fn time_lag(group: &Group) -> Html {
     bounded_span(group.age_ms(), omitted::in_group(group))
 }
 
 /// The first few of `names`, and the number of the others.
-pub(crate) fn few(names: impl ExactSizeIterator<Item = Markup>) -> Markup {
+pub(crate) fn few(names: impl ExactSizeIterator<Item = Html>) -> Html {
     let count = names.len();
     html! {
         @for (index, name) in names.take(MAX_NAMES).enumerate() { @if index > 0 { ", " } (name) }
@@ -86,7 +86,7 @@ pub(crate) fn few(names: impl ExactSizeIterator<Item = Markup>) -> Markup {
     }
 }
 
-pub(crate) fn topics(visit: &Visit, group: &Group) -> Markup {
+pub(crate) fn topics(visit: &Visit, group: &Group) -> Html {
     let names = group.topics.iter().map(|lag| parts::named(visit.link("topics"), &lag.topic));
     html! { (few(names)) @if group.has_hidden_topics { " " small { "and topics that you may not describe" } } }
 }
@@ -104,7 +104,7 @@ pub(super) fn member_name(GroupMember { id, client_id, progress, .. }: &GroupMem
     if is_telling { short_id(id).to_owned() } else { format!("{client_id}-{id:.RANDOM_LETTERS$}") }
 }
 
-pub(crate) fn members(visit: &Visit, members: &[GroupMember], empty: Markup) -> Markup {
+pub(crate) fn members(visit: &Visit, members: &[GroupMember], empty: Html) -> Html {
     let client = |it: &GroupMember| {
         let filter = &it.client_id[..it.client_id.floor_char_boundary(u8::MAX.into())];
         let link = visit.link("clients").with("q", filter);
@@ -119,5 +119,5 @@ pub(crate) fn members(visit: &Visit, members: &[GroupMember], empty: Markup) -> 
         .column(Column::text("Host", |it: &GroupMember| text::name(&it.host)).minor())
         .column(partitions.sorted_by(|it| it.partitions.len()))
         .empty(empty)
-        .render()
+        .to_html()
 }

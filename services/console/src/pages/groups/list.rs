@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use weir_admin::groups::verdict::{Level, Verdict};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_private::groups::{Group, Groups};
@@ -32,7 +32,7 @@ impl Row {
     }
 
     /// The verdict, and the partition that needs attention.
-    pub(crate) fn verdict_cell(&self) -> Markup {
+    pub(crate) fn verdict_cell(&self) -> Html {
         let Some(verdict) = &self.verdict else {
             let is_delivery = self.group.name.starts_with(DELIVERY_GROUP_PREFIX);
             return parts::badge(Tone::Plain, if is_delivery { "delivery" } else { "queue" });
@@ -70,10 +70,10 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .filter(Row::words)
         .empty(if is_complete { no_groups() } else { unknown_groups() });
     let count = or_none(is_complete.then(|| figures::count(rows.len())));
-    Ok(Page::new("Groups").remark(count).refreshed().content(listing.render()))
+    Ok(Page::new("Groups").remark(count).refreshed().content(listing.to_html()))
 }
 
-fn no_groups() -> Markup {
+fn no_groups() -> Html {
     parts::empty(
         "No groups to show",
         "A group that you may describe appears when a consumer joins it or commits an offset.",
@@ -82,7 +82,7 @@ fn no_groups() -> Markup {
 }
 
 /// Stands for a list that is empty because coordinators have not answered.
-pub(crate) fn unknown_groups() -> Markup {
+pub(crate) fn unknown_groups() -> Html {
     parts::empty("The groups are not known", "Their coordinators have not answered.", "")
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use tokio::time::timeout;
 use weir_admin::groups::omitted;
 use weir_admin::groups::verdict::{Level, Verdict};
@@ -152,7 +152,7 @@ async fn starts(visit: &Visit, rows: &[Row<'_>]) -> BTreeMap<TopicPartition, i64
     timeout(STARTS_PATIENCE, starts).await.ok().and_then(Result::ok).unwrap_or_default()
 }
 
-fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor: &str) -> Markup {
+fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor: &str) -> Html {
     let last_commit = or_none(timeline.last_commit_ms.map(figures::ago));
     let offsets = figures::offset_unit(group.records());
     let unit = match omitted::uncommitted(group) {
@@ -170,7 +170,7 @@ fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor
     }
 }
 
-fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&Verdict>) -> Markup {
+fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&Verdict>) -> Html {
     let verdict_on = |row: &Row<'_>| {
         verdict.filter(|it| it.place.as_ref().is_some_and(|at| at.topic == row.topic && at.partition == row.partition))
     };
@@ -203,10 +203,10 @@ fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&Verdict>) -> Mar
         .column(Column::number("Lag", lag).sorted_by(Row::records))
         .column(Column::number("Time lag", |row: &Row<'_>| cells::span(row.age_ms())).sorted_by(Row::age_ms))
         .column(Column::number("Unmoved for", |row: &Row<'_>| cells::span(row.waited_ms())).sorted_by(Row::waited_ms))
-        .render()
+        .to_html()
 }
 
-fn no_members(group: &Group) -> Markup {
+fn no_members(group: &Group) -> Html {
     if group.name.starts_with(DELIVERY_GROUP_PREFIX) {
         return parts::empty("No members", "This group belongs to a delivery. No consumer can join it.", "");
     }

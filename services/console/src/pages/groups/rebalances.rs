@@ -1,6 +1,6 @@
 //! The timeline of a group's rebalances.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_private::rebalances::{Rebalance, Shift};
 
 use super::cells::{self, short_id};
@@ -33,11 +33,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     Ok(page(visit, &found.group, "rebalances").refreshed().content(content))
 }
 
-fn took(rebalance: &Rebalance) -> Markup {
+fn took(rebalance: &Rebalance) -> Html {
     rebalance.took_ms.map_or_else(|| parts::badge(Tone::Warning, "Running"), |ms| html! { (cells::span(Some(ms))) })
 }
 
-fn causes(rebalance: &Rebalance) -> Markup {
+fn causes(rebalance: &Rebalance) -> Html {
     html! {
         @for cause in &rebalance.causes {
             div {
@@ -50,7 +50,7 @@ fn causes(rebalance: &Rebalance) -> Markup {
     }
 }
 
-fn shifts(rebalance: &Rebalance) -> Markup {
+fn shifts(rebalance: &Rebalance) -> Html {
     html! {
         @for shift in &rebalance.shifts {
             div {

@@ -1,6 +1,6 @@
 //! Lets a group without members continue from other offsets, and shows them beforehand.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::groups::reset::{CommitError, Reset};
 use weir_admin::groups::target::{Target, TargetError};
 use weir_admin::log_position::{LogPosition, resolve};
@@ -149,7 +149,7 @@ fn loss(group: &Group, changes: &[Change<'_>]) -> String {
     format!("The group skips {skipped} and repeats {repeated}{uncounted}. The old offsets are lost.{finished}")
 }
 
-fn preview(visit: &Visit, changes: &[Change<'_>], remarks: &[String]) -> Markup {
+fn preview(visit: &Visit, changes: &[Change<'_>], remarks: &[String]) -> Html {
     let (shown, more) = changes.split_at(changes.len().min(MAX_PREVIEWED));
     let listing = Listing::new(visit, "offsets", shown)
         .column(Column::text("Topic", |it: &Change<'_>| text::name(&it.partition.topic)))

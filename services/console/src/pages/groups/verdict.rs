@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::groups::verdict::{Level, Place, Verdict};
 use weir_client::TransactionDescription;
 use weir_private::groups::{Group, LONG_MS, PartitionLag};
@@ -31,7 +31,7 @@ pub(super) struct Details<'a> {
 }
 
 impl Details<'_> {
-    pub(super) fn render(&self, visit: &Visit) -> Markup {
+    pub(super) fn render(&self, visit: &Visit) -> Html {
         let rebalances = html! { a href=(home(visit, self.group).join("rebalances")) { "See the rebalances" } };
         html! {
             @if let Some(verdict) = Verdict::of(self.group) {
@@ -51,7 +51,7 @@ impl Details<'_> {
     }
 
     /// The member that reads the partition of a verdict, and the link to its next record.
-    fn next_step(&self, visit: &Visit, place: Option<&Place>) -> Markup {
+    fn next_step(&self, visit: &Visit, place: Option<&Place>) -> Html {
         let Some(place) = place else { return html! {} };
         let row = self.rows.iter().find(|row| row.topic == place.topic && row.partition == place.partition);
         html! {

@@ -1,6 +1,6 @@
 //! All links, as `weir link list` shows them.
 
-use maud::Render;
+use maud::ToHtml;
 use weir_admin::links;
 use weir_private::links::LinkDescription;
 
@@ -28,5 +28,5 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             "A link copies another cluster into this one, with the same records at the same offsets.",
             Command::new("link create").word("NAME").option("from", "HOST:PORT"),
         ));
-    Ok(Page::new("Links").remark(figures::count(links.len())).refreshed().content(listing.render()))
+    Ok(Page::new("Links").remark(figures::count(links.len())).refreshed().content(listing.to_html()))
 }

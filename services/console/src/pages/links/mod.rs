@@ -10,13 +10,13 @@
 pub(crate) mod list;
 pub(crate) mod overview;
 
-use maud::Markup;
+use maud::Html;
 use weir_admin::links::Lag;
 use weir_private::links::{CopyState, LinkDescription, LinkState, LinkedTopic};
 
 use crate::ui::{Tone, figures, parts};
 
-fn state(link: &LinkDescription) -> Markup {
+fn state(link: &LinkDescription) -> Html {
     let tone = match link.state {
         LinkState::Paused | LinkState::Promoted => Tone::Plain,
         LinkState::Copying => Tone::Good,

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::slice;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::links::{self, Lag, is_source_away};
 use weir_private::links::{CopyState, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic, Remark};
 use weir_protocol::error_code::ErrorCode;
@@ -52,11 +52,11 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn problem(Remark { subject, reason, next }: &Remark) -> Markup {
+fn problem(Remark { subject, reason, next }: &Remark) -> Html {
     parts::notice(Tone::Bad, &format!("{subject}: {reason}."), html! { p { "Next: " (text::sentence(next)) "." } })
 }
 
-fn remarks(visit: &Visit, name: &'static str, remarks: &[Remark]) -> Markup {
+fn remarks(visit: &Visit, name: &'static str, remarks: &[Remark]) -> Html {
     let listing = Listing::new(visit, name, remarks)
         .column(Column::text("Subject", |it: &Remark| text::name(&it.subject)))
         .column(Column::text("Reason", |it: &Remark| text::sentence(&it.reason)))
@@ -64,7 +64,7 @@ fn remarks(visit: &Visit, name: &'static str, remarks: &[Remark]) -> Markup {
     html! { (listing) }
 }
 
-fn open_transactions(visit: &Visit, link: &LinkDescription) -> Markup {
+fn open_transactions(visit: &Visit, link: &LinkDescription) -> Html {
     type Row<'a> = (&'a String, &'a i64);
     let rows = Vec::from_iter(&link.open_transactions);
     let listing = Listing::new(visit, "transactions", &rows)
@@ -73,7 +73,7 @@ fn open_transactions(visit: &Visit, link: &LinkDescription) -> Markup {
     parts::section("Open transactions, which a promotion would abort", listing)
 }
 
-fn stats(link: &LinkDescription) -> Markup {
+fn stats(link: &LinkDescription) -> Html {
     html! {
         dl.stats {
             (parts::stat("Lag", lag_in(link, &link.topics), "in offsets to be copied"))
@@ -85,7 +85,7 @@ fn stats(link: &LinkDescription) -> Markup {
     }
 }
 
-fn definition(link: &LinkDescription) -> Markup {
+fn definition(link: &LinkDescription) -> Html {
     let settings = &link.settings;
     let code = |value: &str| html! { code { (text::line(value.as_bytes(), MAX_OPTION_BYTES)) } };
     let options = [
@@ -108,7 +108,7 @@ fn definition(link: &LinkDescription) -> Markup {
     }
 }
 
-fn topics(visit: &Visit, link: &LinkDescription) -> Markup {
+fn topics(visit: &Visit, link: &LinkDescription) -> Html {
     type Row = LinkedTopic;
     let name = |it: &Row| parts::named(visit.link("topics"), &it.name);
     let partitions = |it: &Row| figures::count(it.partition_count);
@@ -123,7 +123,7 @@ fn topics(visit: &Visit, link: &LinkDescription) -> Markup {
 }
 
 /// The partitions that are not promoted: first those that are held up, then by their lag.
-fn partitions(visit: &Visit, link: &LinkDescription) -> Markup {
+fn partitions(visit: &Visit, link: &LinkDescription) -> Html {
     type Row<'a> = (&'a str, &'a LinkedPartition);
     let mut rows: Vec<Row<'_>> =
         link.topics.iter().flat_map(|topic| topic.partitions.iter().map(|it| (topic.name.as_str(), it))).collect();
@@ -140,7 +140,7 @@ fn partitions(visit: &Visit, link: &LinkDescription) -> Markup {
     html! { @if !rows.is_empty() { (parts::section("Partitions", listing)) } }
 }
 
-fn copy_state(state: CopyState) -> Markup {
+fn copy_state(state: CopyState) -> Html {
     let tone = match state {
         CopyState::Copying => Tone::Good,
         CopyState::Paused | CopyState::Promoting | CopyState::Promoted => Tone::Plain,

@@ -1,7 +1,7 @@
 //! The dashboards and the saved queries. A dashboard comes with empty panels, and `dashboard.js` fetches each by itself, so a
 //! slow query holds up no other.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::drawing::Shape;
 use super::store::{MAX_QUERIES_OF_DASHBOARD, Saved, Store};
@@ -109,7 +109,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn panel(visit: &Visit, title: &str, saved: &Saved) -> Markup {
+fn panel(visit: &Visit, title: &str, saved: &Saved) -> Html {
     html! {
         section.panel data-chart=(saved.chart.word()) data-address=(visit.here().with("panel", title)) {
             h2 { a href=(saved_link(visit, title)) title="Open the query" { (text::name(title)) } }

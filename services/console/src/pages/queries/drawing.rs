@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::{Deserialize, Serialize};
 use weir_client::timestamp;
 use weir_protocol::ordered::Ordered;
@@ -48,7 +48,7 @@ impl Shape {
     }
 
     /// `label` names a table for a screen reader.
-    pub(super) fn draw(self, answer: &Answer, label: &str, zoom: Zoom) -> Markup {
+    pub(super) fn draw(self, answer: &Answer, label: &str, zoom: Zoom) -> Html {
         match self {
             Self::Table => grid::table(answer, label),
             _ if answer.rows.is_empty() => html! { p.empty { "No rows." } },
@@ -70,7 +70,7 @@ fn number(value: Option<&str>) -> f64 {
 }
 
 /// A number for people. An integer or a decimal keeps all its digits.
-fn figure(value: Option<&str>, type_name: &str) -> Markup {
+fn figure(value: Option<&str>, type_name: &str) -> Html {
     let decimal = value.filter(|_| type_name.starts_with("DECIMAL")).and_then(|text| text.split_once('.'));
     html! {
         @if let Some(integer) = value.and_then(|text| text.parse::<i128>().ok()) {
@@ -90,14 +90,14 @@ fn label_of(row: &[Option<String>], columns: &[usize]) -> String {
 }
 
 /// Keeps the first [`MAX_SERIES`] of `columns`, and tells of the others.
-fn limit(columns: &mut Vec<usize>) -> Markup {
+fn limit(columns: &mut Vec<usize>) -> Html {
     let omitted = columns.len().saturating_sub(MAX_SERIES);
     columns.truncate(MAX_SERIES);
     html! { @if omitted > 0 { small { "The chart lacks " (figures::counted(omitted, "further column")) "." } } }
 }
 
 /// The first time is the axis. Each column of numbers is a line, for each value of the columns of text.
-fn lines(answer: &Answer, zoom: Zoom) -> Markup {
+fn lines(answer: &Answer, zoom: Zoom) -> Html {
     let mut values = columns_of(answer, |kind| kind == ColumnKind::Number);
     let omission = limit(&mut values);
     let labels = columns_of(answer, |kind| matches!(kind, ColumnKind::Text | ColumnKind::Boolean));
@@ -149,7 +149,7 @@ fn lines(answer: &Answer, zoom: Zoom) -> Markup {
 }
 
 /// Each row has a bar for each column of numbers, and the other columns as its label. Without any, the first is the label.
-fn bars(answer: &Answer) -> Markup {
+fn bars(answer: &Answer) -> Html {
     let mut values = columns_of(answer, |kind| kind == ColumnKind::Number);
     let mut labels = columns_of(answer, |kind| kind != ColumnKind::Number);
     if labels.is_empty() && values.len() > 1 {
@@ -206,7 +206,7 @@ fn bars(answer: &Answer) -> Markup {
 }
 
 /// Each value of the first row.
-fn numbers(answer: &Answer) -> Markup {
+fn numbers(answer: &Answer) -> Html {
     let mut columns = columns_of(answer, |_| true);
     let omission = limit(&mut columns);
     html! {

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::json;
 use weir_services::web::{self, Response};
 
@@ -70,7 +70,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
     Ok(page.status(outcome.as_ref().map(status_of).unwrap_or_default()).content(content).into())
 }
 
-fn editor(visit: &Visit, query: &str, relations: &[Relation]) -> Markup {
+fn editor(visit: &Visit, query: &str, relations: &[Relation]) -> Html {
     let example = text::plain(&preview(example_relation(relations).map_or("orders", |it| it.sql.as_str())));
     html! {
         form #editor action=(visit.link("sql")) {
@@ -89,7 +89,7 @@ fn editor(visit: &Visit, query: &str, relations: &[Relation]) -> Markup {
     }
 }
 
-fn result(visit: &Visit, query: &str, shape: Shape, answer: &Answer) -> Markup {
+fn result(visit: &Visit, query: &str, shape: Shape, answer: &Answer) -> Html {
     let unzoomed = visit.here().without(zoom::PARAMETER);
     let shapes = Shape::ALL.map(|it| (it.label(), unzoomed.clone().with("chart", it.word()), it == shape));
     let zoom = Zoom::of(visit);
@@ -125,7 +125,7 @@ fn preview(relation: impl Display) -> String {
 }
 
 /// Queries to begin with.
-fn first_steps(visit: &Visit, relations: &[Relation]) -> Markup {
+fn first_steps(visit: &Visit, relations: &[Relation]) -> Html {
     let Some(Relation { sql: from, name, .. }) = example_relation(relations) else {
         return parts::empty("Nothing to query yet", "Each topic and table that you may read appears here.", "");
     };
@@ -155,7 +155,7 @@ fn first_steps(visit: &Visit, relations: &[Relation]) -> Markup {
 }
 
 /// The tables and topics. `editor.js` fetches the columns of one when it is opened.
-fn catalog(visit: &Visit, relations: &[Relation]) -> Markup {
+fn catalog(visit: &Visit, relations: &[Relation]) -> Html {
     html! {
         aside.catalog aria-label="Tables and topics" {
             h2 { "Tables and topics" }

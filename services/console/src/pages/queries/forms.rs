@@ -1,6 +1,6 @@
 //! Saves a query, pins it to a dashboard, or deletes it. The field `saved` names the query that is changed.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::drawing::Shape;
 use super::store::{self, Change, Saved, Store};
@@ -104,6 +104,6 @@ fn produce(name: &str) -> Command {
     Command::new("produce").word(QUERIES_TOPIC).option("key", name)
 }
 
-fn step(title: &str, command: &Command) -> Markup {
+fn step(title: &str, command: &Command) -> Html {
     html! { div.field { span { (title) } (command) } }
 }

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::records::csv::{self, Cells};
 
 use crate::sql::{Answer, ColumnKind};
@@ -15,7 +15,7 @@ const MAX_CELL_BYTES: usize = 400;
 const MAX_TABLE_BYTES: usize = 32 << 10;
 
 /// `label` names the table for a screen reader.
-pub(super) fn table(answer: &Answer, label: &str) -> Markup {
+pub(super) fn table(answer: &Answer, label: &str) -> Html {
     let columns = &answer.columns[..answer.columns.len().min(MAX_SHOWN_COLUMNS)];
     let classes = Vec::from_iter(columns.iter().map(|it| (it.kind() == ColumnKind::Number).then_some("number")));
     let mut rows = Vec::new();
@@ -25,8 +25,9 @@ pub(super) fn table(answer: &Answer, label: &str) -> Markup {
             break;
         }
         let row = html! { tr { @for (value, class) in values.iter().zip(&classes) { td class=[class] { (cell(value.as_deref())) } } } };
-        bytes += row.0.len();
-        rows.push(row);
+        let row = row.into_string();
+        bytes += row.len();
+        rows.push(Html::from_already_escaped(row));
     }
     html! {
         div.table.rows tabindex="0" role="group" aria-label=(text::plain(label)) {
@@ -51,7 +52,7 @@ pub(super) fn table(answer: &Answer, label: &str) -> Markup {
     }
 }
 
-pub(super) fn cell(value: Option<&str>) -> Markup {
+pub(super) fn cell(value: Option<&str>) -> Html {
     html! { @if let Some(value) = value { (text::line(value.as_bytes(), MAX_CELL_BYTES)) } @else { i.muted { "NULL" } } }
 }
 

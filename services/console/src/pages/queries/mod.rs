@@ -18,7 +18,7 @@ mod pauses;
 pub(super) mod store;
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_client::host::Resource;
 use weir_protocol::acl::Operation;
 
@@ -47,7 +47,7 @@ fn typed_query(visit: &Visit) -> Option<String> {
 }
 
 /// Stands for an answer on a node that runs no SQL.
-fn off() -> Markup {
+fn off() -> Html {
     parts::empty(
         "SQL is off on this node",
         "Queries run in DuckDB, each in a confined process. To switch them on, install DuckDB on the node and start the node \
@@ -64,7 +64,7 @@ fn status_of(outcome: &Result<Answer, QueryError>) -> StatusCode {
     }
 }
 
-fn failure(error: &QueryError) -> Markup {
+fn failure(error: &QueryError) -> Html {
     let message = error.to_string();
     let is_at_dash = message.contains(r#"syntax error at or near "-""#);
     html! {
@@ -76,7 +76,7 @@ fn failure(error: &QueryError) -> Markup {
 }
 
 /// All that limits the truth of an answer.
-fn remarks(answer: &Answer) -> Markup {
+fn remarks(answer: &Answer) -> Html {
     html! {
         @if answer.is_cut {
             small.cut { "The result is cut after " (figures::counted(answer.rows.len(), "row")) ". Aggregate or filter it." }

@@ -1,6 +1,6 @@
 //! The parts that the list of dead letters and the page of one share.
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use weir_admin::queues::dead_letters::MAX_TOPIC_BYTES;
 use weir_admin::queues::letter::{Letter, Origin};
 use weir_admin::queues::redrive::single::{LetterState, Place};
@@ -25,7 +25,7 @@ pub(super) fn can_settle(visit: &Visit, keeper: Keeper<'_>) -> bool {
     }
 }
 
-pub(super) fn state(state: Option<LetterState>) -> Markup {
+pub(super) fn state(state: Option<LetterState>) -> Html {
     match state {
         None => html! {},
         Some(LetterState::Dead) => parts::badge(Tone::Warning, "Dead"),
@@ -38,9 +38,9 @@ pub(super) fn state(state: Option<LetterState>) -> Markup {
 }
 
 /// A link to the record that a letter stands for.
-pub(super) fn origin(visit: &Visit, letter: Option<&Letter<'_>>) -> Markup {
+pub(super) fn origin(visit: &Visit, letter: Option<&Letter<'_>>) -> Html {
     let origin = letter.and_then(Letter::origin).filter(|it| it.partition.topic.len() <= MAX_TOPIC_BYTES);
-    let Some(Origin { partition, offset }) = origin else { return figures::NONE.render() };
+    let Some(Origin { partition, offset }) = origin else { return figures::NONE.to_html() };
     let link = visit.record_link(&partition.topic, partition.partition.get(), offset);
     html! { a href=(link) { (text::name(&format!("{partition} at {offset}"))) } }
 }

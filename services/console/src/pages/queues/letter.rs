@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::sync::OwnedSemaphorePermit;
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::letter::Letter;
@@ -76,7 +76,7 @@ fn command(name: &'static str, letter: &Single<'_>, keeper: Keeper<'_>) -> Comma
     }
 }
 
-fn facts(visit: &Visit, single: &Single<'_>) -> Markup {
+fn facts(visit: &Visit, single: &Single<'_>) -> Html {
     let Some(letter) = Letter::of(&single.record) else { return html! {} };
     let key = single.record.key.as_deref().map(|key| text::line(key, MAX_TEXT_BYTES));
     html! {
@@ -90,7 +90,7 @@ fn facts(visit: &Visit, single: &Single<'_>) -> Markup {
     }
 }
 
-fn no_copy() -> Markup {
+fn no_copy() -> Html {
     html! { p.muted { "The letter has no copy of its record. A retry reads the original, if its topic still has it." } }
 }
 
@@ -208,7 +208,7 @@ fn plan_retry(
     Ok(if warnings.is_empty() { plan } else { plan.destroys(warnings.join(" ")) })
 }
 
-fn outcome(retried: &Retried, list: &Link) -> Markup {
+fn outcome(retried: &Retried, list: &Link) -> Html {
     let back = html! { a href=(list) { "See the dead letters" } };
     let (redrive, notes, new_letter) = match retried {
         Retried::Written(partition) => {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::letter::{DELIVERY, Letter};
 use weir_admin::queues::redrive::single::{LetterState, Place};
@@ -30,7 +30,7 @@ struct Row<'a> {
     /// `None` if its headers were cut before those of a letter.
     letter: Option<Letter<'a>>,
     standing: Option<Standing<'a>>,
-    preview: Markup,
+    preview: Html,
 }
 
 pub(crate) async fn of_queue(visit: &Visit) -> Result<Page, Problem> {
@@ -73,7 +73,7 @@ async fn of_delivery(visit: &Visit, name: &str) -> Result<Page, Problem> {
         .content(content))
 }
 
-async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Markup, Problem> {
+async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Html, Problem> {
     let (topic, _memory) = (&query.topic.clone(), visit.memory.charge(MAX_MEMORY_BYTES)?);
     let query = Query { direction: Direction::NewestFirst, cut_bytes: Some(CUT_BYTES), ..query };
     let position = visit.parsed("continue", str::parse::<Position>)?;
@@ -113,7 +113,7 @@ async fn letters(visit: &Visit, query: Query, explanation: &str) -> Result<Marku
 }
 
 /// Decodes each value with the schemas of the topic that it was written for. In another context, its id means another schema.
-async fn previews(visit: &Visit, topic: &str, all: &[Found]) -> Vec<Markup> {
+async fn previews(visit: &Visit, topic: &str, all: &[Found]) -> Vec<Html> {
     let mut runs = Vec::new();
     for run in all.chunk_by(|a, b| origin_topic(a) == origin_topic(b)) {
         runs.push(records::previews(visit, origin_topic(&run[0]).unwrap_or(topic), run));
@@ -131,7 +131,7 @@ fn may_lack_headers(found: &Found) -> bool {
     found.is_cut && sizes.sum::<usize>() > CUT_BYTES as usize / 2
 }
 
-fn button(visit: &Visit, topic: &str, keeper: Keeper<'_>) -> Markup {
+fn button(visit: &Visit, topic: &str, keeper: Keeper<'_>) -> Html {
     let (label, link) = match keeper {
         Keeper::Delivery(name) => (format!("delivery {name}"), visit.link("deliveries").join(name).join("redrive")),
         Keeper::Bookmark(Owner::Queue(queue)) => (queue.to_owned(), visit.link("queues").join(queue).join("redrive")),
@@ -161,14 +161,14 @@ impl Row<'_> {
         Place { partition: self.found.partition, offset: self.found.record.offset }
     }
 
-    fn value(&self) -> Markup {
+    fn value(&self) -> Html {
         if self.letter.as_ref().is_some_and(|it| !it.has_copy()) {
             return html! { span.muted { "no copy" } };
         }
         self.preview.clone()
     }
 
-    fn cause(&self) -> Markup {
+    fn cause(&self) -> Html {
         let Some(letter) = &self.letter else {
             return html! { span.muted { "Its headers are too large for this list. Its page has the cause." } };
         };
@@ -180,7 +180,7 @@ impl Row<'_> {
         }
     }
 
-    fn actions(&self, visit: &Visit, topic: &str) -> Markup {
+    fn actions(&self, visit: &Visit, topic: &str) -> Html {
         let is_offered =
             self.standing.is_some_and(|it| it.state == Some(LetterState::Dead) && cells::can_settle(visit, it.keeper));
         let page = cells::link(visit, topic, self.place());

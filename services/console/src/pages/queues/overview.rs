@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use weir_admin::groups::omitted;
 use weir_admin::queues::count::Count;
 use weir_admin::queues::dead_letters::Owner;
@@ -36,7 +36,7 @@ struct Row<'a> {
     topic: &'a str,
     lag: PartitionLag,
     blocker: Option<&'a Blocker>,
-    preview: Markup,
+    preview: Html,
 }
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
@@ -126,9 +126,9 @@ impl Row<'_> {
         self.blocker.map(|it| it.offset).or((self.lag.records > Some(0)).then_some(self.lag.offset))
     }
 
-    fn state(&self, members: &[GroupMember]) -> Markup {
+    fn state(&self, members: &[GroupMember]) -> Html {
         let (tone, label, detail) = match self.blocker.map(|it| &it.wait) {
-            None if self.first().is_none() => return figures::NONE.render(),
+            None if self.first().is_none() => return figures::NONE.to_html(),
             None | Some(Wait::Fetch) => (Tone::Plain, "Waiting", String::new()),
             Some(Wait::Verdict { member, left_ms }) => {
                 let known = members.iter().find(|it| Some(&it.id) == member.as_ref());
@@ -187,10 +187,10 @@ async fn add_previews(visit: &Visit, rows: &mut [Row<'_>]) -> Result<(), Problem
     Ok(())
 }
 
-fn partitions(visit: &Visit, rows: &[Row<'_>], members: &[GroupMember]) -> Markup {
+fn partitions(visit: &Visit, rows: &[Row<'_>], members: &[GroupMember]) -> Html {
     let offset = |row: &Row<'_>| match row.first() {
         Some(offset) => html! { a href=(visit.record_link(row.topic, row.lag.partition, offset)) { (offset) } },
-        None => figures::NONE.render(),
+        None => figures::NONE.to_html(),
     };
     Listing::new(visit, "partitions", rows)
         .column(Column::text("Topic", |row: &Row<'_>| parts::named(visit.link("topics"), row.topic)))
@@ -202,5 +202,5 @@ fn partitions(visit: &Visit, rows: &[Row<'_>], members: &[GroupMember]) -> Marku
             Column::number("Unfinished", |row: &Row<'_>| cells::count(row.lag.records)).sorted_by(|it| it.lag.records),
         )
         .column(Column::number("Time lag", |row: &Row<'_>| cells::span(row.lag.age_ms)).minor())
-        .render()
+        .to_html()
 }

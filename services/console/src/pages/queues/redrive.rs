@@ -4,7 +4,7 @@ use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::sync::Mutex;
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::doubt::Decision;
@@ -71,11 +71,11 @@ pub(crate) async fn in_topic(visit: &Visit) -> Result<Reply, Problem> {
     form.run(visit, plan, |order| send(visit, order, page(), back.clone())).await
 }
 
-fn max_field(visit: &Visit) -> Markup {
+fn max_field(visit: &Visit) -> Html {
     Field::new(visit, "max", "At most").example("all").hint("The oldest dead letters of a partition go first.").text()
 }
 
-fn doubt_field(visit: &Visit) -> Markup {
+fn doubt_field(visit: &Visit) -> Html {
     Field::new(visit, "in-doubt", "Letters in doubt")
         .hint("An interrupted redrive can leave letters that may or may not have been sent.")
         .select([("", "Stop and name them"), ("send", "Send them again"), ("discard", "Discard them")])

@@ -1,7 +1,7 @@
 //! The form above the records: one box for the query, and below it the range and the way of showing. It is sent by GET, so
 //! each search has an address.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::records::decoder::Decoder;
 
 use super::content::View;
@@ -27,7 +27,7 @@ const EXAMPLES: [(&str, &str); 8] = [
     ("key = 1042 and header.source = web", "the key and the headers"),
 ];
 
-pub(super) fn bar(visit: &Visit, order: Order, partitions: usize) -> Markup {
+pub(super) fn bar(visit: &Visit, order: Order, partitions: usize) -> Html {
     let here = carried_to(visit, "records");
     let all = topic_page(visit, "records");
     let orders = [
@@ -67,7 +67,7 @@ pub(super) fn bar(visit: &Visit, order: Order, partitions: usize) -> Markup {
     }
 }
 
-fn partition(visit: &Visit, count: usize) -> Markup {
+fn partition(visit: &Visit, count: usize) -> Html {
     let field = Field::new(visit, "partition", "Partition");
     if count > MAX_LISTED_PARTITIONS {
         return field.example("all").text();
@@ -76,7 +76,7 @@ fn partition(visit: &Visit, count: usize) -> Markup {
     field.select([(String::new(), "All".to_owned())].into_iter().chain(each))
 }
 
-fn range(visit: &Visit, here: &Link) -> Markup {
+fn range(visit: &Visit, here: &Link) -> Html {
     let recent = |from: &str| RECENT.iter().find(|it| it.0 == from).map(|it| it.1);
     let summary = match (visit.field("from"), visit.field("until")) {
         (None, None) => "All".to_owned(),
@@ -105,7 +105,7 @@ fn range(visit: &Visit, here: &Link) -> Markup {
     }
 }
 
-fn display(visit: &Visit) -> Markup {
+fn display(visit: &Visit) -> Html {
     let [key, value] = View::of(visit).map_or([Decoder::Auto; 2], |view| view.0);
     let choice = |name, label, decoder: Decoder| {
         let options = Decoder::ALL.map(|(it, _, label)| (it.chosen().unwrap_or_default(), label));

@@ -1,7 +1,7 @@
 //! Fields as columns of the table and of CSV: those that the search compares, and those that the user has added.
 
 use bytes::Bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::records::csv;
 use weir_admin::records::decoder::guess;
 use weir_admin::records::payload::Part;
@@ -99,7 +99,7 @@ impl Column {
         }
     }
 
-    pub(super) fn heading(&self) -> Markup {
+    pub(super) fn heading(&self) -> Html {
         let name = text::plain(&self.name);
         html! {
             th.column {
@@ -110,7 +110,7 @@ impl Column {
     }
 
     /// `contents` are those of the record's key and value.
-    pub(super) fn cell(&self, found: &Found, contents: [Option<&Content>; 2]) -> Markup {
+    pub(super) fn cell(&self, found: &Found, contents: [Option<&Content>; 2]) -> Html {
         let record = &found.record;
         let cell = self.read(record, contents);
         let shown = match &cell {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::de::IgnoredAny;
 use weir_admin::records::decoder::{self, Decoder};
 use weir_admin::records::hex;
@@ -145,7 +145,7 @@ impl Content {
     }
 
     /// Its start, as one line of about `max_bytes`.
-    pub(super) fn line(&self, max_bytes: usize) -> Markup {
+    pub(super) fn line(&self, max_bytes: usize) -> Html {
         html! {
             @if self.bytes.is_empty() {
                 i.muted { "empty" }

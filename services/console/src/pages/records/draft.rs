@@ -3,7 +3,7 @@
 //! Decoding and encoding may change bytes. So a part whose fields come back as they were sent keeps the bytes of its original.
 
 use bytes::Bytes;
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::records::decoder::Decoder;
 use weir_admin::records::hex;
 use weir_admin::records::payload::{self, Part};
@@ -101,7 +101,7 @@ impl Draft {
         draft
     }
 
-    pub(super) fn fields(&self, visit: &Visit) -> Markup {
+    pub(super) fn fields(&self, visit: &Visit) -> Html {
         let (label, encoding_label, rows, example) = match self.part {
             Part::Key => ("Key", "Key as", self.text.lines().count().clamp(1, 6), "none"),
             Part::Value => ("Value", "Value as", 10, ""),

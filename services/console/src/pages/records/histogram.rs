@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use futures_util::future::{try_join_all, try_join3};
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::time::timeout;
 use weir_admin::search::{Bound, Direction, Found, Query};
 use weir_client::{Client, ClientError, Isolation, OffsetSpec, timestamp};
@@ -65,7 +65,7 @@ impl Histogram {
     }
 
     /// `listed` are the records of the page.
-    pub(super) async fn render(self, visit: &Visit, query: &Query, listed: &[Found]) -> Markup {
+    pub(super) async fn render(self, visit: &Visit, query: &Query, listed: &[Found]) -> Html {
         let estimate = match self.0 {
             Ok(bars) => bars,
             Err(reason) => return html! { p.muted { (reason) } },
@@ -173,7 +173,7 @@ fn edges(first_ms: i64, last_ms: i64, max_bars: usize) -> Vec<i64> {
     (first_ms / width_ms..=(last_ms / width_ms).saturating_add(1)).map(|index| index.saturating_mul(width_ms)).collect()
 }
 
-fn draw(bars: &[Bar], records: &Link, query: &Query, is_estimate: bool) -> Markup {
+fn draw(bars: &[Bar], records: &Link, query: &Query, is_estimate: bool) -> Html {
     let [first, second, .., last] = bars else { return html! {} };
     let highest = bars.iter().map(|bar| bar.offsets).fold(1, u64::max);
     let is_filtered = !query.filter.is_empty();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join};
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::search::{Bound, Found, Position, Query, Search};
 use weir_delivery::filter::query::{Outline, lacks_zone};
 use weir_protocol::ids::TopicPartition;
@@ -44,7 +44,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     Ok(page.content(html! { div.stack { (bar(visit, order, partitions)) (results) } }))
 }
 
-async fn results(visit: &Visit, order: Order) -> Result<Markup, Problem> {
+async fn results(visit: &Visit, order: Order) -> Result<Html, Problem> {
     let query = Query { cut_bytes: Some(MAX_DECODED_BYTES), ..selection::query(visit, order)? };
     let outline = selection::outline(visit)?;
     let table = Table::of(visit, &outline)?;
@@ -126,7 +126,7 @@ impl Step {
 }
 
 /// The reasons why the result may differ from the user's expectation.
-fn doubts(visit: &Visit, order: Order, until: Option<Bound>, outline: &Outline, progress: &Progress) -> Markup {
+fn doubts(visit: &Visit, order: Order, until: Option<Bound>, outline: &Outline, progress: &Progress) -> Html {
     let assumes_utc = outline.assumes_utc || ["from", "until"].iter().any(|it| visit.field(it).is_some_and(lacks_zone));
     let hidden = format!(
         "An open transaction hides {}: its own records and all later ones. The list and the exports lack them until it ends.",
@@ -154,7 +154,7 @@ fn doubts(visit: &Visit, order: Order, until: Option<Bound>, outline: &Outline, 
     }
 }
 
-fn exports(visit: &Visit) -> Markup {
+fn exports(visit: &Visit) -> Html {
     let formats = [
         ("jsonl", "JSON lines", "The exact bytes, oldest first; weir produce --records imports them"),
         ("decoded", "Decoded", "JSON lines with keys and values decoded by their schemas or the chosen decoders"),
@@ -170,7 +170,7 @@ fn exports(visit: &Visit) -> Markup {
     }
 }
 
-fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Markup {
+fn nothing(query: &Query, outline: &Outline, progress: &Progress) -> Html {
     let write = Command::new("produce").word(&query.topic).option("value", "hello");
     let is_all = query.partitions.is_empty() && (query.from, query.until) == (Bound::Start, Some(Bound::End));
     if query.until.is_none() {

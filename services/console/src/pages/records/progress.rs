@@ -1,6 +1,6 @@
 //! The account of a search over all its steps. The address of the next step carries the sums.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::search::{Coverage, PartitionCoverage, Query};
 
 use crate::link::Link;
@@ -63,7 +63,7 @@ impl Progress {
         self.undecoded > 0 || self.skipped > 0
     }
 
-    pub(super) fn render(&self, query: &Query) -> Markup {
+    pub(super) fn render(&self, query: &Query) -> Html {
         let Self { step, found, searched, skipped, undecoded, hidden } = self;
         let all = searched.saturating_add(step.remaining());
         let place = named(step.partitions.iter());

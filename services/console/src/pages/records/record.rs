@@ -1,6 +1,6 @@
 //! The page of one record, and the way to its neighbours.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::records::decoder::{Decoder, guess};
 use weir_admin::records::hex;
 use weir_admin::records::payload::Part;
@@ -97,7 +97,7 @@ async fn page(visit: &Visit, address: Address<'_>) -> Result<Page, Problem> {
     }))
 }
 
-fn facts(visit: &Visit, Found { record, is_log_append_time, .. }: &Found, schemas: &Schemas) -> Markup {
+fn facts(visit: &Visit, Found { record, is_log_append_time, .. }: &Found, schemas: &Schemas) -> Html {
     let clock = if *is_log_append_time { "broker" } else { "producer" };
     let time = html! {
         (rows::time(record))
@@ -132,7 +132,7 @@ struct Sheet {
 }
 
 impl Sheet {
-    fn render(&self) -> Markup {
+    fn render(&self) -> Html {
         let Found { record, key_bytes, value_bytes, .. } = &self.found;
         let null = |title, sentence| parts::section(title, html! { p.muted { (sentence) } });
         let key = self.part("Key", Part::Key, *key_bytes, KEY_BYTES);
@@ -149,7 +149,7 @@ impl Sheet {
         }
     }
 
-    fn part(&self, title: &str, part: Part, size_bytes: usize, max_bytes: usize) -> Option<Markup> {
+    fn part(&self, title: &str, part: Part, size_bytes: usize, max_bytes: usize) -> Option<Html> {
         let content = Content::of(&self.found.record, part, size_bytes, self.view.0[part as usize], &self.schemas)?;
         let stored = part.of(&self.found.record)?;
         let is_plain_json = matches!(content.kind, Kind::Json);
@@ -189,7 +189,7 @@ impl Sheet {
         Some(parts::section_with(title, aside, body))
     }
 
-    fn kind(&self, kind: &Kind, part: Part) -> Markup {
+    fn kind(&self, kind: &Kind, part: Part) -> Html {
         html! {
             @match kind {
                 Kind::Schema(registered) => {
@@ -207,7 +207,7 @@ impl Sheet {
         }
     }
 
-    fn headers(&self, headers: &[Header]) -> Markup {
+    fn headers(&self, headers: &[Header]) -> Html {
         let shown = headers.get(..MAX_HEADERS).unwrap_or(headers);
         let list = fitted(HEADER_BYTES, |max_bytes| self.header_list(shown, max_bytes / shown.len()));
         let is_cut = shown.len() < headers.len() || self.found.is_cut;
@@ -218,7 +218,7 @@ impl Sheet {
         )
     }
 
-    fn header_list(&self, headers: &[Header], max_bytes: usize) -> Markup {
+    fn header_list(&self, headers: &[Header], max_bytes: usize) -> Html {
         let decoder = match self.view.0 {
             [Decoder::Text, Decoder::Text] | [Decoder::Hex, Decoder::Hex] => self.view.0[0],
             _ => Decoder::Auto,
@@ -240,12 +240,12 @@ impl Sheet {
 }
 
 /// Renders up to `max_bytes` of text, or less if that makes too much HTML.
-fn fitted(mut max_bytes: usize, render: impl Fn(usize) -> Markup) -> Markup {
+fn fitted(mut max_bytes: usize, render: impl Fn(usize) -> Html) -> Html {
     let max_html_bytes = MAX_GROWTH * max_bytes;
     loop {
-        let markup = render(max_bytes);
-        if markup.0.len() <= max_html_bytes || max_bytes == 0 {
-            return markup;
+        let markup = render(max_bytes).into_string();
+        if markup.len() <= max_html_bytes || max_bytes == 0 {
+            return Html::from_already_escaped(markup);
         }
         max_bytes = max_bytes * 3 / 4;
     }

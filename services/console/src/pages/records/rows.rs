@@ -1,6 +1,6 @@
 //! Records as rows of a table. `record_rows.js` colours them, marks the texts of a search, and opens them in place.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::records::decoder::Decoder;
 use weir_admin::records::payload::Part;
 use weir_admin::search::Found;
@@ -44,13 +44,13 @@ impl Table {
     }
 
     /// `omission` is a sentence that stands for records which are not shown.
-    pub(super) async fn render(self, visit: &Visit, found: Vec<Found>, omission: Option<String>) -> Markup {
+    pub(super) async fn render(self, visit: &Visit, found: Vec<Found>, omission: Option<String>) -> Html {
         let decoded = found.iter().filter(|_| self.view.0.contains(&Decoder::Auto)).map(|it| &it.record).collect();
         let schemas = Schemas::for_page(visit, visit.name("topic"), decoded).await;
         compute(move || self.table(&found, omission, &schemas)).await
     }
 
-    fn table(&self, found: &[Found], omission: Option<String>, schemas: &Schemas) -> Markup {
+    fn table(&self, found: &[Found], omission: Option<String>, schemas: &Schemas) -> Html {
         let texts = serde_json::to_string(&self.texts).expect("texts are JSON");
         let remark = columns::default_remark(&self.columns, schemas);
         html! {
@@ -73,7 +73,7 @@ impl Table {
         }
     }
 
-    fn row(&self, found: &Found, schemas: &Schemas) -> Markup {
+    fn row(&self, found: &Found, schemas: &Schemas) -> Html {
         let Found { partition, record, key_bytes, value_bytes, .. } = found;
         let key = Content::of(record, Part::Key, *key_bytes, self.view.0[0], schemas);
         let value = Content::of(record, Part::Value, *value_bytes, self.view.0[1], schemas);
@@ -97,16 +97,16 @@ impl Table {
     }
 }
 
-pub(super) fn time(record: &Record) -> Markup {
+pub(super) fn time(record: &Record) -> Html {
     html! { @if record.timestamp < 0 { (figures::NONE) } @else { (figures::time(record.timestamp)) } }
 }
 
-fn value_line(content: Option<Content>) -> Markup {
+fn value_line(content: Option<Content>) -> Html {
     content.map_or_else(|| parts::badge(Tone::Plain, "tombstone"), |it| it.line(VALUE_BYTES))
 }
 
 /// The value of each record as one short decoded line.
-pub(crate) async fn previews(visit: &Visit, topic: &str, found: &[Found]) -> Vec<Markup> {
+pub(crate) async fn previews(visit: &Visit, topic: &str, found: &[Found]) -> Vec<Html> {
     let schemas = Schemas::for_page(visit, topic, found.iter().map(|it| &it.record).collect()).await;
     let records: Vec<_> = found.iter().map(|it| (it.record.clone(), it.value_bytes)).collect();
     let line = move |(record, size_bytes): (Record, usize)| {

@@ -1,6 +1,6 @@
 //! A stored record's value for the pages of dead letters: as a document, and in the fields that correct it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::queues::redrive::single::Correction;
 use weir_admin::records::payload::Part;
 use weir_protocol::records::Record;
@@ -26,7 +26,7 @@ impl ValueEditor {
     }
 
     /// The text that the field begins with.
-    pub(crate) fn document(&self) -> Markup {
+    pub(crate) fn document(&self) -> Html {
         html! {
             @if self.draft.text().is_empty() { p.muted { "It is null, empty, or too large for this page." } }
             @else { (parts::document(self.draft.text().as_bytes(), usize::MAX)) }
@@ -34,7 +34,7 @@ impl ValueEditor {
         }
     }
 
-    pub(crate) fn fields(&self, visit: &Visit) -> Markup {
+    pub(crate) fn fields(&self, visit: &Visit) -> Html {
         self.draft.fields(visit)
     }
 

@@ -1,6 +1,6 @@
 //! The forms that write a new record, and that send a stored one again.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::records::line;
 use weir_admin::records::payload::Part;
 use weir_client::host::Resource;
@@ -106,7 +106,7 @@ impl Editor {
         Self { key, value, headers, header_text }
     }
 
-    fn fields(&self, visit: &Visit) -> Markup {
+    fn fields(&self, visit: &Visit) -> Html {
         let hint =
             "A line NAME=VALUE for each, or the list of JSON that an export has. A line without = has a null value.";
         html! {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::schemas::{Difference, Side};
 use weir_schema::Format;
 use weir_services::registry::{Entry, Subject};
@@ -74,7 +74,7 @@ async fn side(visit: &Visit, entry: Arc<Entry>) -> Result<Side, Problem> {
     Ok(compute(lay_out).await)
 }
 
-fn lines(all: &[String]) -> Markup {
+fn lines(all: &[String]) -> Html {
     let mut size_bytes = 0;
     let fits = |line: &String| {
         size_bytes += line.len();
@@ -95,14 +95,14 @@ fn lines(all: &[String]) -> Markup {
     }
 }
 
-fn verdict(direction: &str, reader: &Entry, writer: &Entry, faults: &[String]) -> Markup {
+fn verdict(direction: &str, reader: &Entry, writer: &Entry, faults: &[String]) -> Html {
     let (tone, verb) = if faults.is_empty() { (Tone::Good, "reads") } else { (Tone::Warning, "may fail to read") };
     let finding = format!("{direction}: version {} {verb} the records of version {}.", reader.version, writer.version);
     parts::notice(tone, &finding, reasons(faults))
 }
 
 /// The first reasons why two schemas are not compatible.
-pub(super) fn reasons(all: &[String]) -> Markup {
+pub(super) fn reasons(all: &[String]) -> Html {
     html! {
         @for reason in all.iter().take(MAX_REASONS) { p { (text::sentence(reason)) } }
         @if all.len() > MAX_REASONS { p.muted { "And " (all.len() - MAX_REASONS) " more." } }

@@ -1,6 +1,6 @@
 //! The subjects that the user may know of.
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use weir_client::host::Resource;
 use weir_protocol::acl::Operation;
 use weir_services::registry::{Entry, Listed};
@@ -45,7 +45,7 @@ fn words(subject: &Listed, wanted_id: Option<i32>) -> String {
 }
 
 /// A section with the subjects for the keys and values of `topic`.
-pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Markup {
+pub(crate) async fn of_topic(visit: &Visit, topic: &str) -> Html {
     let Some(mut rows) = visit.optional("schemas", promptly(subjects(visit).list(Some(topic))).await) else {
         return html! {};
     };
@@ -80,6 +80,6 @@ fn listing<'a>(visit: &'a Visit, rows: &'a [Listed]) -> Listing<'a, Listed> {
         .column(changed.sorted_by(|it| it.latest.as_ref().map(|it| it.timestamp_ms)).minor())
 }
 
-fn of_latest<C: Render>(cell: fn(&Entry) -> C) -> impl Fn(&Listed) -> Markup {
+fn of_latest<C: ToHtml>(cell: fn(&Entry) -> C) -> impl Fn(&Listed) -> Html {
     move |row| or_none(row.latest.as_deref().map(cell))
 }

@@ -1,7 +1,7 @@
 //! Registers a schema. While the user types, the registry says whether it would take it.
 
 use hyper::StatusCode;
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::schemas::{readable, reference};
 use weir_schema::Format;
 use weir_schema::limits::MAX_IMPORTS;
@@ -80,7 +80,7 @@ async fn plan(visit: &Visit, subject: &str) -> Result<Plan<Registration>, Proble
 }
 
 /// Says what was checked of a schema to which the registry has no objections.
-async fn acceptance(visit: &Visit, subject: &str) -> Result<Markup, Problem> {
+async fn acceptance(visit: &Visit, subject: &str) -> Result<Html, Problem> {
     let (latest, rules) = match promptly(subjects(visit).find(subject, None)).await {
         Ok(found) => ((!found.chosen.is_deleted).then_some(found.chosen.version), found.rules),
         Err(problem) if problem.status == StatusCode::NOT_FOUND => {

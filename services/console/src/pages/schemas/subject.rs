@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::schemas::readable;
 use weir_protocol::acl::Operation;
 use weir_services::registry::{Entry, Mode, Subject, name_of};
@@ -45,7 +45,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn details(Subject { chosen, rules, .. }: &Subject) -> Markup {
+fn details(Subject { chosen, rules, .. }: &Subject) -> Html {
     let level = html! {
         (compatibility::label(rules.level))
         @if rules.is_level_inherited { " (inherited)" }
@@ -94,7 +94,7 @@ struct Related {
     relation: String,
 }
 
-fn references(visit: &Visit, Subject { chosen, referrers, .. }: &Subject) -> Markup {
+fn references(visit: &Visit, Subject { chosen, referrers, .. }: &Subject) -> Html {
     let related = |subject: &str, version, relation| Related { subject: subject.to_owned(), version, relation };
     let used = chosen.targets().zip(&chosen.content.extras().references);
     let used = used.map(|((subject, version), it)| related(&subject, version, format!("used here as {}", it.name)));

@@ -1,6 +1,6 @@
 //! Whether backups copy a topic's records. The broker lists the bucket for the answer, so the page asks only on request.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::{brokers, links};
 use weir_client::host::Resource;
 use weir_private::backups::{BackupAnswer, BackupList, BackupRequest};
@@ -15,7 +15,7 @@ pub(super) fn is_requested(visit: &Visit) -> bool {
     visit.field("backup").is_some()
 }
 
-pub(super) async fn section(visit: &Visit, topic: &Topic) -> Markup {
+pub(super) async fn section(visit: &Visit, topic: &Topic) -> Html {
     // The answer says nothing about internal topics.
     if topic.is_internal || !visit.caller.may(Operation::DescribeConfigs, Resource::Cluster) {
         return html! {};
@@ -35,7 +35,7 @@ pub(super) async fn section(visit: &Visit, topic: &Topic) -> Markup {
     parts::section("Backup", html! { (content) (Command::new("backup list")) })
 }
 
-fn facts(topic: &Topic, list: &BackupList) -> Markup {
+fn facts(topic: &Topic, list: &BackupList) -> Html {
     let copied = match (list.topics_without_copy.contains(&topic.name.to_string()), topic.is_tiered) {
         (false, _) => "its records",
         (true, true) => "only the records that tiering has uploaded",

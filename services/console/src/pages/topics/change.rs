@@ -1,6 +1,6 @@
 //! Changes the settings of a topic, all or none. A change that will delete records asks first.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::setting::{Setting, meanings, meant};
 use weir_admin::text::quantity::readable_value_of_setting;
 use weir_admin::topics::losses::{Changes, inherited, losses};
@@ -67,7 +67,7 @@ fn plan(visit: &Visit, present: &[Setting], refusal: &str) -> Result<Plan<Change
     Ok(if losses.is_empty() { plan } else { plan.destroys(losses.join(" ")) })
 }
 
-fn preview(present: &[Setting], changes: &Changes, refusal: &str) -> Markup {
+fn preview(present: &[Setting], changes: &Changes, refusal: &str) -> Html {
     let row = |key: &str, value: &Option<String>| {
         let setting = present.iter().find(|it| it.name == key);
         let values = [setting.and_then(|it| it.value.clone()), value.clone().or_else(|| inherited(setting?))];

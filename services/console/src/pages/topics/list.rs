@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use futures_util::future::join;
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::brokers::{self, Unanswered};
 use weir_private::history::Rates;
 use weir_private::topics::{State, Topic, Topics, merge};
@@ -70,7 +70,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
         .content(listing.empty(empty(shows_internal))))
 }
 
-fn empty(shows_internal: bool) -> Markup {
+fn empty(shows_internal: bool) -> Html {
     if shows_internal {
         return parts::empty(
             "No internal topics to show",

@@ -28,7 +28,7 @@ mod sums;
 mod survey;
 pub(crate) mod trim;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::text::nearest::did_you_mean;
 use weir_admin::topics::lookup;
 use weir_client::TopicMetadata;
@@ -140,6 +140,6 @@ fn is_only_compacted(policy: &str) -> bool {
     policy.contains("compact") && !policy.contains("delete")
 }
 
-fn badges(topic: &Topic) -> Markup {
+fn badges(topic: &Topic) -> Html {
     html! { @for (tone, word) in marks(topic) { " " (parts::badge(tone, word)) } }
 }

@@ -1,6 +1,6 @@
 //! The first tab of a topic: its trouble, its figures, its writers and readers, and the way its records are kept.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_client::host::Resource;
 use weir_private::history::Rates;
 use weir_private::topics::State;
@@ -54,7 +54,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     }))
 }
 
-fn troubles(visit: &Visit, Survey { partitions, .. }: &Survey) -> Markup {
+fn troubles(visit: &Visit, Survey { partitions, .. }: &Survey) -> Html {
     let next = html! { a href=(link(visit).join("partitions")) { "Show the partitions and their brokers" } };
     let all = figures::counted(partitions.len(), "partition");
     html! {
@@ -65,7 +65,7 @@ fn troubles(visit: &Visit, Survey { partitions, .. }: &Survey) -> Markup {
     }
 }
 
-fn copied_by(visit: &Visit, link: &str) -> Markup {
+fn copied_by(visit: &Visit, link: &str) -> Html {
     let next = html! {
         @if visit.caller.may(Operation::DescribeConfigs, Resource::Cluster) {
             a href=(visit.link("links").join(link)) { "Show the link" }
@@ -76,7 +76,7 @@ fn copied_by(visit: &Visit, link: &str) -> Markup {
     parts::notice(Tone::Plain, &finding, next)
 }
 
-fn stats(survey: &Survey, rates: Rates) -> Markup {
+fn stats(survey: &Survey, rates: Rates) -> Html {
     let Survey { topic, partitions } = survey;
     let records = |rate| figures::rough(rate) + " records/s";
     let counted =

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_client::host::Resource;
 use weir_private::topics::{Replica, State};
 use weir_protocol::acl::Operation;
@@ -50,7 +50,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     Ok(page(visit, "partitions").remark(badges(&topic)).refreshed().content(listing))
 }
 
-fn replicas(Partition { metadata, .. }: &Partition) -> Markup {
+fn replicas(Partition { metadata, .. }: &Partition) -> Html {
     html! {
         @for id in &metadata.replicas {
             @if metadata.offline_replicas.contains(id) {

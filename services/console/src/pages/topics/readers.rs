@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::groups::omitted;
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 
@@ -59,21 +59,21 @@ impl Readers {
 }
 
 impl Reader {
-    pub(super) fn link(&self, visit: &Visit) -> Markup {
+    pub(super) fn link(&self, visit: &Visit) -> Html {
         match self.name.strip_prefix(DELIVERY_GROUP_PREFIX) {
             Some(delivery) => parts::named(visit.link("deliveries"), delivery),
             None => parts::named(visit.link(if self.is_queue { "queues" } else { "groups" }), &self.name),
         }
     }
 
-    fn badge(&self) -> Option<Markup> {
+    fn badge(&self) -> Option<Html> {
         let of_delivery = self.name.starts_with(DELIVERY_GROUP_PREFIX).then_some("delivery");
         of_delivery.or(self.is_queue.then_some("queue")).map(|kind| parts::badge(Tone::Plain, kind))
     }
 }
 
 /// The groups of the path's topic.
-pub(super) async fn section(visit: &Visit) -> Markup {
+pub(super) async fn section(visit: &Visit) -> Html {
     let topic = visit.name("topic");
     let readers = Readers::ask(visit, Some(vec![topic.to_owned()])).await;
     let name = |it: &Reader| html! { (it.link(visit)) @if let Some(badge) = it.badge() { " " (badge) } };

@@ -3,7 +3,7 @@
 //! All moves begin at once, so the cluster finishes them even if this node stops. A task that outlives the request
 //! watches them for the user, and removes their throttle.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use tokio::sync::mpsc;
 use weir_admin::failure::Failed;
 use weir_admin::moves::execution::Event;
@@ -59,7 +59,7 @@ async fn plan(visit: &Visit, present: usize) -> Result<Plan<Order>, Problem> {
     Ok(plan.destroys(format!("Delete {dropped}. No record is lost, but the topic survives fewer failures.")))
 }
 
-fn preview(change: &ReplicationChange, factor: usize) -> Markup {
+fn preview(change: &ReplicationChange, factor: usize) -> Html {
     let listed = |ids: &[BrokerId]| Vec::from_iter(ids.iter().map(BrokerId::to_string)).join(", ");
     let mut moves = Vec::from_iter(&change.moves);
     moves.sort_by_key(|it| it.partition.partition);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::setting::Setting;
 use weir_admin::text::quantity::value_of_setting;
 
@@ -25,7 +25,7 @@ const LIMITS: [(&str, &str, &str); 2] = [
 ];
 
 /// The inputs, with the `present` values of a topic that exists.
-pub(super) fn show(visit: &Visit, present: &[Setting]) -> Markup {
+pub(super) fn show(visit: &Visit, present: &[Setting]) -> Html {
     let present =
         |key| present.iter().find(|it| it.name == key).map_or("default".into(), |it| format!("now {}", it.shown()));
     let policies = [
@@ -77,7 +77,7 @@ pub(super) fn read(visit: &Visit) -> Result<BTreeMap<String, String>, Problem> {
 }
 
 /// A warning for each limit that the form sets, and that `policy` ignores.
-pub(super) fn ignored_limits(policy: &str, is_set: impl Fn(&str) -> bool) -> Markup {
+pub(super) fn ignored_limits(policy: &str, is_set: impl Fn(&str) -> bool) -> Html {
     html! {
         @for (key, _, _) in LIMITS {
             @if is_only_compacted(policy) && is_set(key) {

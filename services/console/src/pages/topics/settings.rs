@@ -1,6 +1,6 @@
 //! The settings of a topic with their meaning and their source, its own ones first.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::setting::{self, Setting, Source};
 use weir_admin::topics::min_insync;
 use weir_client::ConfigResource;
@@ -24,7 +24,7 @@ pub(super) async fn ask(visit: &Visit) -> Result<Vec<Setting>, Problem> {
 }
 
 /// A warning if the topic's own `min.insync.replicas` exceeds its replicas.
-pub(super) async fn warning(visit: &Visit, settings: &[Setting]) -> Markup {
+pub(super) async fn warning(visit: &Visit, settings: &[Setting]) -> Html {
     let own = settings.iter().find(|it| it.name == min_insync::KEY && it.source == Source::Topic);
     let topic = visit.name("topic");
     if let Some(value) = own.and_then(|it| it.value.as_deref())
@@ -60,7 +60,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     Ok(page(visit, "settings").content(html! { (warning) (listing) }))
 }
 
-fn source(setting: &Setting) -> Markup {
+fn source(setting: &Setting) -> Html {
     html! {
         @if setting.source == Source::Topic {
             (parts::badge(Tone::Plain, "topic"))

@@ -1,6 +1,6 @@
 //! The way in which a topic keeps its records: retention, compaction, the bucket, and the relay.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::setting::Setting;
 use weir_admin::topics::compaction::{in_words, saved, soonest};
 use weir_client::host::Resource;
@@ -25,7 +25,7 @@ pub(super) async fn settings(visit: &Visit) -> Result<Vec<Setting>, Problem> {
     if may_ask { super::settings::ask(visit).await } else { Ok(Vec::new()) }
 }
 
-pub(super) fn sections(survey: &Survey, settings: &[Setting]) -> Markup {
+pub(super) fn sections(survey: &Survey, settings: &[Setting]) -> Html {
     html! {
         @if !settings.is_empty() { (parts::section("Retention", retention(settings))) }
         @if survey.leaders().any(|it| it.cleaning.is_some()) { (parts::section("Compaction", compaction(survey))) }
@@ -39,7 +39,7 @@ pub(super) fn is_relayed(survey: &Survey, settings: &[Setting]) -> bool {
     value(settings, "replication.path") == "bucket" && survey.topic.link.is_none()
 }
 
-fn relay() -> Markup {
+fn relay() -> Html {
     html! {
         dl.facts {
             (fact("Records travel", "through the bucket, or directly if it fails or traffic is low"))
@@ -62,7 +62,7 @@ fn limits(settings: &[Setting], stem: &str) -> Option<String> {
     age.into_iter().chain(size).reduce(|age, size| format!("{age}, or {size}"))
 }
 
-fn retention(settings: &[Setting]) -> Markup {
+fn retention(settings: &[Setting]) -> Html {
     let policy = value(settings, "cleanup.policy");
     let limits = limits(settings, "retention").filter(|_| policy.contains("delete"));
     let kept = if policy.contains("compact") { "at least the last record of each key" } else { "every record" };
@@ -77,7 +77,7 @@ fn retention(settings: &[Setting]) -> Markup {
     }
 }
 
-fn compaction(survey: &Survey) -> Markup {
+fn compaction(survey: &Survey) -> Html {
     let logs = survey.leaders().filter_map(|it| it.cleaning.as_ref());
     let passes = logs.clone().filter_map(|it| it.last_pass);
     let last = html! {
@@ -115,7 +115,7 @@ fn obstacle(log: &LogCleaning) -> Option<String> {
     }
 }
 
-fn bucket(survey: &Survey, settings: &[Setting]) -> Markup {
+fn bucket(survey: &Survey, settings: &[Setting]) -> Html {
     let offsets = |count: fn(&Replica) -> Option<i64>| {
         figures::counted(survey.leaders().filter_map(count).sum::<i64>(), "offset")
     };
@@ -133,7 +133,7 @@ fn bucket(survey: &Survey, settings: &[Setting]) -> Markup {
 }
 
 /// Says how many partitions a sum over the leaders lacks.
-fn omission(survey: &Survey) -> Markup {
+fn omission(survey: &Survey) -> Html {
     let missing = survey.partitions.len() - survey.leaders().count();
     html! {
         @if missing > 0 {

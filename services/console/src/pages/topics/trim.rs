@@ -1,6 +1,6 @@
 //! Deletes the oldest records of a topic, after a preview of the offsets that go.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use weir_admin::failure::reason;
 use weir_admin::log_position::LogPosition;
 use weir_admin::topics::restore::Undo;
@@ -68,7 +68,7 @@ async fn plan(visit: &Visit, topic: &TopicMetadata) -> Result<Plan<Trim>, Proble
     Ok(Plan::new(trim, command).preview(preview).destroys(loss.trim_end().to_owned()))
 }
 
-fn preview(Trim { starts, first_kept }: &Trim) -> Markup {
+fn preview(Trim { starts, first_kept }: &Trim) -> Html {
     if first_kept.is_empty() {
         return html! { p.muted { "Nothing is deleted: each chosen partition starts at this point or after it." } };
     }

@@ -1,6 +1,6 @@
 //! The unfinished transactions, oldest first.
 
-use maud::Render;
+use maud::ToHtml;
 use weir_client::TransactionDescription as Transaction;
 use weir_private::groups::TopicLag;
 use weir_protocol::ordered::Ordered;
@@ -47,5 +47,5 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
             "Consumers with read_committed stop at an open transaction. This command also lists the idle producers.",
             Command::new("transaction list").flag("all"),
         ));
-    Ok(Page::new("Transactions").remark(figures::count(open.len())).refreshed().content(listing.render()))
+    Ok(Page::new("Transactions").remark(figures::count(open.len())).refreshed().content(listing.to_html()))
 }

@@ -11,7 +11,7 @@ pub(crate) mod overview;
 
 use std::collections::BTreeSet;
 
-use maud::Markup;
+use maud::Html;
 use weir_client::TransactionDescription;
 use weir_private::groups::Group;
 use weir_protocol::clock;
@@ -59,6 +59,6 @@ fn open_ms(transaction: &TransactionDescription) -> Option<u64> {
     Some(clock::now_ms().saturating_sub(started_ms).try_into().unwrap_or(0))
 }
 
-fn state(transaction: &TransactionDescription) -> Markup {
+fn state(transaction: &TransactionDescription) -> Html {
     parts::badge(if transaction.is_unfinished() { Tone::Warning } else { Tone::Plain }, &transaction.state)
 }

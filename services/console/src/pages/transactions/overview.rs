@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use maud::{Markup, Render, html};
+use maud::{Html, ToHtml, html};
 use weir_admin::groups::positions::Positions;
 use weir_admin::transactions::{Barriers, Standing};
 use weir_client::host::Resource;
@@ -77,7 +77,7 @@ async fn placed(visit: &Visit, mut groups: Vec<Group>, barriers: &Barriers) -> V
     readers
 }
 
-fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
+fn reader_table(visit: &Visit, readers: &[Reader]) -> Html {
     let effect = |reader: &Reader| match reader.standing {
         Some(Standing::Waiting) if reader.group.members == 0 => parts::badge(Tone::Plain, "Reached, no members"),
         Some(Standing::Waiting) => parts::badge(Tone::Warning, "Blocked"),
@@ -91,15 +91,15 @@ fn reader_table(visit: &Visit, readers: &[Reader]) -> Markup {
         .column(Column::number("Members", |it: &Reader| figures::count(it.group.members)).minor())
         .column(Column::number("Lag", |it: &Reader| cells::lag(&it.group)))
         .column(Column::number("Time lag", |it: &Reader| cells::time_lag(&it.group)).minor())
-        .render()
+        .to_html()
 }
 
-fn partition_table(visit: &Visit, partitions: &[TopicPartition], barriers: &Barriers) -> Markup {
+fn partition_table(visit: &Visit, partitions: &[TopicPartition], barriers: &Barriers) -> Html {
     let withheld = |it: &TopicPartition| barriers.withheld(it).map(|offsets| offsets.end.abs_diff(offsets.start));
     Listing::new(visit, "partitions", partitions)
         .column(Column::text("Topic", |it: &TopicPartition| parts::named(visit.link("topics"), &it.topic)))
         .column(Column::number("Partition", |it: &TopicPartition| it.partition.get()))
         .column(Column::number("Readers stop at", |it| or_none(barriers.withheld(it).map(|offsets| offsets.start))))
         .column(Column::number("Offsets withheld", move |it| cells::count(withheld(it))).sorted_by(withheld))
-        .render()
+        .to_html()
 }

@@ -71,7 +71,7 @@ impl Pattern {
 
     /// Its definition, unless its deletion has begun.
     pub(in crate::service) fn living_definition(&self) -> Option<&Definition> {
-        Some(&self.definition).filter(|_| !self.is_deleted)
+        (!self.is_deleted).then_some(&self.definition)
     }
 
     /// The pattern of another cluster, with the same children.

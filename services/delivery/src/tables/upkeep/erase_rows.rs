@@ -87,7 +87,7 @@ impl<'a> RowEraser<'a> {
                 let url = entry.file.url;
                 match self.find(&url, entry.file.size.bytes, base.schema(), RowSet::default()).await {
                     Ok(finds) if !finds.rows.is_empty() => drop(hits.insert(url)),
-                    Ok(_) => self.searched.extend(Some(url).filter(|_| self.searched.len() < MAX_SEARCHED)),
+                    Ok(_) => self.searched.extend((self.searched.len() < MAX_SEARCHED).then_some(url)),
                     Err(failure) => self.skip(&url, failure)?,
                 }
             }

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rand::RngCore;
+use rand::Rng;
 use rustix::event::{PollFd, PollFlags, poll};
 
 use super::LoopRun;

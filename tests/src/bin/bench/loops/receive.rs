@@ -10,7 +10,7 @@ use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::path::Path;
 use std::time::Instant;
 
-use rand::RngCore;
+use rand::Rng;
 
 use super::LoopRun;
 use weir_tests::usage;

@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Instant;
 
-use rand::RngCore;
+use rand::Rng;
 use rustix::net::SendFlags;
 
 use super::LoopRun;

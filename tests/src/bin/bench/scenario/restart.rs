@@ -8,7 +8,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ListOffsetsRequest, ProduceRequest};
-use rand::RngCore;
+use rand::Rng;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 

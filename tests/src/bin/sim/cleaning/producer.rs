@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_protocol::ids::ProducerId;
 use weir_storage::producer_state::{BATCHES_TO_RETAIN, DEFAULT_PRODUCER_ID_EXPIRATION_MS};

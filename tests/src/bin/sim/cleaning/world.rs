@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_protocol::ids::{BrokerId, Offset};
 use weir_storage::config::{CleanupPolicy, LogConfig};
 use weir_storage::producer_state::DEFAULT_PRODUCER_ID_EXPIRATION_MS;

@@ -1,7 +1,7 @@
 //! An administrator's client, which belongs to no group: it commits offsets for the group without members, fetches
 //! offsets, and deletes what it may.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use weir_protocol::messages::{DeleteGroupsRequest, OffsetDeleteRequest, TopicName};

@@ -110,7 +110,7 @@ pub(crate) fn commit_code(response: &OffsetCommitResponse) -> ErrorCode {
 
 /// The partitions that an assignment names: the members of this world write them as nothing but numbers.
 pub(crate) fn assigned(assignment: &Bytes) -> Vec<i32> {
-    assignment.chunks_exact(4).map(|bytes| i32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]])).collect()
+    assignment.as_chunks().0.iter().copied().map(i32::from_be_bytes).collect()
 }
 
 /// The partitions of an assignment in the consumer protocol.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use rand::Rng;
+use rand::RngExt;
 use weir_coordinator::clock::Now;
 use weir_coordinator::share::{
     Acknowledgement, Batch, Content, Demand, MemberNumber, Rules, Sequence, SharePartition, State, StateRequest,

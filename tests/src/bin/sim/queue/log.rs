@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_coordinator::share::{Batch, Content, Facts, KeyHash};
 use weir_protocol::ids::Offset;

@@ -1,6 +1,6 @@
 //! A member of the group: it fetches, works for a time, and sends its verdicts.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use weir_coordinator::share::MemberNumber;
 use weir_protocol::ids::{LeaderEpoch, Offset};

@@ -1,6 +1,6 @@
 //! The messages between members, leaders and the coordinator, and their fate on the way.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_coordinator::share::{MemberNumber, State, StateRequest};
 use weir_protocol::error_code::ErrorCode;

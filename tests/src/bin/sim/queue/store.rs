@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use uuid::Uuid;
 use weir_coordinator::group::{
     CoordinatorRecord, Effects, GroupConfig, GroupCoordinatorShard, ShareHead, ShareStateRecord, TopicIdPartition,

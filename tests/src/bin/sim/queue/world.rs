@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_coordinator::share::{Demand, MemberNumber, Rules};
 use weir_protocol::ids::LeaderEpoch;
 

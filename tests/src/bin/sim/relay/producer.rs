@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use rand::Rng;
+use rand::RngExt;
 use weir_broker::relay::decide::{Inlet, stand_in};
 
 use super::channel::Channel;

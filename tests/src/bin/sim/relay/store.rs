@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
-use rand::Rng;
+use rand::RngExt;
 use weir_broker::relay::pieces::{self, Piece};
 use weir_protocol::crc::crc32c;
 

@@ -1,7 +1,7 @@
 //! One seed: a load without faults, then with faults, and then a rest.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use super::broker::Broker;
 use super::partition::{Partition, REPLICAS};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::{IndexedRandom, IteratorRandom, SliceRandom};
 use weir_controller::autoscale::{MAX_PARTITIONS, Stage};
 use weir_controller::decide::{
@@ -199,7 +199,7 @@ impl World {
 
     /// Up to `count` registered brokers, in whatever stage.
     fn any_brokers(&mut self, count: usize) -> Vec<BrokerId> {
-        let mut brokers = self.metadata.image.brokers().map(|broker| broker.id).choose_multiple(&mut self.rng, count);
+        let mut brokers = self.metadata.image.brokers().map(|broker| broker.id).sample(&mut self.rng, count);
         brokers.shuffle(&mut self.rng);
         brokers
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, IteratorRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_controller::autoscale::{Now, SAMPLE_INTERVAL_MS};
 use weir_controller::balancer::{Balancer, Policy};
 use weir_controller::decide::{
@@ -229,7 +229,7 @@ impl World {
         let Some(chosen) = self.metadata.partitions.choose(&mut self.rng) else { return };
         let partition = chosen.name.clone();
         let brokers = self.metadata.image.brokers().map(|it| it.id);
-        let replicas = brokers.choose_multiple(&mut self.rng, chosen.state.target_replication_factor());
+        let replicas = brokers.sample(&mut self.rng, chosen.state.target_replication_factor());
         let replicas = (!chosen.state.is_reassigning() || self.rng.random()).then_some(replicas);
         let response = self.metadata.decide(AlterPartitionReassignmentsRequest {
             partitions: vec![PartitionReassignment { partition: partition.clone(), replicas }],

@@ -3,7 +3,7 @@
 //! It keeps three promises, against whose breach the cluster has no defence. A removal hits only the instance that it
 //! names. No call lands more than [`MAX_LATE_MS`] late. A removal that it has confirmed does not land afterwards.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_controller::autoscale::{Instance, Outcome, ProvisionerCall};
 use weir_protocol::ids::BrokerId;

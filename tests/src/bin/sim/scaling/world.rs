@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_controller::autoscale::{self, Capacity, Policy, ProvisionerCall, Reports, SAMPLE_INTERVAL_MS, Stage};
 use weir_controller::decide::ControllerRequest;
 use weir_protocol::ids::BrokerId;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, EndTransactionMarker};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_broker::durability::tiering::decide::Draft;
 use weir_bucket::layout::{Aborted, DataObject, Folder, Manifest, Part};

@@ -5,7 +5,7 @@ use std::fmt;
 
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_controller::decide::{
     AdvanceSweepRequest, ControllerResponse, MovePointersRequest, PointerChange, PointerMove,
 };
@@ -304,7 +304,7 @@ impl World {
     fn create_topic(&mut self, name: &str) {
         let topic = TopicId::from_u64_pair(1, self.metadata.records().len() as u64);
         let active: Vec<_> = self.nodes.iter().filter(|node| !node.is_away).map(Node::id).collect();
-        let replicas = active.choose_multiple(&mut self.random, REPLICAS).copied().collect();
+        let replicas = active.sample(&mut self.random, REPLICAS).copied().collect();
         self.metadata.create_topic(name, topic, replicas);
         self.metadata.elect(topic, &mut self.random);
         self.histories.insert(topic, History::default());

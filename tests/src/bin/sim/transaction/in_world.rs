@@ -1,6 +1,6 @@
 //! The world's part of transactions: their start, the producers' requests, and the checks at the end.
 
-use rand::Rng;
+use rand::RngExt;
 use weir_coordinator::Producer;
 use weir_coordinator::transaction::shard::LAST_EPOCH;
 use weir_coordinator::transaction::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use weir_coordinator::Producer;
 use weir_coordinator::transaction::TransactionVersion::{self, One, Two};

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::{Mutex, RwLock};
 
 use clap::ValueEnum;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

@@ -1,6 +1,6 @@
 //! Changes that are made to a valid frame before it is sent.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 

@@ -1,7 +1,7 @@
 //! Well-formed requests of every API and version, made from the broker's own tables of shapes. Their values name things
 //! that the broker knows, so that it carries out many of them instead of refusing each at its first check.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use uuid::Uuid;

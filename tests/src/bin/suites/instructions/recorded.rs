@@ -16,7 +16,7 @@ const HEADING: &str = "# The release binary's instructions for one request, and 
 /// The instructions for one request of each kind, and the bytes of `.text`.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
-    /// The architecture and the compiler, such as `x86_64 rustc 1.95.0`.
+    /// The architecture and the compiler, such as `x86_64 rustc 1.100.1`.
     pub(super) platform: String,
     pub(super) by_name: BTreeMap<String, u64>,
 }

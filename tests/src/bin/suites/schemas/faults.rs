@@ -4,7 +4,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use weir_client::host::SCHEMAS_TOPIC;
 use weir_tests::cluster::Cluster;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_controller::autoscale::Status;
 use weir_tests::cluster::Cluster;
 use weir_tests::load::{AnyError, Load};

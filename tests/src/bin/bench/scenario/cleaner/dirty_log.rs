@@ -5,7 +5,7 @@
 use std::io;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use rand::Rng;
+use rand::RngExt;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;
 use weir_tests::cleaned::{cleaned_to, wait_until_cleaned};

@@ -4,7 +4,7 @@ use std::io;
 use std::time::Instant;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_schema::Format;
 use weir_tests::process::output_of;
 use weir_tests::{usage, weir};

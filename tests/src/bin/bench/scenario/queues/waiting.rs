@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use tokio::runtime::Runtime;
 use weir_client::{NewRecord, Producer, ProducerConfig};
 

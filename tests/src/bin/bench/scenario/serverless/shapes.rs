@@ -7,7 +7,7 @@ use std::f64::consts::TAU;
 use std::io;
 
 use rand::rngs::StdRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use weir_broker::config::{Settings, serverless};
 use weir_broker::serverless::replayed::Shape;
 use weir_controller::autoscale::{TracePoint, replay};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::{fs, io};
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use weir_wait::{PATIENCE, try_until};

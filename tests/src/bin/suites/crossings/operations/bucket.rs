@@ -2,7 +2,7 @@
 
 use std::sync::PoisonError;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use weir_tests::bucket::Partition;

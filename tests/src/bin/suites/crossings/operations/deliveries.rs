@@ -2,7 +2,7 @@
 
 use std::io;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use weir_wait::{PATIENCE, try_until};
 

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::Bytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use weir_protocol::clock::now_ms;
 use weir_protocol::compression::Codec;

@@ -35,7 +35,7 @@ mod validation;
 use std::thread;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use weir_tests::load::AnyError;

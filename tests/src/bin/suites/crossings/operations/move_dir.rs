@@ -6,7 +6,7 @@ use std::time::Duration;
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use weir_tests::wire::Wire;

@@ -4,7 +4,7 @@ use std::io;
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom;
 use weir_wait::{PATIENCE, try_until};

@@ -7,7 +7,7 @@ use std::process::Command;
 use std::sync::PoisonError;
 use std::{fs, io};
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use tempfile::TempDir;

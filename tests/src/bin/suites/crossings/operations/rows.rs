@@ -3,7 +3,7 @@
 use std::io;
 use std::time::SystemTime;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use weir_protocol::compression::Codec;
 use weir_protocol::records::BatchBuilder;

@@ -1,6 +1,6 @@
 //! Operations on the size of a cluster in serverless mode, and on the brokers that it has added.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 use weir_wait::{PATIENCE, try_until};

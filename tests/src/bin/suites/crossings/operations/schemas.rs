@@ -2,7 +2,7 @@
 
 use std::io;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 use serde_json::{Value, json};
 
@@ -28,7 +28,8 @@ pub(super) fn register(stage: &Stage, random: &mut StdRng) -> Outcome {
 /// Deletes the newest version of a subject or all of it, softly or permanently, and uses the subject again.
 pub(super) fn delete(stage: &Stage, random: &mut StdRng) -> Outcome {
     let subject = new_subject(stage, random)?;
-    let version = Some(stage.registry.register(&subject, "string")?.version).filter(|_| random.random());
+    let registered = stage.registry.register(&subject, "string")?.version;
+    let version = random.random::<bool>().then_some(registered);
     stage.registry.delete(&subject, version, false)?;
     linger(random, 500);
     if random.random_ratio(2, 3) {

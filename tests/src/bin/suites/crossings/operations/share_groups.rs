@@ -3,7 +3,7 @@
 
 use std::io;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::queues::{self, kill_midway};

@@ -1,6 +1,6 @@
 //! Trims (DeleteRecords).
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::StdRng;
 
 use super::{Effect, Outcome, effect, one_of};

@@ -6,7 +6,7 @@ use std::iter;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use uuid::Uuid;
 use weir_schema::frame::{self, FIRST_MESSAGE};
