@@ -31,8 +31,8 @@ pub fn weir_binary() -> PathBuf {
         return PathBuf::from(binary);
     }
     let me = env::current_exe().expect("the running test has a path");
-    // A binary sits in target/<profile>/, a test in target/<profile>/deps/.
-    let found = me.ancestors().skip(1).take(2).map(|dir| dir.join("weir")).find(|binary| is_file(binary));
+    // A binary sits in target/<profile>/, a test further below.
+    let found = me.ancestors().skip(1).take(5).map(|dir| dir.join("weir")).find(|binary| is_file(binary));
     found.unwrap_or_else(|| {
         panic!("no weir binary beside {}: run `cargo build --bins` or set WEIR_BINARY", me.display())
     })
