@@ -2,7 +2,7 @@
 //!
 //! Owns one OS thread with its own runtime, so that a loaded data path cannot delay the quorum. A node with a blank
 //! directory becomes a cluster of one voter if it has no peers; with peers it forms a cluster with them or joins
-//! theirs. A node whose directory holds metadata continues with that. A quorum of one has no ticks: it elects itself at
+//! theirs. A node whose directory holds metadata continues with that. A quorum of one has no timers: it elects itself at
 //! once and uses no CPU while idle. This module never touches `meta.properties`; the ids in it are arguments and
 //! results.
 //!

@@ -6,7 +6,7 @@
 //! | `log_store`, `flusher` | openraft's log and vote on top of `disk`; the thread that fsyncs the log |
 //! | `state_machine` | the applied image, and its snapshots |
 //! | `network` | openraft's calls on top of `peers` |
-//! | `timing`, `ticks` | the durations of heartbeats and elections; when openraft's ticks are on |
+//! | `timing`, `timers` | the durations of heartbeats and elections; when they are on |
 //! | `leader_watch`, `hand_over` | a new leader without an election timeout, when the old one dies or leaves |
 //! | `status` | the state that openraft reports |
 
@@ -17,7 +17,7 @@ pub(super) mod log_store;
 pub(super) mod network;
 pub(super) mod state_machine;
 pub(super) mod status;
-pub(super) mod ticks;
+mod timers;
 pub(super) mod timing;
 pub(super) mod types;
 
@@ -32,9 +32,9 @@ use self::log_store::LogStore;
 use self::network::Network;
 use self::state_machine::StateMachine;
 use self::status::ended;
-use self::ticks::Ticks;
 use self::timing::QuorumTiming;
 use self::types::{RaftNodeId, RaftTypes};
+use super::peers::client::PeerIdentity;
 use super::publisher::Publication;
 use super::start::error::StartError;
 
@@ -59,8 +59,7 @@ pub(super) async fn start(
     Raft::new(id, Arc::new(config), network, store, machine).await.map_err(|error| quorum(error.to_string()))
 }
 
-/// Configures openraft with all ticks off. `ticks` turns them on when the membership needs them, so a single voter
-/// without work never wakes up.
+/// Configures openraft without heartbeats and elections. `timers` turns them on.
 fn config(timing: QuorumTiming) -> Config {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     Config {
@@ -68,7 +67,6 @@ fn config(timing: QuorumTiming) -> Config {
         heartbeat_interval: millis(timing.heartbeat_interval),
         election_timeout_min: millis(timing.election_timeout_min),
         election_timeout_max: millis(timing.election_timeout_max),
-        enable_tick: false,
         enable_heartbeat: false,
         enable_elect: false,
         enable_pre_vote: Some(true),
@@ -95,10 +93,10 @@ pub(super) async fn make_due_snapshots(raft: RaftNode, due: Arc<Notify>) {
     }
 }
 
-/// Runs the ticks if there may be peers. Records the reason if openraft ends by itself.
-pub(super) async fn watch(raft: RaftNode, publication: Arc<Publication>, ticks: Option<Ticks>) {
-    match ticks {
-        Some(ticks) => ticks.run(&raft).await,
+/// Runs the timers of a node with an `identity` among peers. Records the reason if openraft ends by itself.
+pub(super) async fn watch(raft: RaftNode, publication: Arc<Publication>, identity: Option<Arc<PeerIdentity>>) {
+    match identity {
+        Some(identity) => timers::run(&raft, &identity).await,
         None => {
             let mut changes = raft.server_metrics();
             while changes.changed().await.is_ok() {}

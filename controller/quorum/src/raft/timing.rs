@@ -1,7 +1,7 @@
 //! Timing of a quorum with peers.
 //!
-//! Owns the durations; `ticks` applies them. A quorum of one without learners has no ticks; heartbeats and elections
-//! are on as soon as it has another member. A follower stands for election once its lease (`election_timeout_max`) and
+//! Owns the durations; `timers` switches heartbeats and elections on.
+//! A follower stands for election once its lease (`election_timeout_max`) and
 //! a random time between the two timeouts have passed without a heartbeat. So a dead active controller is replaced
 //! within twice `election_timeout_max`, two calls and two fsyncs.
 

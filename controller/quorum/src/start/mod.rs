@@ -53,7 +53,6 @@ use super::raft::leader_watch::LeaderWatch;
 use super::raft::log_store::LogStore;
 use super::raft::network::Network;
 use super::raft::state_machine::StateMachine;
-use super::raft::ticks::Ticks;
 use super::raft::timing::QuorumTiming;
 use super::raft::types::RaftNodeId;
 use super::raft::{self, RaftNode};
@@ -170,8 +169,8 @@ async fn serve(config: ControllerConfig, opened: Opened, intake: Intake, progres
     };
     addresses.follow(&raft);
     let snapshots = tokio::spawn(raft::make_due_snapshots(raft.clone(), snapshot_due).boxed());
-    let ticks = timing.map(|timing| Ticks { identity: Arc::clone(&identity), timing });
-    let raft_watch = tokio::spawn(raft::watch(raft.clone(), Arc::clone(&publication), ticks).boxed());
+    let among_peers = timing.map(|_| Arc::clone(&identity));
+    let raft_watch = tokio::spawn(raft::watch(raft.clone(), Arc::clone(&publication), among_peers).boxed());
     let stop = Arc::clone(&intake.stop);
     let active = ActiveController::new(&config, raft.clone(), publication, disk_space, intake);
     match (client, &config.peers) {
