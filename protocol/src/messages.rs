@@ -1,7 +1,7 @@
 //! The structs of all messages, by Kafka's names, and the traits that encode and decode them.
 //!
 //! Most are those of the codec crate, `kafka-protocol`, which the rest of Weir reaches only through this module. That
-//! crate is made from Kafka 4.1. For an API of which it lacks a version, the build script makes the structs of all
+//! crate follows Kafka with a delay. For an API that is marked `codec=own`, the build script makes the structs of all
 //! versions from the description in `apis/`, under the same names.
 //!
 //! Bytes from a socket never go to `Decodable` directly: [`crate::request`] and [`crate::response::decode`] walk them

@@ -108,6 +108,22 @@ fn a_header_is_flexible_where_its_body_is_but_for_the_answer_to_api_versions() {
     }
 }
 
+/// The crate's fields of ShareFetch, as Kafka has them now: that of version 0 is gone, and records cannot be null.
+fn as_in_share_fetch_of_today(text: &str) -> String {
+    let (mut lines, mut kept) = (text.lines(), Vec::new());
+    while let Some(line) = lines.next() {
+        match line.trim() {
+            "partition_max_bytes: 0," => {}
+            "records: Some(" => {
+                kept.push(line.replace("Some(", lines.next().unwrap().trim()));
+                lines.next();
+            }
+            _ => kept.push(line.to_owned()),
+        }
+    }
+    kept.join("\n")
+}
+
 /// Compares an own codec with the crate's at each version that both have: the fields that they decode, which include
 /// the defaults of those that the version lacks, and their verdict when these fields are encoded at another version.
 fn compare<Ours, Theirs>(side: Side, key: ApiKey)
@@ -125,7 +141,9 @@ where
     let check = |ours: Ours, theirs: Theirs| {
         // Our structs may have further fields.
         let (our_text, mut their_text) = (format!("{ours:#?}"), format!("{theirs:#?}"));
-        if key == ApiKey::TxnOffsetCommit {
+        if key == ApiKey::ShareFetch {
+            their_text = as_in_share_fetch_of_today(&their_text);
+        } else if key == ApiKey::TxnOffsetCommit {
             their_text = their_text.replace("generation_id_or_member_epoch", "generation_id");
         }
         let mut our_lines = our_text.lines();

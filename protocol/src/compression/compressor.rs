@@ -81,7 +81,7 @@ impl Compressor {
                 }
                 out
             }
-            Writer::Lz4(encoder) => encoder.finish().map_err(|error| corrupt(error.into()))?,
+            Writer::Lz4(encoder) => lz4::finish(*encoder).map_err(corrupt)?,
             Writer::Zstd(writer) => writer.finish()?,
         };
         self.check_size(out.len())?;

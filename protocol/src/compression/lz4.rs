@@ -13,6 +13,12 @@ pub(super) fn writer<W: Write>(out: W) -> FrameEncoder<W> {
     FrameEncoder::with_frame_info(frame, out)
 }
 
+/// Ends the frame. Without the flush, the header of a single block would get its size, which Kafka's does not have.
+pub(super) fn finish<W: Write>(mut writer: FrameEncoder<W>) -> io::Result<W> {
+    writer.flush()?;
+    Ok(writer.finish()?)
+}
+
 /// Checks that Kafka's Java client can read `data` (`Lz4BlockInputStream`): it must be one frame of independent blocks,
 /// with nothing after the end mark. The blocks themselves are checked when they are decompressed.
 ///

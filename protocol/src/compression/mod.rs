@@ -19,7 +19,7 @@ pub use compressor::Compressor;
 pub use decompressor::Decompressor;
 
 use std::fmt;
-use std::io::{self, Write};
+use std::io::Write;
 use std::str::FromStr;
 
 /// The codec of a batch's records: the low three bits of its attributes.
@@ -166,7 +166,7 @@ pub fn compress_at_level(
         Codec::Snappy => snappy::compress(data, out),
         Codec::Lz4 => {
             let mut writer = lz4::writer(out);
-            let written = writer.write_all(data).and_then(|()| writer.finish().map(drop).map_err(io::Error::from));
+            let written = writer.write_all(data).and_then(|()| lz4::finish(writer).map(drop));
             written.map_err(|error| CompressionError::corrupt(codec, error))
         }
         Codec::Zstd => zstd::compress(data, level, out),
