@@ -111,4 +111,13 @@ impl Partition {
         self.local.throttles().balancer_moves.load().contains(&self.key())
             && self.registration().adding_replicas().contains(&broker)
     }
+
+    /// Whether acknowledgements and hand-overs wait for this follower, so that no throttle may hold it back. That begins before
+    /// the controller has added it to the ISR.
+    pub fn awaits_follower(&self, broker: BrokerId) -> bool {
+        self.replica.with_tenure(|tenure| match tenure.known_leader_state() {
+            Some(state) => state.lock().in_sync().is_in_maximal(broker),
+            None => tenure.registration().isr.contains(&broker),
+        })
+    }
 }

@@ -212,7 +212,8 @@ impl Followed {
     /// The time to check again, if the rate of throttled replicas is used up. A replica that has caught up is not held
     /// back, because acknowledgements may wait for it; its bytes count all the same (KIP-73).
     fn held_back_until(&self, now_ms: i64) -> Option<i64> {
-        if self.has_caught_up || !self.partition.is_throttled(ReplicaSide::Follower) {
+        if self.has_caught_up || !self.partition.is_throttled(ReplicaSide::Follower) || self.partition.is_in_hand_over()
+        {
             return None;
         }
         self.partition.local().throttles().of(ReplicaSide::Follower).exceeded_until(now_ms)

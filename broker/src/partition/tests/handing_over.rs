@@ -2,7 +2,7 @@
 
 use weir_controller::hand_over::{HOLD_LIMIT, Notice, Step};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::LeaderEpoch;
+use weir_protocol::ids::{BrokerId, LeaderEpoch};
 
 use super::world::*;
 use crate::partition::decide::hand_over::{HandOver, Stage};
@@ -108,4 +108,16 @@ fn a_new_epoch_of_the_same_leader_fails_no_write() {
     assert_eq!(is_committed(&world), Ok(false));
     replicate(&world);
     assert_eq!(is_committed(&world), Ok(true));
+}
+
+#[test]
+fn no_throttle_holds_back_a_successor_that_has_caught_up_but_is_not_in_the_isr_yet() {
+    let mut world = World::new();
+    world.set_isr(&[1, 2]);
+    world.produce(1, 3).unwrap();
+    let successor = BrokerId(3);
+    assert!(!world.partition(1).awaits_follower(successor));
+    replicate(&world);
+    assert!(!world.partition(1).registration().isr.contains(&successor));
+    assert!(world.partition(1).awaits_follower(successor));
 }

@@ -340,7 +340,7 @@ impl Throttling {
         if !partition.is_throttled(ReplicaSide::Leader) && !partition.is_added_by_balancer(*broker) {
             return Self::None;
         }
-        if partition.registration().isr.contains(broker) {
+        if partition.awaits_follower(*broker) {
             return Self::Counted;
         }
         let local = call.node.partitions.local();
