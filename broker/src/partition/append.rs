@@ -112,6 +112,10 @@ impl Partition {
 
     /// Whether `batch` continues the sequence of an unknown producer, whose earlier batches may still arrive.
     fn may_overtake(&self, batch: &[u8]) -> bool {
+        let follows_refusal = self.refusals.is_recent(|| self.local.now_ms());
+        if !follows_refusal && !self.continuations.is_watching(|| self.local.now_ms()) {
+            return false;
+        }
         let Ok(header) = BatchHeader::parse(batch) else { return false };
         if !header.has_producer_id()
             || header.base_sequence <= 0
@@ -119,9 +123,8 @@ impl Partition {
         {
             return false;
         }
-        let now_ms = self.local.now_ms();
         // A transaction whose batch is overtaken cannot commit.
-        self.refusals.is_recent(|| now_ms) || !header.is_transactional() && !self.continuations.admit(&header, now_ms)
+        follows_refusal || !header.is_transactional() && !self.continuations.admit(&header)
     }
 
     fn try_append(&self, append: Append<'_, '_>) -> Result<Appended, PartitionError> {
@@ -326,14 +329,10 @@ mod tests {
 
         /// Appends one record of a producer, in a batch of its own.
         fn append(&self, sequence: i32) -> Appended {
-            self.try_append(sequence).unwrap()
-        }
-
-        fn try_append(&self, sequence: i32) -> Result<Appended, ErrorCode> {
             let mut batch = BatchBuilder::new(Codec::None).producer(9, 0, sequence);
             batch.append(1, None, Some(b"value"), &[]).unwrap();
             let mut batch = batch.build().unwrap();
-            self.partition.append(Append::new(&mut batch, ProduceOrigin::Client, 1)).map_err(|error| error.code)
+            self.partition.append(Append::new(&mut batch, ProduceOrigin::Client, 1)).unwrap()
         }
 
         fn flush(&self, appended: &Appended) {
@@ -354,23 +353,6 @@ mod tests {
             image.apply(&record).unwrap();
         }
         image.partition(TOPIC, PartitionIndex(0)).unwrap().clone()
-    }
-
-    #[test]
-    fn a_batch_does_not_overtake_the_first_one_of_its_producer() {
-        let flushed = Flushed::new();
-        assert_eq!(flushed.try_append(1).err(), Some(ErrorCode::NotLeaderOrFollower));
-        assert_eq!([0, 1].map(|sequence| flushed.append(sequence).info.last_offset), [Offset(0), Offset(1)]);
-    }
-
-    #[test]
-    fn a_forgotten_producer_goes_on_with_its_first_retry() {
-        let flushed = Flushed::new();
-        assert_eq!(
-            [5, 6].map(|sequence| flushed.try_append(sequence).err()),
-            [Some(ErrorCode::NotLeaderOrFollower); 2]
-        );
-        assert_eq!([5, 6].map(|sequence| flushed.append(sequence).info.last_offset), [Offset(0), Offset(1)]);
     }
 
     #[test]

@@ -91,29 +91,48 @@ impl Unconfirmed {
     }
 }
 
-/// The rejected batches that continue the sequence of an unknown producer, with the time of each.
+/// Rejects once each batch that continues the sequence of an unknown producer, for a while after the producers' route to the
+/// partition has changed. Clients retry a batch only after all earlier ones have an outcome, so a retry has overtaken nothing.
 ///
-/// Such a batch is rejected once. Clients retry a batch only after all earlier ones have an outcome, so a retry has
-/// overtaken nothing. A producer that the log has forgotten loses one `retry.backoff.ms`.
+/// At other times no batch is rejected, because KafkaJS mixes up its sequences after a request that has failed in part.
 #[derive(Debug, Default)]
-pub(super) struct Continuations(Mutex<Vec<(BatchHeader, i64)>>);
+pub(super) struct Continuations {
+    /// 0 while no batch is rejected.
+    until_ms: AtomicI64,
+    rejected: Mutex<Vec<BatchHeader>>,
+}
 
 impl Continuations {
     /// Further batches are accepted at their first attempt.
     const LIMIT: usize = 1_000;
-    /// Longer than a client's backoff.
-    const KEPT_MS: i64 = 120_000;
+    /// Java's `delivery.timeout.ms`: the longest that it waits for a batch on the old route.
+    const WATCH_MS: i64 = 120_000;
+
+    pub(super) fn on_new_route(&self, now_ms: i64) {
+        self.until_ms.store(now_ms + Self::WATCH_MS, Ordering::Relaxed);
+    }
+
+    /// Whether the route has changed lately. The clock is read only if it may have.
+    pub(super) fn is_watching(&self, now_ms: impl FnOnce() -> i64) -> bool {
+        let until_ms = self.until_ms.load(Ordering::Relaxed);
+        if until_ms == 0 {
+            return false;
+        }
+        let is_watching = now_ms() < until_ms;
+        if !is_watching && self.until_ms.compare_exchange(until_ms, 0, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+            *self.rejected.lock() = Vec::new();
+        }
+        is_watching
+    }
 
     /// Whether `batch` may be appended. If not, its retry may.
     #[cold]
-    pub(super) fn admit(&self, batch: &BatchHeader, now_ms: i64) -> bool {
+    pub(super) fn admit(&self, batch: &BatchHeader) -> bool {
         let identity = |it: &BatchHeader| (it.producer_id, it.producer_epoch, it.base_sequence);
-        let mut rejected = self.0.lock();
-        rejected.retain(|(_, rejected_ms)| now_ms - rejected_ms < Self::KEPT_MS);
-        let is_admitted =
-            rejected.len() >= Self::LIMIT || rejected.iter().any(|(it, _)| identity(it) == identity(batch));
+        let mut rejected = self.rejected.lock();
+        let is_admitted = rejected.len() >= Self::LIMIT || rejected.iter().any(|it| identity(it) == identity(batch));
         if !is_admitted {
-            rejected.push((*batch, now_ms));
+            rejected.push(*batch);
         }
         is_admitted
     }

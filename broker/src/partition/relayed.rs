@@ -47,6 +47,7 @@ impl Partition {
     /// batch that was rejected here: see `refusals`.
     pub(crate) fn expect_retries(&self) {
         self.refuse(ErrorCode::NotLeaderOrFollower.into());
+        self.continuations.on_new_route(self.local.now_ms());
     }
 
     /// Fails if `batch` was appended before its producer's last five, whose offsets the log retains. Java's producer limits

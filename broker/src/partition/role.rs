@@ -33,6 +33,9 @@ impl Partition {
             if tenure.registration().leader_epoch < registration.leader_epoch {
                 self.local.recent_markers.on_leader_change(self.key());
             }
+            if tenure.registration().leader != registration.leader && registration.replicas.len() > 1 {
+                self.continuations.on_new_route(self.local.now_ms());
+            }
             let holder = self.local.role_holder(image, self.is_gone());
             let change = tenure.take(registration, holder, self.committed_end(tenure));
             if let Some(log) = self.opened_log().filter(|_| change != RoleChange::None) {

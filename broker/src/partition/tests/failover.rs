@@ -106,6 +106,23 @@ fn a_producer_of_which_nothing_is_known_begins_anywhere_where_nothing_was_refuse
 }
 
 #[test]
+fn a_batch_does_not_overtake_the_first_one_which_waits_at_the_old_leader() {
+    let mut world = World::new();
+    world.elect(2, &[2, 3]);
+    assert_eq!(world.append(2, batch(1, Some(1)), true).unwrap_err().code, ErrorCode::NotLeaderOrFollower);
+    let offsets = [0, 1].map(|sequence| world.append(2, batch(1, Some(sequence)), true).unwrap().info.last_offset);
+    assert_eq!(offsets, [Offset(0), Offset(1)]);
+}
+
+#[test]
+fn a_forgotten_producer_goes_on_at_a_new_leader_with_its_first_retry() {
+    let mut world = World::new();
+    world.elect(2, &[2, 3]);
+    let send = || [5, 6].map(|sequence| world.append(2, batch(1, Some(sequence)), true).is_ok());
+    assert_eq!([send(), send()], [[false; 2], [true; 2]]);
+}
+
+#[test]
 fn a_batch_that_was_cut_is_not_taken_for_a_repetition() {
     let mut world = World::new();
     world.append(1, batch(1, Some(0)), true).unwrap();
