@@ -3,8 +3,10 @@
 //!
 //! A group *knows* the partitions that a topic had when the group began to read it, and those that it was given since. Each
 //! offset stores their number, which a commit takes over from the offset of the group's last partition. So an increase is
-//! noticed that happened while no broker ran the shard. The number is in memory for a group that has not committed yet, and for
-//! offsets that lack it.
+//! noticed that happened while no broker ran the shard. The number is in memory for offsets that lack it.
+//!
+//! A group without offsets in the topic may never commit, and would read a stored offset at each of its starts. So nothing is
+//! stored for it: OffsetFetch answers 0 until the group commits, or begins anew after it was empty.
 //!
 //! The offsets are written before a group's offsets are fetched or deleted, and by the periodic check. They are ordinary ones:
 //! once an operator has deleted them, `auto.offset.reset` applies. Share groups follow the same rule with their states.
@@ -36,7 +38,9 @@ impl GroupCoordinatorShard {
         let image = self.cluster.image();
         for topic in self.topics_read_by(&image, group_id) {
             match self.known_partitions(group_id, topic) {
-                Some(known) if known < count(topic) => self.begin_from(now, group_id, topic, known, effects),
+                Some(known) if known < count(topic) && self.has_offsets_in(group_id, topic) => {
+                    self.begin_from(now, group_id, topic, known, effects)
+                }
                 Some(_) => {}
                 None => self.note_known(group_id, topic, count(topic)),
             }
@@ -94,21 +98,38 @@ impl GroupCoordinatorShard {
         }
     }
 
-    /// Whether a member asks for a partition that was added so recently that this broker's metadata lack it.
-    pub(super) fn is_being_added(&self, image: &MetadataImage, group_id: &str, topic: &str, partition: i32) -> bool {
-        image.topic_by_name(topic).is_some_and(|topic| partition >= count(topic))
-            && matches!(self.view(group_id), Some(GroupView::Live(group)) if group.is_subscribed_to(topic))
+    /// Whether a partition without an offset begins at 0: the group's members have not committed yet, or this broker's metadata
+    /// still lack the partition.
+    pub(super) fn begins_at_0(&self, image: &MetadataImage, group_id: &str, topic: &str, partition: i32) -> bool {
+        let Some((topic, view)) = image.topic_by_name(topic).zip(self.view(group_id)) else { return false };
+        if partition >= count(topic) {
+            return matches!(view, GroupView::Live(group) if group.is_subscribed_to(&topic.name));
+        }
+        !view.is_empty()
+            && !self.has_offsets_in(group_id, topic)
+            && self.known_partitions(group_id, topic).is_some_and(|known| partition >= known)
     }
 
-    /// Notes the known partitions of the groups that were loaded. The members of a classic group may take minutes to notice an
-    /// increase, so their assignments count instead of the metadata.
+    /// Forgets what earlier members knew of the topics in which they did not commit, if the group has no members.
+    pub(super) fn before_first_member(&mut self, group_id: &str) {
+        if self.view(group_id).is_none_or(|view| view.is_empty())
+            && let Some((group_id, mut topics)) = self.soft.known_partitions.remove_entry(group_id)
+        {
+            let image = self.cluster.image();
+            topics.retain(|id, _| image.topic(*id).is_some_and(|topic| self.has_offsets_in(&group_id, topic)));
+            self.soft.known_partitions.insert(group_id, topics);
+        }
+    }
+
+    /// Notes the known partitions of the groups that were loaded. Their members may not have noticed an
+    /// increase yet, so their assignments count instead of the metadata.
     pub(super) fn restore_known_partitions(&mut self) {
         let image = self.cluster.image();
         let groups: Vec<_> = self.durable.groups().map(|(group_id, _)| group_id.clone()).collect();
         for group_id in groups {
             let mut topics = self.topics_read_by(&image, &group_id);
             topics.retain(|topic| self.known_partitions(&group_id, topic).is_none());
-            let assigned = if topics.is_empty() { AHashMap::new() } else { self.last_assigned(&group_id) };
+            let assigned = if topics.is_empty() { AHashMap::new() } else { self.last_assigned(&image, &group_id) };
             for topic in topics {
                 let last = assigned.get(topic.name.as_bytes());
                 self.note_known(&group_id, topic, last.map_or(count(topic), |last| last.saturating_add(1)));
@@ -135,6 +156,10 @@ impl GroupCoordinatorShard {
         self.soft.known_partitions.entry(GroupId::from(group_id)).or_default().insert(topic.id, known);
     }
 
+    fn has_offsets_in(&self, group_id: &str, topic: &Topic) -> bool {
+        self.offsets_in(group_id, topic).next().is_some()
+    }
+
     /// A group's offsets in a topic, by ascending partition.
     fn offsets_in(&self, group_id: &str, topic: &Topic) -> impl DoubleEndedIterator<Item = (i32, &OffsetCommitValue)> {
         let offsets = self.durable.offsets().of_group(group_id).and_then(|it| it.get(topic.name.as_bytes()));
@@ -153,18 +178,28 @@ impl GroupCoordinatorShard {
         };
         names.extend(self.durable.offsets().of_group(group_id).into_iter().flat_map(|topics| topics.keys()));
         let topics = names.into_iter().filter_map(|name| image.topic_by_name(name)).map(|topic| &**topic);
-        topics.filter(|it| self.offsets_in(group_id, it).next().is_some() || view.is_subscribed_to(&it.name)).collect()
+        topics.filter(|it| self.has_offsets_in(group_id, it) || view.is_subscribed_to(&it.name)).collect()
     }
 
-    /// The highest partition of each topic in the stored generation of a classic group.
-    fn last_assigned(&self, group_id: &str) -> AHashMap<StrBytes, i32> {
+    /// The highest partition of each topic in the stored assignment of a classic group or a consumer group.
+    fn last_assigned(&self, image: &MetadataImage, group_id: &str) -> AHashMap<StrBytes, i32> {
+        let mut last = AHashMap::new();
+        let mut note = |topic: StrBytes, partition: i32| {
+            if partition >= 0 {
+                last.entry(topic).and_modify(|it: &mut i32| *it = partition.max(*it)).or_insert(partition);
+            }
+        };
+        if let Some(GroupView::Consumer(group)) = self.view(group_id) {
+            for unit in group.members().flat_map(|(_, member)| member.targeted()) {
+                if let Some(topic) = image.topic(unit.topic) {
+                    note(StrBytes::from_string(topic.name.to_string()), unit.index);
+                }
+            }
+        }
         let members = self.durable.classic(group_id).into_iter().flat_map(|stored| &stored.members);
         let assignments = members.filter_map(|member| EmbeddedAssignment::decode(&member.assignment).ok());
-        let mut last = AHashMap::new();
         for (topic, partitions) in assignments.flat_map(|assignment| assignment.partitions) {
-            if let Some(highest) = partitions.into_iter().max().filter(|highest| *highest >= 0) {
-                last.entry(topic).and_modify(|it: &mut i32| *it = highest.max(*it)).or_insert(highest);
-            }
+            note(topic, partitions.into_iter().max().unwrap_or(-1));
         }
         last
     }

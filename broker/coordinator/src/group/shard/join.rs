@@ -125,6 +125,7 @@ impl GroupCoordinatorShard {
         effects: &mut Effects,
     ) {
         let group_id = request.group_id.as_str();
+        self.before_first_member(group_id);
         let join = Join { context, request, offered: offered_protocols(request), ticket };
         if let Some(response) = self.join_consumer_group(now, &join, effects) {
             return effects.answer_join(ticket, response);

@@ -62,7 +62,7 @@ impl GroupCoordinatorShard {
             let offset = self.durable.offsets().get(group_id, &topic.name, *partition);
             let offset = offset.filter(|offset| !has_outlived_its_topic(image, &topic.name, offset));
             match offset.filter(|offset| exists && !offset.is_of_another_topic(topic.topic_id)) {
-                None if self.is_being_added(image, group_id, &topic.name, *partition) => {
+                None if self.begins_at_0(image, group_id, &topic.name, *partition) => {
                     answer(*partition, None).with_committed_offset(0)
                 }
                 offset => answer(*partition, offset),

@@ -104,7 +104,21 @@ fn members_that_have_not_committed_begin_an_added_partition_at_0() {
     bench.settle([client("a").reading(&[SMALL])]);
     assert_eq!(bench.fetched(GROUP, SMALL, 2), [-1, -1]);
     bench.cluster.grow(SMALL, 3);
+    bench.fail_over();
     assert_eq!(bench.fetched(GROUP, SMALL, 3), [-1, -1, 0]);
+}
+
+#[test]
+fn members_that_never_commit_leave_no_offset_to_the_next_ones() {
+    let mut bench = bench();
+    bench.cluster.grow(SMALL, 2);
+    bench.settle([client("a").reading(&[SMALL])]);
+    bench.fetched(GROUP, SMALL, 2);
+    bench.cluster.grow(SMALL, 3);
+    assert_eq!(bench.fetched(GROUP, SMALL, 3), [-1, -1, 0]);
+    bench.advance(60_000);
+    bench.settle([client("b").reading(&[SMALL])]);
+    assert_eq!(bench.fetched(GROUP, SMALL, 3), [-1; 3]);
 }
 
 #[test]

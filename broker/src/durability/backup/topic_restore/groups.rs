@@ -55,6 +55,7 @@ impl Restorer {
         let replays: Vec<_> = saved.map(|saved| self.replay(saved, &origin.name, former)).collect();
         let replays: Vec<_> = stream::iter(replays).buffered(PARALLEL_PARTITIONS).collect().await;
         let mut groups = BTreeMap::<_, Vec<_>>::new();
+        let mut known = BTreeMap::new();
         let mut unreadable_partitions = 0;
         for commits in replays {
             if commits.as_ref().is_err_and(is_lost) {
@@ -62,9 +63,21 @@ impl Restorer {
                 continue;
             }
             for ((group, partition), (_, value)) in commits? {
+                // That of the group's last partition stays.
+                known.insert(group.clone(), value.known_partitions);
                 let committed = Committed { partition, offset: value.offset, metadata: value.metadata.to_string() };
                 groups.entry(group).or_default().push(committed);
             }
+        }
+        // The partitions that were added under a group begin at 0, as its coordinator would have said.
+        let count = head.image.topic(former).map_or(0, |topic| topic.partition_count() as i32);
+        for (group, offsets) in &mut groups {
+            let first_added = known[group].unwrap_or(count).max(offsets.last().map_or(0, |last| last.partition + 1));
+            offsets.extend((first_added..count).map(|partition| Committed {
+                partition,
+                offset: 0,
+                metadata: String::new(),
+            }));
         }
         Ok(GroupOffsets { groups: groups.into_iter().collect(), hidden: 0, unreadable_partitions })
     }

@@ -33,6 +33,9 @@ impl GroupCoordinatorShard {
         request: &ConsumerGroupHeartbeatRequest,
         effects: &mut Effects,
     ) -> Result<HeartbeatAnswer, GroupError> {
+        if request.member_epoch == 0 {
+            self.before_first_member(&request.group_id);
+        }
         match self.keep_alive(now, context, request) {
             Some(response) => Ok(HeartbeatAnswer { response, search: None }),
             None => self.follow_member(now, context, request, effects),
