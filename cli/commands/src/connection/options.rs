@@ -93,13 +93,22 @@ impl ConnectionOptions {
 
     fn registry_with(&self, for_others: &Connection) -> Result<RegistryChoice, CommandError> {
         let mut chosen = self.typed.registry.clone();
-        let mut is_doubtful = false;
+        let (_, context) = self.address_and_context()?;
+        // The brokers that were named together with the registry.
+        let mut companions = None;
         if chosen == RegistryOptions::default() && self.context.is_none() {
             let wrong = |error| CommandError::Usage(format!("{REGISTRY_VARIABLE} is wrong: {error}"));
             chosen.registry = variable(REGISTRY_VARIABLE).map(|text| text.parse()).transpose().map_err(wrong)?;
-            is_doubtful = chosen.registry.is_some() && self.overrides_cluster_of_variables();
+            if chosen.registry.is_some() {
+                let bootstrap = bootstrap_variable().ok().flatten();
+                companions = Some(Connection { bootstrap, ..Connection::default() }.bootstrap());
+            }
+        }
+        if chosen == RegistryOptions::default() && context.registry != chosen {
+            companions = Some(context.bootstrap());
         }
         let cluster = Box::new(self.resolve()?);
+        let is_doubtful = companions.is_some_and(|brokers| brokers != cluster.bootstrap());
         Ok(match cluster.registry_access(chosen, for_others)? {
             Some(access) if is_doubtful => RegistryChoice::Doubtful(access, cluster),
             Some(access) => RegistryChoice::Named(access),
@@ -107,20 +116,19 @@ impl ConnectionOptions {
         })
     }
 
-    /// Whether the environment names a cluster, and `--bootstrap` names other brokers.
-    fn overrides_cluster_of_variables(&self) -> bool {
-        let Some(typed) = &self.typed.bootstrap else { return false };
-        variable(BOOTSTRAP_VARIABLE).map_or_else(
-            || variable(CONTEXT_VARIABLE).is_some(),
-            |text| text.parse::<Bootstrap>().as_ref() != Ok(typed),
-        )
-    }
-
     /// The settings of the cluster that the options name, or else the environment, or else the current context.
     ///
     /// An address without a context stands alone: it gets neither a context's TLS files nor its login. The registry in the
     /// result is the context's, because only that one is tied to the cluster.
     pub(crate) fn resolve(&self) -> Result<Connection, CommandError> {
+        let (bootstrap, named) = self.address_and_context()?;
+        let chosen =
+            Connection { bootstrap, login: self.typed.login.clone().or_variable(), ..self.typed.clone() }.or(&named);
+        Ok(Connection { bootstrap: Some(chosen.bootstrap()), registry: named.registry, ..chosen })
+    }
+
+    /// The address that an option or a variable names, and the settings of the context that applies.
+    fn address_and_context(&self) -> Result<(Option<Bootstrap>, Connection), CommandError> {
         let (bootstrap, context) = match (&self.typed.bootstrap, &self.context) {
             (None, None) => (bootstrap_variable()?, variable(CONTEXT_VARIABLE)),
             (bootstrap, context) => (bootstrap.clone(), context.clone()),
@@ -130,9 +138,7 @@ impl ConnectionOptions {
             (Some(_), None) => Connection::default(),
             (None, None) => ConfigFile::read()?.current_context()?,
         };
-        let chosen =
-            Connection { bootstrap, login: self.typed.login.clone().or_variable(), ..self.typed.clone() }.or(&named);
-        Ok(Connection { bootstrap: Some(chosen.bootstrap()), registry: named.registry, ..chosen })
+        Ok((bootstrap, named))
     }
 }
 
