@@ -77,7 +77,11 @@ impl<'a> Access<'a> {
 
     /// False for a change while the audit log has no room for it. `weir health` then names the cause.
     pub(crate) fn can_record(&self, operation: Operation) -> bool {
-        Kind::of(operation, true) != Kind::Change || self.session.is_node() || self.security.audit.admits_changes()
+        // Without ACLs only a super user is allowed.
+        let is_super_user = || self.allows(|| None, Operation::Alter, Resource::Cluster);
+        Kind::of(operation, true) != Kind::Change
+            || self.session.is_node()
+            || self.security.audit.admits_changes(is_super_user)
     }
 
     /// Whether the client may perform `operation` on `resource`. Records nothing. `image` is read only if the

@@ -38,7 +38,7 @@ use crate::peers::quorum::{ControllerListener, PeerLinks, SessionCalls, Sessions
 use crate::process::{StartError, StartInterrupt};
 use crate::security::Security;
 use crate::security::gate::Gate;
-use crate::security::settings::check_changed_setting;
+use crate::security::sealed_settings;
 use crate::security::settings::{Dialled, own_login};
 use crate::security::tls::Certificates;
 
@@ -184,12 +184,13 @@ pub(super) fn controller_config(config: &BrokerConfig, logs: &LogManager) -> Con
         cluster_id: cluster_id(config, logs),
         endpoints: Vec::new(),
         peers: None,
-        catalog: Arc::new(Catalog::new(settings.clone()).checking(check_changed_setting)),
+        catalog: Arc::new(Catalog::new(settings.clone()).checking(sealed_settings::check)),
         defaults: Defaults {
             num_partitions: settings.get(key!("num.partitions")),
             replication_factor: default_replication.unwrap_or(DEFAULT_REPLICATION_FACTOR),
             replication_follows_brokers: default_replication.is_none(),
             announced_brokers: announced_brokers(settings),
+            has_master_key: config.is_encrypted(),
             internal_replication: internal_replication(settings),
             delete_topic_enable: settings.flag(key!("delete.topic.enable")),
             supported_features: supported.into_map(),

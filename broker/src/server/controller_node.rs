@@ -70,7 +70,7 @@ impl ControllerNode {
         if let Some(restore) = Restore::begin(config, &controller, interrupt)? {
             restore.finish()?;
         }
-        security_settings::check_stored_settings(config, &controller.image())?;
+        security_settings::check_master_key(config, &controller.image())?;
         certificates.join(&controller);
         let administration = Arc::new(Administration {
             quotas: Quotas::follow(&controller, config.node_id, &config.settings),

@@ -117,7 +117,6 @@ impl Server {
         step_back::settle(config, &quorum.controller)?;
         let restore = Restore::begin(config, &quorum.controller, interrupt)?;
         join_read_only(config, &quorum.controller)?;
-        security_settings::check_stored_settings(config, &quorum.controller.image())?;
         security_settings::check_broker_principal(config, &security, &quorum.controller.image())?;
 
         let Assembled { broker, decisions, file_tasks, peers } = assemble::broker(&Foundation {

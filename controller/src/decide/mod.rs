@@ -197,13 +197,15 @@ pub struct Defaults {
     pub replication_follows_brokers: bool,
     /// The brokers that this default waits for, because the configuration announces them. At most `replication_factor`.
     pub announced_brokers: usize,
+    /// Whether this controller encrypts its data at rest.
+    pub has_master_key: bool,
     /// Replication factor of internal topics, by name, once there are as many active brokers.
     pub internal_replication: BTreeMap<Arc<str>, i16>,
     /// `delete.topic.enable`.
     pub delete_topic_enable: bool,
     /// The levels of each feature that this binary can run.
     pub supported_features: SupportedFeatures,
-    /// The features that the cluster finalizes by itself once every node supports them.
+    /// The features that the cluster finalizes by itself, a day after every node supports them.
     pub automatic_features: BTreeSet<Arc<str>>,
     /// `auto.finalize.features.enable`.
     pub auto_finalize_features: bool,
@@ -227,6 +229,7 @@ impl Default for Defaults {
             replication_factor: 1,
             replication_follows_brokers: false,
             announced_brokers: 0,
+            has_master_key: false,
             internal_replication: BTreeMap::new(),
             delete_topic_enable: true,
             supported_features: BTreeMap::new(),

@@ -76,7 +76,7 @@ pub(super) fn decide(
     context: &mut Context<'_>,
 ) -> Decision<RegisterBrokerResponse> {
     let existing = image.broker(request.broker).map(|existing| &**existing);
-    if let Err(error) = check(image, request, existing) {
+    if let Err(error) = check(image, request, existing, context.defaults.has_master_key) {
         return Decision::unchanged(Err(error));
     }
     let mut record = RegisterBrokerRecord {
@@ -184,6 +184,7 @@ fn check(
     image: &MetadataImage,
     request: &RegisterBrokerRequest,
     existing: Option<&BrokerRegistration>,
+    controller_has_key: bool,
 ) -> Result<(), ApiError> {
     let cluster_id = image.cluster_id().map_or("", |id| id);
     if *cluster_id != *request.cluster_id {
@@ -198,7 +199,7 @@ fn check(
     }
     check_directories(image, request)?;
     check_features(image, request)?;
-    master_key::check_registration(image, request)?;
+    master_key::check_registration(image, request, controller_has_key)?;
     super::common_bucket::check_registration(image, request)
 }
 

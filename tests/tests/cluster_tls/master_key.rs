@@ -47,3 +47,15 @@ fn a_controller_without_a_key_does_not_start_once_every_broker_has_one() {
     assert_refused(cluster.node(0));
     restart(cluster.node(0), &key);
 }
+
+#[test]
+fn the_first_broker_needs_a_key_if_the_controller_has_one() {
+    let (dir, key) = (TempDir::new().unwrap(), format!("encryption.key={}", new_master_key()));
+    let mut nodes = NodeOptions::of(dir.path(), &[Roles::Controller, Roles::Broker], &[]).unwrap();
+    let mut broker = Node::new(nodes.pop().unwrap());
+    nodes[0].settings.push(key.clone());
+    let mut controller = Node::new(nodes.pop().unwrap());
+    controller.start(PATIENCE).unwrap();
+    assert_refused(&mut broker);
+    restart(&mut broker, &key);
+}

@@ -128,6 +128,27 @@ fn assert_no_secret_below(dir: &Path) {
 }
 
 #[tokio::test]
+async fn the_user_of_the_nodes_gets_no_other_password_and_is_not_deleted() {
+    let dir = TempDir::new().unwrap();
+    let cluster = start(dir.path());
+    let admin = Client::connect(config(cluster.bootstrap().split(',').next().unwrap(), "admin")).await.unwrap();
+    prepare(&admin).await;
+    let set = |password: &[u8]| {
+        let salted = Sha512.salt_password(password, b"salt", 4096).expose().to_vec();
+        let node = ScramCredentialUpsertion::default().with_name("node".into()).with_mechanism(Sha512.code());
+        let node = node.with_iterations(4096).with_salt("salt".into()).with_salted_password(salted.into());
+        AlterUserScramCredentialsRequest::default().with_upsertions(vec![node])
+    };
+    let deletion = ScramCredentialDeletion::default().with_name("node".into()).with_mechanism(Sha512.code());
+    let delete = AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]);
+    let refused = ErrorCode::UnacceptableCredential.code();
+    for (request, code) in [(set(b"another"), refused), (set(b"node-secret"), 0), (delete, refused)] {
+        assert_eq!(admin.ask_any(&request).await.unwrap().results[0].error_code, code);
+    }
+    send(&admin, TOPIC).await.unwrap();
+}
+
+#[tokio::test]
 async fn users_rights_and_tokens_hold_on_every_node_and_outlive_a_restart_of_all() {
     let dir = TempDir::new().unwrap();
     let mut cluster = start(dir.path());

@@ -6,7 +6,8 @@
 //! A link of another cluster asks for those keys ([`CREDENTIALS_TAG`]). They let their holder guess passwords offline. So they
 //! go only over TLS, and only to a login with ClusterAction, which could read them in the metadata log too.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, ControllerResponse, CredentialChange};
 use weir_controller::image::Accounts;
@@ -99,6 +100,23 @@ fn result(user: &str, outcome: Result<Vec<CredentialInfo>, ApiError>) -> Describ
         .with_credential_infos(outcome.unwrap_or_default())
 }
 
+const USER_OF_NODES: &str = "The nodes log in to each other as this user, with the password of their JAAS line. Create a second user, \
+                             and restart all nodes with it.";
+
+/// The users among `changes` with which brokers log in to each other. A new password would cut all their connections for good,
+/// and a deleted user would still log in.
+fn users_of_nodes(call: &Call<Administration>, changes: &[CredentialChange]) -> BTreeSet<Arc<str>> {
+    let mut users = BTreeSet::new();
+    if call.image().broker_count() > 1 {
+        for change in changes {
+            if !users.contains(&change.user) && call.node.security.logins.contradicts_own_login(change) {
+                users.insert(change.user.clone());
+            }
+        }
+    }
+    users
+}
+
 pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramCredentialsRequest) -> Dispatch {
     let allowed = call.authorise(Operation::Alter, Resource::Cluster);
     let deletions = request.deletions.iter().map(|deletion| CredentialChange {
@@ -112,7 +130,9 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramC
             mechanism.map(|it| it.credential(&Secret::new(&new.salted_password), &new.salt, new.iterations));
         CredentialChange { user: owned(&new.name), mechanism, credential }
     });
-    let changes: Vec<_> = deletions.chain(upsertions).collect();
+    let mut changes: Vec<_> = deletions.chain(upsertions).collect();
+    let node_users = if allowed.is_ok() { users_of_nodes(&call, &changes) } else { BTreeSet::new() };
+    changes.retain(|change| !node_users.contains(&change.user));
     let session = &call.connection.state.session;
     for change in changes.iter().filter(|change| !session.is_internal() && *change.user == *session.login_name()) {
         if let Some((mechanism, credential)) = change.mechanism.zip(change.credential.as_ref()) {
@@ -124,7 +144,7 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramC
             Ok(()) => call.node.submit(AlterScramCredentialsRequest { changes: changes.clone() }).await,
             Err(code) => Err(code),
         };
-        let outcomes = match submitted {
+        let mut outcomes = match submitted {
             Ok(ControllerResponse::AlterScramCredentials(outcomes)) => outcomes.into_iter().into_map(),
             failed => {
                 let error = ApiError::from(failed.err().unwrap_or(ErrorCode::UnknownServerError));
@@ -132,6 +152,8 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramC
                 users.into_iter().map(|user| (user, Err(error.clone()))).into_map()
             }
         };
+        let refusal = ApiError::new(ErrorCode::UnacceptableCredential, USER_OF_NODES);
+        outcomes.extend(node_users.into_iter().map(|user| (user, Err(refusal.clone()))));
         for change in changes.iter().filter(|change| outcomes.get(&change.user) == Some(&Ok(()))) {
             let (verb, mechanism) = (if change.credential.is_some() { "set" } else { "deleted" }, change.mechanism);
             let mechanism = mechanism.map_or("", ScramMechanism::name);

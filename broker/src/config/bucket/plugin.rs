@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use super::credentials::{KEY_ID, SECRET, SOURCE, TOKEN};
 use super::{BucketSettings, ENDPOINT, REGION, SYSTEM_ENABLE, Sources, URL, process_variable};
+use crate::config::encryption::is_declined;
 use crate::config::{Key, Roles, Settings, SettingsError, Text, key};
 
 pub(in crate::config) const PREFIX: &str = "rsm.config.";
@@ -48,7 +49,7 @@ pub(super) fn adopt_with(
     let is_set = |settings: &Settings, key: &str| settings.set(key).is_some_and(|value| !value.is_empty());
     let encryption = plugin.get(&format!("{PREFIX}encryption.enabled"));
     let lacks_master_key = encryption.is_some_and(|value| !value.trim().eq_ignore_ascii_case("false"))
-        && !MASTER_KEYS.iter().any(|key| is_set(settings, key));
+        && (is_declined(settings) || !MASTER_KEYS.iter().any(|key| is_set(settings, key)));
     // A controller alone writes no objects, and Kafka's has the switch without the plug-in's keys.
     let is_broker = Roles::of(settings).broker;
     let has_url = is_set(settings, &URL);

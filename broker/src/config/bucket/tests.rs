@@ -190,6 +190,7 @@ fn a_broker_does_not_start_with_less_than_the_plugins_keys_ask_for() {
         ("rsm.config.storage.s3.bucket.name= rsm.config.storage.gcs.bucket.name=g", "set bucket.url"),
         ("rsm.config.storage.aws.access.key.id= rsm.config.storage.aws.secret.access.key=", "instance-role"),
         ("rsm.config.encryption.enabled=true", "encryption.key.file"),
+        ("rsm.config.encryption.enabled=true encryption.key=none", "encryption.key.file"),
         ("rsm.config.encryption.enabled=true bucket.url=/own", "encryption.key.file"),
         ("rsm.config.segment.format=iceberg", "segment.format"),
         ("rsm.config.storage.s3.path.style.access.enabled=perhaps", "either true or false"),

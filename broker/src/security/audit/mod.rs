@@ -136,8 +136,8 @@ impl Audit {
     }
 
     /// Whether a change that is made now would be recorded, if changes are recorded at all.
-    pub(crate) fn admits_changes(&self) -> bool {
-        !self.records(Kind::Change) || self.queues.iter().all(Queue::has_room_for_changes)
+    pub(crate) fn admits_changes(&self, is_super_user: impl Fn() -> bool) -> bool {
+        !self.records(Kind::Change) || self.queues.iter().all(|queue| queue.has_room_for_changes(&is_super_user))
     }
 
     /// Whether events of this kind are recorded.

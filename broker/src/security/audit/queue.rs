@@ -5,6 +5,8 @@
 //! | fewer than [`MAX_QUEUED_EVENTS`] | is queued | is queued |
 //! | fewer than [`MAX_QUEUED_CHANGES`] | is queued | is dropped |
 //! | more | is refused before it is made; one that was under way is queued, up to twice that number | is dropped |
+//!
+//! The second half of the room for changes is for super users, so that no other user can keep them from acting.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -55,8 +57,9 @@ impl Queue {
         self.waiting.try_update(Ordering::Relaxed, Ordering::Relaxed, add).is_ok() && self.lines.send(line).is_ok()
     }
 
-    pub(super) fn has_room_for_changes(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) < MAX_QUEUED_CHANGES
+    pub(super) fn has_room_for_changes(&self, is_super_user: impl Fn() -> bool) -> bool {
+        let waiting = self.waiting.load(Ordering::Relaxed);
+        waiting < MAX_QUEUED_CHANGES / 2 || waiting < MAX_QUEUED_CHANGES && is_super_user()
     }
 
     /// Blocks until the destination has stored every event, or for [`DRAIN_TIMEOUT`].
@@ -103,13 +106,16 @@ mod tests {
     fn a_destination_that_is_stuck_drops_other_events_and_then_stops_changes_with_room_to_spare() {
         let (queue, mut backlog) = Queue::new("audit.log.file", &Troubles::default());
         assert_eq!((0..).take_while(|_| queue.push(Bytes::new(), false)).count(), MAX_QUEUED_EVENTS);
-        while queue.has_room_for_changes() {
-            assert!(queue.push(Bytes::new(), true));
+        for is_super_user in [false, true] {
+            assert!(queue.has_room_for_changes(|| is_super_user));
+            while queue.has_room_for_changes(|| is_super_user) {
+                assert!(queue.push(Bytes::new(), true));
+            }
         }
         assert_eq!((0..).take_while(|_| queue.push(Bytes::new(), true)).count(), MAX_QUEUED_CHANGES);
         let mut lines = Vec::from_iter(std::iter::from_fn(|| backlog.lines.try_recv().ok()));
-        assert!(!queue.has_room_for_changes(), "events count until they are stored");
+        assert!(!queue.has_room_for_changes(|| true), "events count until they are stored");
         backlog.on_stored(&mut lines);
-        assert!(queue.has_room_for_changes() && queue.push(Bytes::new(), false));
+        assert!(queue.has_room_for_changes(|| true) && queue.push(Bytes::new(), false));
     }
 }

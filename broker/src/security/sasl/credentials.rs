@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use weir_controller::decide::MAX_DELEGATION_TOKENS;
 use weir_controller::record::UserScramCredentialRecord;
-use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret, random_bytes, scram};
+use weir_protocol::sasl::{ScramCredential, ScramMechanism, Secret, random_bytes, scram};
 
 use super::{Attempt, Refusal};
 use crate::security::DelegationTokens;
@@ -133,8 +133,8 @@ impl Attempt<'_> {
 
     /// The credential with which this node logs in at others, if it is that of `user`.
     pub(super) fn own_credential(&self, user: &str, mechanism: ScramMechanism) -> Option<&Arc<ScramCredential>> {
-        let (own_mechanism, own_user, credential) = self.listener.own_scram_login.as_ref()?;
-        (*own_mechanism == Mechanism::Scram(mechanism) && own_user == user).then_some(credential)
+        let own = self.listener.own_scram_login.as_ref()?;
+        (own.mechanism == mechanism && own.user == user).then_some(&own.credential)
     }
 }
 

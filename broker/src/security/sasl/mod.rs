@@ -27,6 +27,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use weir_controller::decide::CredentialChange;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret};
@@ -64,10 +65,35 @@ pub(crate) struct ListenerLogins {
     pub(crate) plain_users: HashMap<String, Secret>,
     /// The SCRAM login with which this node dials the listener on other nodes. It holds for them too while the metadata
     /// has no such user, because nodes must reach each other before there is any metadata.
-    pub(crate) own_scram_login: Option<(Mechanism, String, Arc<ScramCredential>)>,
+    pub(crate) own_scram_login: Option<OwnLogin>,
     pub(crate) tokens: Option<(Arc<KeySet>, TokenRules)>,
     /// `sasl.iam.hosts`.
     pub(crate) iam_hosts: Vec<String>,
+}
+
+/// The SCRAM login of a node.
+#[derive(Debug)]
+pub(crate) struct OwnLogin {
+    pub(crate) mechanism: ScramMechanism,
+    pub(crate) user: String,
+    pub(crate) password: Secret,
+    pub(crate) credential: Arc<ScramCredential>,
+}
+
+impl Logins {
+    /// Whether this node logs in as the user of `change`, and with another password than the change leaves.
+    pub(crate) fn contradicts_own_login(&self, change: &CredentialChange) -> bool {
+        let mut own = self.listeners.values().filter_map(|listener| listener.own_scram_login.as_ref());
+        own.any(|own| {
+            let has_own_password = |new: &ScramCredential| {
+                new.iterations <= ScramMechanism::MAX_ITERATIONS
+                    && *new == own.mechanism.password_credential(own.password.expose(), &new.salt, new.iterations)
+            };
+            change.mechanism == Some(own.mechanism)
+                && *change.user == *own.user
+                && !change.credential.as_ref().is_some_and(has_own_password)
+        })
+    }
 }
 
 impl ListenerLogins {

@@ -12,7 +12,7 @@ use crate::config::definition::list;
 use crate::config::{BrokerConfig, ConfigError, Key, Settings, Text, key};
 use crate::net::SecurityProtocol;
 use crate::process::troubles::Troubles;
-use crate::security::sasl::ListenerLogins;
+use crate::security::sasl::{ListenerLogins, OwnLogin};
 
 const MECHANISMS: Key<Text> = key!("sasl.enabled.mechanisms");
 const ALTERNATIVES: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM";
@@ -104,7 +104,8 @@ pub(super) fn logins(
             if let Mechanism::Scram(scram) = mechanism {
                 let (user, password) = keys.user_and_password()?;
                 let credential = scram.new_credential(password.expose(), ScramMechanism::MIN_ITERATIONS);
-                logins.own_scram_login = Some((mechanism, user, Arc::new(credential)));
+                logins.own_scram_login =
+                    Some(OwnLogin { mechanism: scram, user, password, credential: Arc::new(credential) });
             }
         }
     }

@@ -37,7 +37,7 @@ use crate::security::sasl::{Credentials, Logins};
 use crate::security::{DelegationTokens, SealingKey, Security};
 pub(crate) use authoriser::{check_broker_principal, check_controller_principal, has_rights_of_a_node};
 pub(crate) use first_credentials::{KEY as FIRST_CREDENTIALS_KEY, parse_credential};
-pub(crate) use in_metadata::{check_changed_setting, check_stored_settings};
+pub(crate) use in_metadata::check_master_key;
 pub(crate) use listener::{Dialled, own_login};
 use weir_coordinator::is_internal;
 

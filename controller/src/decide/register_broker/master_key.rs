@@ -27,19 +27,26 @@ impl BrokerRegistration {
     }
 }
 
-/// Refuses a new broker without a key if any broker has one, and a broker that has lost its key with its disks. A broker that
+/// Refuses a new broker without a key if any broker or this controller has one, and a broker that has lost its key with its disks. A broker that
 /// had none may restart, because a cluster is encrypted one node at a time.
-pub(super) fn check_registration(image: &MetadataImage, request: &RegisterBrokerRequest) -> Result<(), ApiError> {
+pub(super) fn check_registration(
+    image: &MetadataImage,
+    request: &RegisterBrokerRequest,
+    controller_has_key: bool,
+) -> Result<(), ApiError> {
     let lacks_key = request.features.iter().any(|feature| *feature.name == *WITHOUT_KEY);
     let had_none = image.broker(request.broker).is_some_and(|earlier| !earlier.has_master_key());
     if !lacks_key || had_none {
         return Ok(());
     }
-    let Some(encrypted) = image.brokers().find(|broker| broker.has_master_key()) else { return Ok(()) };
+    let encrypted = match image.brokers().find(|broker| broker.has_master_key()) {
+        Some(broker) => format!("Broker {} has registered with", broker.id),
+        None if controller_has_key => "The active controller has".to_owned(),
+        None => return Ok(()),
+    };
     let message = format!(
-        "Broker {} has registered with encryption at rest, and this node has no master key: give it the cluster's key, \
-         as in encryption.key.file, or set encryption.key=none to store its data unencrypted.",
-        encrypted.id
+        "{encrypted} encryption at rest, and this node has no master key: give it the cluster's key, \
+         as in encryption.key.file, or set encryption.key=none to store its data unencrypted."
     );
     Err(ApiError::new(ErrorCode::InvalidRegistration, message))
 }
