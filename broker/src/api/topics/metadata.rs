@@ -6,6 +6,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 use weir_client::host::{DELIVERIES_TOPIC, SCHEMAS_TOPIC};
 use weir_controller::decide::ControllerResponse;
+use weir_controller::decide::awaited_brokers;
 use weir_controller::image::{MetadataImage, PartitionRegistration, Topic};
 use weir_coordinator::TRANSACTION_STATE;
 use weir_coordinator::transaction;
@@ -21,6 +22,7 @@ use super::names::{is_internal, is_valid_topic_name};
 use crate::api::call::Call;
 use crate::api::operations::NO_OPERATIONS;
 use crate::api::wire::broker_ids;
+use crate::config::internal_topics::announced_brokers;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
@@ -64,6 +66,7 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
         return call.ready(&answer(&call, &image, &request, asked));
     }
     let creation = (!missing.is_empty()).then(|| call.metered(call.node.automatic_creation(missing), true));
+    let is_forming = creation.is_some() && awaited_brokers(&image, announced_brokers(call.node.settings())).is_some();
     call.later(async move |call| {
         if let Some(creation) = creation {
             // A topic that the client's quota refuses stays unknown, and the client asks again.
@@ -89,7 +92,16 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
             call.connection.backlog.earlier_answers().await;
             image = Box::pin(relay.agreed_image()).await;
         }
-        answer(&call, &image, &request, asked)
+        let mut response = answer(&call, &image, &request, asked);
+        if is_forming {
+            // librdkafka fails its records for a topic that is unknown for 30 s, but waits for a leader.
+            for topic in &mut response.topics {
+                if topic.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                    topic.error_code = ErrorCode::LeaderNotAvailable.code();
+                }
+            }
+        }
+        response
     })
 }
 
