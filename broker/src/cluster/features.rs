@@ -21,7 +21,7 @@ pub struct Feature {
     pub min: i16,
     /// The highest level that this binary supports.
     pub max: i16,
-    /// Whether the cluster finalizes the highest level by itself once every node supports it. That suits a feature
+    /// Whether the cluster finalizes the highest level by itself, a day after every node supports it. That suits a feature
     /// that only adds to what clients can do.
     pub is_automatic: bool,
 }

@@ -29,7 +29,7 @@ pub(super) fn is_used_for(logs: usize) -> bool {
 pub(super) fn flush(shared: &Shared, directory: &Directory, logs: &[Arc<Log>], depth: Depth) -> io::Result<()> {
     hold_point::reach("before-flush");
     let began = Instant::now();
-    let outcome = hand_over(logs, |log| log.begin_flush_to_depth(depth))
+    let outcome = write_out(logs, |log| log.begin_flush_to_depth(depth))
         .and_then(|pending| if pending.is_empty() { Ok(()) } else { finish(directory, pending) });
     shared.metrics.flushes.add(logs.len() as u64);
     shared.metrics.flush_micros.add(u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX));
@@ -39,9 +39,9 @@ pub(super) fn flush(shared: &Shared, directory: &Directory, logs: &[Arc<Log>], d
     outcome
 }
 
-/// The first half: every log writes its data to the operating system, by [`Log::begin_flush`] or [`Log::begin_close`].
+/// The first half: every log writes its data to the operating system, by beginning a flush or its close.
 /// Stops at an error.
-pub(super) fn hand_over<'a>(
+pub(super) fn write_out<'a>(
     logs: impl IntoIterator<Item = &'a Arc<Log>>,
     begin: impl Fn(&Log) -> Result<Option<PendingFlush>, StorageError>,
 ) -> io::Result<Vec<(&'a Arc<Log>, PendingFlush)>> {

@@ -70,7 +70,7 @@ fn close_together(shared: &Shared, directory: &Directory, logs: &[Arc<Log>]) -> 
     } else {
         Closing::Sparing
     };
-    let pending = in_parallel(shared, logs, |part| bulk_flush::hand_over(part, |log| log.begin_close_with(closing)))?;
+    let pending = in_parallel(shared, logs, |part| bulk_flush::write_out(part, |log| log.begin_close_with(closing)))?;
     bulk_flush::finish(directory, pending.into_iter().flatten().collect())
 }
 

@@ -1,6 +1,6 @@
 //! ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69): the groups of KIP-848.
 //!
-//! Both are refused with UNSUPPORTED_VERSION until `group.version` is finalized, which happens once every node can read
+//! Both are refused with UNSUPPORTED_VERSION until `group.version` is finalized, which happens after every node can read
 //! the records of such groups.
 
 use tokio::sync::Semaphore;

@@ -1,6 +1,6 @@
 //! StreamsGroupHeartbeat (88), StreamsGroupDescribe (89) and StreamsGroupTopologyDescriptionUpdate (93): KIP-1071, KIP-1331.
 //!
-//! All are refused with UNSUPPORTED_VERSION until `streams.version` is finalized, which happens once every node can read the
+//! All are refused with UNSUPPORTED_VERSION until `streams.version` is finalized, which happens after every node can read the
 //! records of such groups.
 
 mod internal_topics;

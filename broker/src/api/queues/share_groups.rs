@@ -1,7 +1,7 @@
 //! ShareGroupHeartbeat (76) and ShareGroupDescribe (77): the members of share groups (KIP-932).
 //!
 //! Like all APIs of share groups, they are refused with UNSUPPORTED_VERSION until `share.version` is finalized, which happens
-//! once every node can read the records of such groups.
+//! after every node can read the records of such groups.
 
 use weir_controller::image::SHARE_VERSION_FEATURE;
 use weir_coordinator::group::GroupError;

@@ -1,4 +1,4 @@
-//! Finalizes the automatic features once every node supports them.
+//! Finalizes the automatic features a day after every node supports them.
 //!
 //! Owns the schedule. `decide::pending_features` chooses the features, and an UpdateFeatures request checks them as it
 //! checks an operator's. A round runs at the start of a term, after each change of the brokers or of the features, and

@@ -8,7 +8,7 @@ use weir_protocol::share::dead_letter::{DELIVERY_COUNT, MESSAGE, OFFSET, OMITTED
 
 use crate::position::partition_of;
 
-/// The header with the record's time. The letter gets a new one, so that retention does not delete it at once.
+/// The header with the record's time. The letter gets a new one, so that Kafka's retention does not delete it at once.
 const TIMESTAMP: &str = "__dlq.errors.timestamp";
 const MAX_CAUSE_BYTES: usize = 1000;
 
