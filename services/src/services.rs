@@ -16,7 +16,7 @@ use crate::registry::Registry;
 use crate::rest::Rest;
 use crate::threads::{Threads, contain_thread};
 use crate::validation::Validator;
-use crate::web::{Body, Guest, Head, Refusal, Request, Response, Routes, Server};
+use crate::web::{self, Body, Guest, Head, Refusal, Request, Response, Routes, Server};
 
 /// The services of one node. Dropping it ends their threads.
 pub struct Services {
@@ -117,6 +117,10 @@ impl Routes for Paths {
         // The console's cookie counts for no other service.
         if let [Catalog::ROOT, path @ ..] = &*path {
             return Ok(Box::pin(self.catalog.answer(guest, head, path, body)).await);
+        }
+        // A client asks this to learn whether it may send its login here.
+        if path == ["v1", "metadata", "id"] && head.method() == hyper::Method::GET && head.authorization().is_none() {
+            return Ok(web::json(self.refusal_type(""), &self.registry.identity()));
         }
         let caller = guest.log_in(&head, HTTP_CLIENT_ID).await?;
         let request = &Request::new(head, caller);

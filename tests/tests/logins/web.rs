@@ -11,13 +11,14 @@ use crate::logins::one_node::Node;
 use crate::logins::{AUTHORISER, weir};
 
 #[test]
-fn no_path_is_answered_without_a_login_and_a_refusal_tells_nothing_of_the_user() {
+fn only_the_cluster_id_is_answered_without_a_login_and_a_refusal_tells_nothing_of_the_user() {
     let (node, file) = start();
     let web = node.weir.web();
     for path in ["/", "/subjects", "/topics", "/openapi.json", "/no/such/path"] {
         let answer = web.get(path).unwrap();
         assert_eq!((answer.status, answer.header("www-authenticate")), (401, Some("Basic realm=\"weir\"")), "{path}");
     }
+    assert_eq!(web.get("/v1/metadata/id").unwrap().status, 200);
     // With a login, any host name will do.
     assert_eq!(
         web.with_password("alice", "alice-secret").with_header("host", "a.example").get("/").unwrap().status,

@@ -19,7 +19,7 @@ pub(crate) use config_file::ConfigFile;
 pub(crate) use login::{LoginOptions, aws_keys, aws_region};
 pub(crate) use options::{BOOTSTRAP_VARIABLE, CONTEXT_VARIABLE, ClusterOptions, ConnectionOptions};
 pub(crate) use properties::Properties;
-pub(crate) use registry::{RegistryAccess, RegistryChoice, RegistryLogin, RegistryOptions};
+pub(crate) use registry::{ExpectedCluster, RegistryAccess, RegistryChoice, RegistryLogin, RegistryOptions};
 pub(crate) use registry_url::RegistryUrl;
 pub(crate) use source::SourceOptions;
 

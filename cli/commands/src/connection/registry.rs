@@ -55,7 +55,15 @@ pub(crate) struct RegistryAccess {
     pub(crate) tls: Option<TlsConfig>,
     pub(crate) login: RegistryLogin,
     /// The id that each URL must show before it gets another request.
-    pub(crate) cluster_id: Option<String>,
+    pub(crate) cluster_id: Option<ExpectedCluster>,
+}
+
+/// The cluster to which a registry must belong.
+#[derive(Clone, Debug)]
+pub(crate) struct ExpectedCluster {
+    pub(crate) id: String,
+    /// Whether the brokers have named the address. Behind a forwarded port another program may have it, which must get no login.
+    pub(crate) is_address_of_brokers: bool,
 }
 
 /// The credentials that a registry gets.
@@ -90,6 +98,7 @@ impl RegistryChoice {
             Self::Own(cluster) => (None, cluster),
         };
         let client = cluster.connect_with(|config| config).await?;
+        let is_address_of_brokers = named.is_none();
         let access = match named {
             Some(access) => access,
             None => {
@@ -97,7 +106,8 @@ impl RegistryChoice {
                 RegistryAccess::new(url, &Properties::default(), cluster, cluster.has_tls())?
             }
         };
-        Ok(RegistryAccess { cluster_id: Some(own_registry::cluster_id(&client).await?), ..access })
+        let id = own_registry::cluster_id(&client).await?;
+        Ok(RegistryAccess { cluster_id: Some(ExpectedCluster { id, is_address_of_brokers }), ..access })
     }
 }
 

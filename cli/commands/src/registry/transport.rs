@@ -20,7 +20,7 @@ use weir_protocol::backoff::Backoff;
 use weir_services::LocalRegistry;
 
 use super::RegistryError;
-use crate::connection::{RegistryAccess, RegistryChoice, RegistryLogin};
+use crate::connection::{ExpectedCluster, RegistryAccess, RegistryChoice, RegistryLogin};
 use crate::output::remark;
 
 const LIMITS: Limits = Limits { max_body_bytes: 64 << 20, timeout: Duration::from_secs(30) };
@@ -46,7 +46,7 @@ struct Servers {
     channel: Channel,
     urls: Vec<Url>,
     login: RegistryLogin,
-    cluster_id: Option<String>,
+    cluster_id: Option<ExpectedCluster>,
     /// For each URL, whether it has shown `cluster_id`.
     is_confirmed: Vec<AtomicBool>,
     /// Index of the URL that is asked first.
@@ -184,7 +184,7 @@ impl Registry {
 }
 
 impl Servers {
-    fn new(channel: Channel, urls: Vec<Url>, login: RegistryLogin, cluster_id: Option<String>) -> Self {
+    fn new(channel: Channel, urls: Vec<Url>, login: RegistryLogin, cluster_id: Option<ExpectedCluster>) -> Self {
         let is_confirmed = urls.iter().map(|_| false.into()).collect();
         Self { channel, urls, login, cluster_id, is_confirmed, preferred: 0.into(), has_answered: false.into() }
     }
@@ -240,7 +240,12 @@ impl Servers {
         let Some(expected) = expected else { return Ok(()) };
         let base = &self.urls[index];
         let url = Route::to(&["v1", "metadata", "id"]).below(base)?;
-        let request = Request { method: Method::GET, url, headers: self.headers(false)?, body: None };
+        let mut headers = self.headers(false)?;
+        if expected.is_address_of_brokers {
+            headers.remove(AUTHORIZATION);
+        }
+        let expected = &expected.id;
+        let request = Request { method: Method::GET, url, headers, body: None };
         let answer: MetadataId = self.attempt(base, &request).await.map_err(|error| match error {
             // Its code must not be taken for the answer to the caller's request.
             RegistryError::Refused { status: status @ StatusCode::NOT_FOUND, .. } => {

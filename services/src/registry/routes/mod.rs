@@ -26,6 +26,12 @@ use super::{Registry, names};
 use crate::web::{Body, Refusal, Request, Response};
 
 impl Registry {
+    /// The answer to `/v1/metadata/id`.
+    pub(crate) fn identity(&self) -> serde_json::Value {
+        let clusters = json!({"kafka-cluster": self.host.cluster_id(), "schema-registry-cluster": "schema-registry"});
+        json!({"scope": {"path": [], "clusters": clusters}})
+    }
+
     /// Answers any path that no other service has.
     pub(crate) async fn answer(self: &Arc<Self>, request: &Request, path: &[&str], body: Body) -> Response {
         let Some(media_type) = call::answer_type(request) else {
@@ -82,11 +88,7 @@ async fn route(call: &Call<'_>, method: &str, path: &[&str], body: Body) -> Outc
         ("GET" | "POST", []) => call.json(&json!({})),
         // Serializers ask this first, and fail at any error but 404. Without an association they use `TOPIC-value`.
         ("GET", ["associations", "resources" | "subjects", _, ..]) => call.json(&json!([])),
-        ("GET", ["v1", "metadata", "id"]) => {
-            let cluster_id = call.registry.host.cluster_id();
-            let clusters = json!({"kafka-cluster": cluster_id, "schema-registry-cluster": "schema-registry"});
-            call.json(&json!({"scope": {"path": [], "clusters": clusters}}))
-        }
+        ("GET", ["v1", "metadata", "id"]) => call.json(&call.registry.identity()),
         ("GET", ["v1", "metadata", "version"]) => {
             call.json(&json!({"version": env!("CARGO_PKG_VERSION"), "commitId": "weir"}))
         }
