@@ -202,6 +202,12 @@ impl Producer {
         }
         let client = self.client.clone();
         let create = self.config.create_topics;
+        if let Some(known) = client.metadata().topics.get(topic)
+            && records.iter().filter_map(|record| record.partition).any(|index| !known.partitions.contains_key(&index))
+        {
+            // The topic may have gained partitions.
+            client.invalidate(topic);
+        }
         let metadata = client
             .retry(|_| async {
                 match client.metadata_of(topic).await {

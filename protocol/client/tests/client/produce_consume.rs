@@ -92,6 +92,16 @@ async fn keys_choose_the_partition_and_keyless_records_stay_together() {
 }
 
 #[tokio::test]
+async fn a_partition_that_was_added_since_the_last_send_is_found() {
+    let (broker, client) = cluster("orders", 1).await;
+    let mut producer = Producer::new(client, ProducerConfig::default());
+    send(&mut producer, "orders", &[value("a")]).await;
+    broker.create("orders", 2);
+    let record = NewRecord { partition: Some(PartitionIndex(1)), ..value("b") };
+    assert_eq!(send(&mut producer, "orders", &[record]).await[0].partition, PartitionIndex(1));
+}
+
+#[tokio::test]
 async fn batches_of_a_partition_follow_each_other_in_sequence() {
     let (broker, client) = cluster("orders", 1).await;
     let config = ProducerConfig { batch_bytes: 200, ..ProducerConfig::default() };
