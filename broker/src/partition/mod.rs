@@ -76,7 +76,7 @@ mod throttles;
 mod tier;
 mod traffic;
 
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
@@ -154,6 +154,8 @@ pub struct Partition {
     cut_epoch: AtomicI32,
     unconfirmed: Unconfirmed,
     continuations: Continuations,
+    /// The end of a sole replica's log after a kill. Consumers may have seen that much.
+    end_at_kill: AtomicI64,
     /// The requests that are forwarded or uploaded, and not in the leader's log yet. A hand-over waits for them.
     in_relay: AtomicU32,
     traffic: Traffic,
@@ -191,6 +193,7 @@ impl Partition {
             cut_epoch: AtomicI32::new(LeaderEpoch::NONE.get()),
             unconfirmed: Unconfirmed::default(),
             continuations: Continuations::default(),
+            end_at_kill: AtomicI64::new(0),
             in_relay: AtomicU32::new(0),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),
@@ -350,6 +353,9 @@ impl Partition {
             let _ = done.send(outcome);
         });
         let patience = if log.context().is_out_of_room() { Duration::ZERO } else { FLUSH_AFTER_KILL_PATIENCE };
+        if !patience.is_zero() {
+            self.end_at_kill.store(end.get(), Ordering::Relaxed);
+        }
         match flushed.recv_timeout(patience) {
             Ok(Err(error)) => Err(PartitionError::new(ErrorCode::KafkaStorageError, error)),
             Ok(Ok(())) | Err(_) => Ok(()),
@@ -460,11 +466,18 @@ impl Partition {
     }
 
     /// The end of what `reader` may read. Fails for a consumer until a new leader knows the high watermark that its
-    /// predecessor has shown to consumers (KIP-207).
+    /// predecessor has shown to consumers (KIP-207), and until a sole replica has flushed what it found after a kill.
     pub fn readable_end(&self, reader: Reader) -> Result<Offset, PartitionError> {
         let Reader::Consumer { isolation, .. } = reader else { return Ok(self.log()?.log_end_offset()) };
         let held = self.hold()?;
-        if held.leader_state().is_some_and(|state| state.lock().visible_high_watermark().is_none()) {
+        let is_unknown = match held.leader_state() {
+            Some(state) => state.lock().visible_high_watermark().is_none(),
+            None => {
+                let seen = Offset(self.end_at_kill.load(Ordering::Relaxed)).min(held.log().log_end_offset());
+                held.log().high_watermark() < seen
+            }
+        };
+        if is_unknown {
             return Err(ErrorCode::OffsetNotAvailable.into());
         }
         Ok(readable_end_of(held.log(), isolation))
