@@ -189,7 +189,10 @@ impl GroupCoordinatorShard {
                 last.entry(topic).and_modify(|it: &mut i32| *it = partition.max(*it)).or_insert(partition);
             }
         };
-        if let Some(GroupView::Consumer(group)) = self.view(group_id) {
+        if let Some(GroupView::Consumer(group)) = self.view(group_id)
+            // Outdated targets lack the partitions of the members that have left.
+            && !group.needs_target()
+        {
             for unit in group.members().flat_map(|(_, member)| member.targeted()) {
                 if let Some(topic) = image.topic(unit.topic) {
                     note(StrBytes::from_string(topic.name.to_string()), unit.index);
