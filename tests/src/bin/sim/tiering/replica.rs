@@ -84,6 +84,8 @@ impl Replica {
             now_ms,
         };
         self.log = Log::open(how).expect("the log opens");
+        // The crash or the recovery may have truncated it.
+        note_write(&self.log, now_ms);
         (self.taken, self.role, self.awaits_start) = (None, Role::Idle, false);
     }
 
