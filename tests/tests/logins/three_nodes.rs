@@ -19,7 +19,7 @@ use weir_private::numbers::PrivateApi;
 use weir_protocol::acl::{Operation, PatternType, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
-use weir_protocol::sasl::ScramMechanism::Sha512;
+use weir_protocol::sasl::ScramMechanism::{Sha256, Sha512};
 use weir_protocol::sasl::Secret;
 use weir_tests::cluster::{Cluster, NodeOptions, Roles};
 use weir_wait::{PATIENCE, until_async};
@@ -142,7 +142,11 @@ async fn the_user_of_the_nodes_gets_no_other_password_and_is_not_deleted() {
     let deletion = ScramCredentialDeletion::default().with_name("node".into()).with_mechanism(Sha512.code());
     let delete = AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]);
     let refused = ErrorCode::UnacceptableCredential.code();
-    for (request, code) in [(set(b"another"), refused), (set(b"node-secret"), 0), (delete, refused)] {
+    let mut other_mechanism = set(b"another");
+    other_mechanism.upsertions[0].mechanism = Sha256.code();
+    for (request, code) in
+        [(set(b"another"), refused), (other_mechanism, refused), (set(b"node-secret"), 0), (delete, refused)]
+    {
         assert_eq!(admin.ask_any(&request).await.unwrap().results[0].error_code, code);
     }
     send(&admin, TOPIC).await.unwrap();

@@ -30,6 +30,7 @@ use crate::api::call::Call;
 use crate::api::copies::origins;
 use crate::api::wire::{error_fields, owned, text};
 use crate::cluster::administration::Administration;
+use crate::config::Roles;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 
@@ -103,11 +104,12 @@ fn result(user: &str, outcome: Result<Vec<CredentialInfo>, ApiError>) -> Describ
 const USER_OF_NODES: &str = "The nodes log in to each other as this user, with the password of their JAAS line. Create a second user, \
                              and restart all nodes with it.";
 
-/// The users among `changes` with which brokers log in to each other. A new password would cut all their connections for good,
+/// The users among `changes` with which nodes log in to each other. A new password would cut all their connections for good,
 /// and a deleted user would still log in.
 fn users_of_nodes(call: &Call<Administration>, changes: &[CredentialChange]) -> BTreeSet<Arc<str>> {
     let mut users = BTreeSet::new();
-    if call.image().broker_count() > 1 {
+    let roles = Roles::of(&call.node.settings);
+    if call.image().broker_count() > 1 || !roles.broker || !roles.controller {
         for change in changes {
             if !users.contains(&change.user) && call.node.security.logins.contradicts_own_login(change) {
                 users.insert(change.user.clone());

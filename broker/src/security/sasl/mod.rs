@@ -83,15 +83,15 @@ pub(crate) struct OwnLogin {
 impl Logins {
     /// Whether this node logs in as the user of `change`, and with another password than the change leaves.
     pub(crate) fn contradicts_own_login(&self, change: &CredentialChange) -> bool {
-        let mut own = self.listeners.values().filter_map(|listener| listener.own_scram_login.as_ref());
-        own.any(|own| {
-            let has_own_password = |new: &ScramCredential| {
-                new.iterations <= ScramMechanism::MAX_ITERATIONS
-                    && *new == own.mechanism.password_credential(own.password.expose(), &new.salt, new.iterations)
-            };
-            change.mechanism == Some(own.mechanism)
-                && *change.user == *own.user
-                && !change.credential.as_ref().is_some_and(has_own_password)
+        let own = self.listeners.values().filter_map(|listener| listener.own_scram_login.as_ref());
+        let Some(mechanism) = change.mechanism else { return false };
+        // Any mechanism counts, because a command that sets a password for both must not succeed in part.
+        own.filter(|own| *own.user == *change.user).any(|own| match &change.credential {
+            Some(new) => {
+                new.iterations > ScramMechanism::MAX_ITERATIONS
+                    || *new != mechanism.password_credential(own.password.expose(), &new.salt, new.iterations)
+            }
+            None => true,
         })
     }
 }

@@ -114,6 +114,10 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             confirmation.ask(&format!("delete {}, with the password and all access keys?", names.join(", ")))?;
             let (users, keys) = (users(&admin).await?, key::all(admin.client()).await?);
             let mut deletions = Deletions::of("user");
+            // Deleting the command's own user ends its connections.
+            let own = admin.client().config().login.as_ref().and_then(Login::user);
+            let mut names = Vec::from_iter(names);
+            names.sort_by_key(|name| own == Some(name.as_str()));
             for name in names {
                 let exists = users.contains_key(name) || keys.iter().any(|key| key.user == *name);
                 match (exists, if_exists) {
