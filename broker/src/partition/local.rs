@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc};
@@ -46,6 +46,8 @@ pub struct LocalBroker {
     roll_calls: AtomicU64,
     /// The requests that hand-overs hold. They may outlive their replicas.
     pub(super) held_writes: AtomicU32,
+    /// The time until which a hand-over counts as recent.
+    hand_over_until_ms: AtomicI64,
     isr_requests: mpsc::UnboundedSender<Arc<Partition>>,
     isr_request_queue: Mutex<Option<mpsc::UnboundedReceiver<Arc<Partition>>>>,
     directory_reports: mpsc::UnboundedSender<ReplicaDirectory>,
@@ -80,6 +82,7 @@ impl LocalBroker {
             recent_markers: RecentMarkers::default(),
             roll_calls: AtomicU64::new(RollCall::NONE.0),
             held_writes: AtomicU32::new(0),
+            hand_over_until_ms: AtomicI64::new(0),
             isr_requests,
             isr_request_queue: Mutex::new(Some(isr_request_queue)),
             directory_reports,
@@ -153,6 +156,16 @@ impl LocalBroker {
     /// Whether a request still waits for a hand-over, or has not been answered since.
     pub(crate) fn holds_writes(&self) -> bool {
         self.held_writes.load(Ordering::Acquire) > 0
+    }
+
+    /// Notes a step of a hand-over, whose errors may be on their way to producers for so long.
+    pub(crate) fn note_hand_over(&self, lasting: Duration) {
+        self.hand_over_until_ms.store(self.now_ms() + lasting.as_millis() as i64, Ordering::Relaxed);
+    }
+
+    /// Whether a hand-over of any partition is under way, or has just ended.
+    pub(crate) fn has_recent_hand_over(&self) -> bool {
+        self.now_ms() < self.hand_over_until_ms.load(Ordering::Relaxed)
     }
 
     /// The rate limits of throttled replicas.

@@ -111,6 +111,11 @@ impl Relay {
         if !self.is_uploading() {
             return Err(Direct::Failed);
         }
+        // A connection's answers keep their order. If one waited for a round, the errors of a hand-over before and behind it would
+        // arrive further apart than the producer's backoff, and a producer without idempotence would retry out of order.
+        if self.parts.local.has_recent_hand_over() {
+            return Err(Direct::Behind);
+        }
         let crc = crc32c(&batches);
         let mut open = self.uploads.open.lock();
         let deadline = open.rounds.next_deadline();

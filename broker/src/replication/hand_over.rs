@@ -17,6 +17,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Longest delay of Metadata after [`Step::Drain`]: its limit, and some time for the election.
 const METADATA_PATIENCE: Duration = Duration::from_secs(2);
 
+/// Time after a step in which a producer may still send to the old leader.
+const ERRORS_UNDER_WAY: Duration = Duration::from_millis(500);
+
 /// The time until which Metadata is not answered, because producers must first get the errors of their held writes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MetadataHold(watch::Sender<Option<Instant>>);
@@ -59,6 +62,7 @@ impl LocalReplicas for HandOvers {
         let partitions = self.partitions.upgrade();
         Box::pin(async move {
             let Some(partitions) = partitions else { return true };
+            partitions.local().note_hand_over(step.limit() + ERRORS_UNDER_WAY);
             timeout(step.limit(), take_step(partitions, step, notices)).await.is_ok()
         })
     }

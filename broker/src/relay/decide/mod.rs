@@ -35,7 +35,7 @@ pub use sweep::Sweep;
 pub enum Direct {
     /// They are too few to pay for an upload.
     Small,
-    /// The follower is out of sync, or no extent begins at its offset.
+    /// The follower is out of sync, no extent begins at its offset, or a hand-over is under way.
     Behind,
     /// The upload is late, or too many bytes wait for uploads.
     Late,
