@@ -226,7 +226,9 @@ public final class JvmTools extends ToolCalls {
         tool("kafka-dump-log.data", plain, dump, "--files", DATA.resolve("tools-dump-small-0/00000000000000000000.log").toString(), "--print-data-log");
         // The log of the partition, one of five, that keeps the group. A sequence means nothing in a batch without a producer.
         Path log = DATA.resolve("__consumer_offsets-" + Math.abs("tools-console".hashCode()) % 5 + "/00000000000000000000.log");
+        // Weir's offsets have a tagged field of their own, which the tool skips but counts in their size.
         tool("kafka-dump-log.offsets", once(line -> line.contains("\"tools-console\"") ? groupMetadata(line).replaceAll("^.*(keySize|isControl)", "$1").replaceAll("sequence: -?[0-9]+ ", "")
+                    .replaceAll("valueSize: [0-9]+(?=.*commitTimestamp)", "valueSize: N")
                     .replaceAll("\"(commitTimestamp|expireTimestamp)\":\"?-?[0-9]+\"?", "\"$1\":TIME").replaceAll("\"topicId\":\"[^\"]*\"", "\"topicId\":ID") : null),
             dump, "--files", log.toString(), "--offsets-decoder");
     }

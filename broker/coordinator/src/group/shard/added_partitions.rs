@@ -98,14 +98,19 @@ impl GroupCoordinatorShard {
         }
     }
 
-    /// Whether a partition without an offset begins at 0: the group's members have not committed yet, or this broker's metadata
-    /// still lack the partition.
-    pub(super) fn begins_at_0(&self, image: &MetadataImage, group_id: &str, topic: &str, partition: i32) -> bool {
-        let Some((topic, view)) = image.topic_by_name(topic).zip(self.view(group_id)) else { return false };
+    /// Whether a partition without an offset begins at 0: it was added under members that have not committed yet, or a member
+    /// was assigned it while this broker's metadata still lack it.
+    pub(super) fn begins_at_0(
+        &self,
+        group_id: &str,
+        topic: &Topic,
+        partition: i32,
+        last_assigned: impl FnOnce() -> Option<i32>,
+    ) -> bool {
         if partition >= count(topic) {
-            return matches!(view, GroupView::Live(group) if group.is_subscribed_to(&topic.name));
+            return last_assigned().is_some_and(|last| partition <= last);
         }
-        !view.is_empty()
+        self.view(group_id).is_some_and(|view| !view.is_empty())
             && !self.has_offsets_in(group_id, topic)
             && self.known_partitions(group_id, topic).is_some_and(|known| partition >= known)
     }
@@ -182,7 +187,7 @@ impl GroupCoordinatorShard {
     }
 
     /// The highest partition of each topic in the stored assignment of a classic group or a consumer group.
-    fn last_assigned(&self, image: &MetadataImage, group_id: &str) -> AHashMap<StrBytes, i32> {
+    pub(super) fn last_assigned(&self, image: &MetadataImage, group_id: &str) -> AHashMap<StrBytes, i32> {
         let mut last = AHashMap::new();
         let mut note = |topic: StrBytes, partition: i32| {
             if partition >= 0 {

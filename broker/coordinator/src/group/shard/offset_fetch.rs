@@ -7,6 +7,8 @@
 //! Only the shard that is active when a topic is deleted removes its offsets, and there may be none. So each offset is
 //! compared with the topic that has the name now.
 
+use std::cell::LazyCell;
+
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::StrBytes;
@@ -55,6 +57,12 @@ impl GroupCoordinatorShard {
     ) -> OffsetFetchResponseTopics {
         let group_id = request.group_id.as_str();
         let exists = self.durable.group(group_id).is_some();
+        let last_assigned = LazyCell::new(|| self.last_assigned(image, group_id).get(topic.name.as_bytes()).copied());
+        let begins_at_0 = |partition| {
+            image
+                .topic_by_name(&topic.name)
+                .is_some_and(|topic| self.begins_at_0(group_id, topic, partition, || *last_assigned))
+        };
         let partitions = topic.partition_indexes.iter().map(|partition| {
             if require_stable && self.durable.pending().holds(group_id, &topic.name, *partition) {
                 return unstable(*partition);
@@ -62,9 +70,7 @@ impl GroupCoordinatorShard {
             let offset = self.durable.offsets().get(group_id, &topic.name, *partition);
             let offset = offset.filter(|offset| !has_outlived_its_topic(image, &topic.name, offset));
             match offset.filter(|offset| exists && !offset.is_of_another_topic(topic.topic_id)) {
-                None if self.begins_at_0(image, group_id, &topic.name, *partition) => {
-                    answer(*partition, None).with_committed_offset(0)
-                }
+                None if begins_at_0(*partition) => answer(*partition, None).with_committed_offset(0),
                 offset => answer(*partition, offset),
             }
         });

@@ -122,10 +122,17 @@ fn members_that_never_commit_leave_no_offset_to_the_next_ones() {
 }
 
 #[test]
-fn classic_members_that_have_not_committed_do_so_after_a_failover_and_before_the_coordinator_has_the_partition() {
+fn classic_members_that_have_not_committed_do_so_after_a_failover() {
     let mut bench = bench();
     bench.classic_group([(None, assignment(&[0, 5], None)), (None, assignment(&[1, 2, 3, 4], None))]);
     bench.cluster.grow(TOPIC, 7);
     bench.fail_over();
-    assert_eq!(bench.fetched(GROUP, TOPIC, 8)[5..], [-1, 0, 0]);
+    assert_eq!(bench.fetched(GROUP, TOPIC, 8)[5..], [-1, 0, -1]);
+}
+
+#[test]
+fn an_assigned_partition_begins_at_0_before_the_coordinator_has_it() {
+    let mut bench = bench();
+    bench.classic_group([(None, assignment(&[0, 5, 6], None)), (None, assignment(&[1, 2, 3, 4], None))]);
+    assert_eq!(bench.fetched(GROUP, TOPIC, 8)[5..], [-1, 0, -1]);
 }
