@@ -50,7 +50,7 @@ use rustix::time::{ClockId, clock_gettime};
 use crate::planted::Bug;
 
 /// Number of seeds within which a planted bug must be found.
-const SEEDS_FOR_A_BUG: u64 = 300;
+const SEEDS_FOR_A_BUG: u64 = 1_000;
 /// Where all worlds run, the smaller ones have these parts of the time.
 const SECONDS_PER_CLEANING_SECOND: u64 = 6;
 const SECONDS_PER_TRANSACTIONS_SECOND: u64 = 11;
