@@ -12,7 +12,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -30,7 +30,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -41,7 +41,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 ---
 # The active controller scales the set of added brokers, restarts their pods, and deletes the claims of those that it has emptied.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -52,7 +52,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: ["weir", weir-added], verbs: [get]}
   - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [weir-added], verbs: [update]}
@@ -68,7 +68,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: ["weir","weir-added"], verbs: [get]}
   - {apiGroups: [""], resources: [pods], verbs: [list]}
@@ -82,7 +82,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: weir-scaler}
 subjects: [{kind: ServiceAccount, name: "weir"}]
 ---
@@ -95,7 +95,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: weir-restarter}
 subjects: [{kind: ServiceAccount, name: weir-restarter}]
 ---
@@ -108,7 +108,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   selector:
     app.kubernetes.io/name: weir
@@ -126,7 +126,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -144,7 +144,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
 spec:
   replicas: 1
   # An image that cannot be pulled then leaves no restarter, and stops no broker.
@@ -206,7 +206,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
   annotations:
     weir.controllers: "3"
     weir.owner: weir/weir
@@ -322,7 +322,7 @@ metadata:
     app.kubernetes.io/instance: weir
     app.kubernetes.io/name: weir
     app.kubernetes.io/part-of: weir
-    app.kubernetes.io/version: 0.1.0
+    app.kubernetes.io/version: 0.5.0
   annotations:
     weir.restart.after: weir
 spec:

@@ -4,7 +4,7 @@
 fullnameOverride: ""
 
 # Build the image with docker/build, and push it to a registry of yours. It must be of the chart's release, or later.
-# A whole reference works too: `image: registry.example/weir:0.1.0`.
+# A whole reference works too: `image: registry.example/weir:0.5.0`.
 image:
   repository: weir
   tag: latest
