@@ -195,7 +195,7 @@ class Node(harness.Node):
 
 
 class Cluster(harness.Cluster):
-    """Nodes 1 to n. `binary` may be changed between starts."""
+    """Nodes 1 to n."""
 
     def _plain_nodes(self, count):
         for node in super()._plain_nodes(count):
@@ -379,13 +379,12 @@ class Site(ExitStack):
             copy_folder(copy_of.path, bucket.path)
         return bucket
 
-    def cluster(self, nodes=1, settings=None, by_node=None, secured=False, binary=None):
+    def cluster(self, nodes=1, settings=None, by_node=None, secured=False):
         """Returns a cluster on empty disks that is not yet started. `settings={"bucket.url": None}` gives it no bucket."""
         folder = self.folder / harness.unique("cluster")
         folder.mkdir()
         cluster = Cluster(folder, nodes, secured, {"bucket.url": self.bucket, **FAST, **(settings or {})})
         self.callback(cluster.__exit__)
-        cluster.binary = binary or cluster.binary
         for node_id, own in (by_node or {}).items():
             cluster.nodes[node_id].settings |= own
         return cluster

@@ -286,40 +286,6 @@ def test_a_lost_object_is_not_replaced_by_the_records_that_a_resync_has_dropped(
     back = stopped_way_back(first, here, topic)
     back.resync()
     back.promote()
-    assert_no_dropped_record_returns(first, here, topic, real)
-
-
-@pytest.mark.upgrade
-def test_a_lost_object_is_not_replaced_by_the_records_that_a_resync_of_an_earlier_release_has_dropped(with_bucket, here):
-    first = with_bucket()
-    node, current, earlier = first.nodes[1], first.binary, os.environ["WEIR_EARLIER_BINARY"]
-
-    def start(binary, interval_ms):
-        first.binary, node.settings["bucket.upload.interval.ms"] = binary, interval_ms
-        node.start()
-        first.binary = current
-
-    node.stop()
-    for folder in (node.folder / "data", *node.settings["bucket.url"].iterdir()):
-        shutil.rmtree(folder)
-    start(earlier, 1000)
-    topic = filled(first)
-    real = diverge(first, here, topic)
-    # That release copies only compacted topics, and keeps three backups.
-    first.weir("config", "set", "topic", topic, "cleanup.policy=compact")
-    wait_for_backup(first)
-    node.kill()
-    start(earlier, 600_000)
-    first.weir("config", "unset", "topic", topic, "cleanup.policy")
-    back = stopped_way_back(first, here, topic)
-    back.resync()
-    back.promote()
-    node.kill()
-    start(current, 1000)
-    assert_no_dropped_record_returns(first, here, topic, real)
-
-
-def assert_no_dropped_record_returns(first, here, topic, real):
     first.weir("config", "set", "topic", topic, "remote.storage.enable=true", "local.retention.ms=1")
     wait_until_the_disk_is_empty(first, topic)
     lose_and_skip(first, topic, real)

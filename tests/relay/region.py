@@ -6,7 +6,7 @@ from functools import cached_property
 
 from bucket import Bucket
 from confluent_kafka.admin import AdminClient, NewTopic
-from harness import BINARY, PATIENCE_S, Cluster, eventually, metric, scrape, unique
+from harness import PATIENCE_S, Cluster, eventually, metric, scrape, unique
 from topic import Topic
 
 SETTINGS = {
@@ -22,10 +22,9 @@ SETTINGS = {
 
 
 @contextmanager
-def running(settings=None, secured=False, binary=BINARY):
+def running(settings=None, secured=False):
     with Bucket() as bucket, tempfile.TemporaryDirectory(prefix="weir-cluster-") as folder:
         region = Region(folder, bucket, secured, settings or {})
-        region.binary = binary
         with region:
             yield region
 

@@ -34,12 +34,6 @@ impl Feature {
         Ok(features.iter().find(|feature| *feature.name == *self.name).map_or(0, |feature| feature.max_version_level))
     }
 
-    /// Whether the binary of the node with this address has the feature.
-    pub(crate) fn is_supported_at(self, address: &str) -> io::Result<bool> {
-        let features = api_versions(&mut Wire::connect(address)?)?.supported_features;
-        Ok(features.iter().any(|feature| *feature.name == *self.name && feature.max_version > 0))
-    }
-
     /// Waits until every node advertises `wanted`.
     pub(crate) fn wait_for(self, cluster: &Cluster, wanted: i16) -> io::Result<()> {
         cluster.bootstrap().split(',').try_for_each(|address| {

@@ -7,34 +7,9 @@ use weir_tests::cluster::{Cluster, NodeOptions};
 use weir_tests::load::Load;
 use weir_wait::{PATIENCE, try_until};
 
-use crate::upgrade::group_version::GROUP_VERSION;
-
 /// Texts in a node's log that report a fault.
 const COMPLAINTS: [&str; 2] = ["panicked", " ERROR "];
-/// The error that 6144fda logs if a leadership ends while it loads groups, which is harmless. No later version has this module.
-const INTERRUPTED_LOAD: [&str; 2] = ["weir_broker::group_log", "another epoch took over"];
 const SETTINGS: [&str; 1] = ["offsets.topic.num.partitions=4"];
-
-/// A released version.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Release<'a> {
-    binary: &'a Path,
-    /// Whether it supports `group.version` and `transaction.version`. The first release has neither, so that an upgrade
-    /// from it turns them on.
-    pub(crate) has_features: bool,
-}
-
-impl<'a> Release<'a> {
-    /// Starts a node of `binary` in `dir`, to ask for its features.
-    pub(crate) fn of(binary: &'a Path, dir: &Path) -> io::Result<Self> {
-        let cluster = form_alone(dir, Version::Released(binary))?;
-        Ok(Release { binary, has_features: GROUP_VERSION.is_supported_at(&cluster.bootstrap())? })
-    }
-
-    pub(crate) fn version(self) -> Version<'a> {
-        Version::Released(self.binary)
-    }
-}
 
 /// The version that a node runs.
 #[derive(Clone, Copy, Debug)]
@@ -89,7 +64,6 @@ pub(crate) fn restart(cluster: &mut Cluster, index: usize, version: Version<'_>)
 pub(crate) fn create_topic(cluster: &mut Cluster, name: &str) -> io::Result<()> {
     let (bootstrap, topic) = (cluster.bootstrap(), name.to_owned());
     let load = Load { bootstrap, topic, partitions: 1, producer: Vec::new(), pace: None, settle: PATIENCE };
-    // A replica on every node, so that the topic outlives a wiped one.
     load.create_topic(cluster.len() as i32, &[]).map_err(|error| io::Error::other(error.to_string()))?;
     cluster.watch().wait_until_whole(name, PATIENCE)
 }
@@ -112,7 +86,5 @@ pub(crate) fn move_controller_to(cluster: &mut Cluster, places: &[usize]) -> io:
 
 /// The lines of the nodes' logs that report a fault.
 pub(crate) fn complaints(cluster: &Cluster) -> io::Result<Vec<String>> {
-    let mut lines = cluster.complaints(&COMPLAINTS)?;
-    lines.retain(|line| !INTERRUPTED_LOAD.iter().all(|words| line.contains(words)));
-    Ok(lines)
+    cluster.complaints(&COMPLAINTS)
 }

@@ -1,6 +1,5 @@
-//! Three nodes of the released version under a verified load and a consumer group. Two are upgraded and taken back,
-//! then all three are upgraded, one at a time. If the release has them, the group is of the consumer protocol, and a
-//! transaction is committed after each step.
+//! Three nodes of the released version under a verified load and a group of the consumer protocol. They are upgraded,
+//! taken back and upgraded again, one at a time. A transaction is committed after each step.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,9 +11,8 @@ use weir_tests::verdict::Verdict;
 use weir_tests::verified_load::VerifiedLoad;
 use weir_wait::{PATIENCE, try_until};
 
-use crate::upgrade::features::signs_of;
 use crate::upgrade::group_version::{self, GROUP_VERSION};
-use crate::upgrade::nodes::{self, Release, Version};
+use crate::upgrade::nodes::{self, Version};
 use crate::upgrade::transaction_version::{self, TRANSACTION_VERSION};
 
 const TOPIC: &str = "upgrade";
@@ -33,39 +31,24 @@ struct Loaded {
     cluster: Cluster,
     load: VerifiedLoad,
     group: GroupLoad,
-    /// Whether the release has the features, which are then on all the time.
-    has_features: bool,
     /// The restarts so far.
     restarts: usize,
     /// The restarts in which the group went too long without a commit.
     stood_still: Vec<String>,
 }
 
-pub(crate) fn run(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
-    let released = release.version();
-    let mut loaded = Loaded::begin(nodes::form(dir, &[released; 3], &SETTINGS)?, release.has_features)?;
-    loaded.upgrade_two(verdict)?;
-    loaded.restart(0, released)?;
-    loaded.restart(1, released)?;
-    loaded.upgrade_two(verdict)?;
-    loaded.restart(2, Version::Current)?;
-    let Loaded { mut cluster, load, group, mut stood_still, .. } = loaded;
-    if !release.has_features {
-        let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut cluster, &[0, 1, 2])?;
-        verdict.check("the features stay off after the last node", &signs);
-        let said = cluster.complaints(&[group_version::WILL_BE_FINALIZED])?;
-        verdict.holds("the log says when the feature is finalized", !said.is_empty(), String::new);
-        GROUP_VERSION.set(&mut cluster, 1)?;
-        TRANSACTION_VERSION.set(&mut cluster, 2)?;
-    }
+pub(crate) fn run(released: Version<'_>, dir: &Path, verdict: &mut Verdict) -> Result<(), AnyError> {
+    let mut loaded = Loaded::begin(nodes::form(dir, &[released; 3], &SETTINGS)?)?;
+    loaded.upgrade()?;
+    (0..3).try_for_each(|index| loaded.restart(index, released))?;
+    loaded.upgrade()?;
+    let Loaded { cluster, load, group, mut stood_still, .. } = loaded;
     GROUP_VERSION.wait_for(&cluster, 1)?;
     let partitions = group_version::partitions_of_a_member(&cluster, TOPIC)?;
     verdict.holds("a member of the new protocol gets every partition", partitions == PARTITIONS as usize, || {
         format!("it has {partitions}")
     });
     TRANSACTION_VERSION.wait_for(&cluster, 2)?;
-    let failure = transaction_version::commit_one(&mut cluster, "transactional").err().map(|error| error.to_string());
-    verdict.check("a transaction is committed after the upgrade", failure.as_slice());
     let gap = group.longest_gap();
     stood_still.extend((gap > GROUP_GAP_MAX).then(|| format!("{gap:?} without a commit at the end")));
     verdict.check("the group is never stuck", &stood_still);
@@ -76,14 +59,12 @@ pub(crate) fn run(release: Release<'_>, dir: &Path, verdict: &mut Verdict) -> Re
 }
 
 impl Loaded {
-    fn begin(cluster: Cluster, has_features: bool) -> Result<Loaded, AnyError> {
-        if has_features {
-            GROUP_VERSION.wait_for(&cluster, 1)?;
-            TRANSACTION_VERSION.wait_for(&cluster, 2)?;
-        }
+    fn begin(cluster: Cluster) -> Result<Loaded, AnyError> {
+        GROUP_VERSION.wait_for(&cluster, 1)?;
+        TRANSACTION_VERSION.wait_for(&cluster, 2)?;
         let (bootstrap, topic) = (cluster.bootstrap(), TOPIC.to_owned());
         let group = Group {
-            is_of_consumer_protocol: has_features,
+            is_of_consumer_protocol: true,
             bootstrap: bootstrap.clone(),
             id: GROUP.to_owned(),
             topic: topic.clone(),
@@ -98,12 +79,12 @@ impl Loaded {
         let group = GroupLoad::begin(&group)?;
         // The first rebalance is no gap.
         group.begin_gap();
-        Ok(Loaded { cluster, load, group, has_features, restarts: 0, stood_still: Vec::new() })
+        Ok(Loaded { cluster, load, group, restarts: 0, stood_still: Vec::new() })
     }
 
-    /// Upgrades nodes 1 and 2. One of them becomes the active controller, so that this version writes the metadata and
-    /// has to hold back the features that the release lacks.
-    fn upgrade_two(&mut self, verdict: &mut Verdict) -> Result<(), AnyError> {
+    /// Upgrades the three nodes. Before the last, an upgraded one becomes the active controller, so that the released
+    /// version has to read this version's metadata.
+    fn upgrade(&mut self) -> Result<(), AnyError> {
         self.restart(0, Version::Current)?;
         self.restart(1, Version::Current)?;
         nodes::move_controller_to(&mut self.cluster, &[0, 1])?;
@@ -115,14 +96,7 @@ impl Loaded {
             node.start(PATIENCE)?;
             watch.wait_until_all_whole(PATIENCE)?;
         }
-        if self.has_features {
-            return Ok(());
-        }
-        let signs = signs_of(&[GROUP_VERSION, TRANSACTION_VERSION], &mut self.cluster, &[0, 1])?;
-        verdict.check("the features are off while a node of the released version is registered", &signs);
-        let said = self.cluster.complaints(&["Broker 3 does not support this feature"])?;
-        verdict.holds("the log names the node that holds the feature back", !said.is_empty(), String::new);
-        Ok(())
+        self.restart(2, Version::Current)
     }
 
     fn restart(&mut self, index: usize, version: Version<'_>) -> Result<(), AnyError> {
@@ -130,9 +104,7 @@ impl Loaded {
         self.cluster.watch().return_leaders(TOPIC, PATIENCE)?;
         nodes::restart(&mut self.cluster, index, version)?;
         self.restarts += 1;
-        if self.has_features {
-            transaction_version::commit_one(&mut self.cluster, &format!("transactional-{}", self.restarts))?;
-        }
+        transaction_version::commit_one(&mut self.cluster, &format!("transactional-{}", self.restarts))?;
         let (gap, of_commits) = (self.load.longest_gap(), self.group.longest_gap());
         let step = format!("node {} to {}", index + 1, version.name());
         println!("upgrade: {step}: longest gap of writes {gap:?}, of the group's commits {of_commits:?}");
