@@ -580,12 +580,11 @@ fn newest(log: &Log) -> BTreeMap<String, Option<Vec<u8>>> {
     records(log).into_iter().map(|(_, key, value)| (key, value)).collect()
 }
 
-/// The data directories that released versions have written lie beside the checkout, as `tests/run released` expects
-/// them. Their compacted topics were never cleaned.
+/// The compacted topics of the first stored format were never cleaned.
 #[test]
 fn logs_of_released_versions_are_cleaned_like_any_other() {
-    let archives = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/released");
-    let archives = fs::read_dir(archives).into_iter().flatten().map(|entry| entry.unwrap().path());
+    let archives = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/format-1");
+    let archives = fs::read_dir(archives).unwrap().map(|entry| entry.unwrap().path());
     for archive in archives.filter(|path| path.to_string_lossy().ends_with(".tar.xz")) {
         let root = tempfile::tempdir().unwrap();
         let unpacked = Command::new("tar").arg("-xJf").arg(&archive).arg("-C").arg(root.path()).status().unwrap();
