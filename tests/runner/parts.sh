@@ -22,7 +22,6 @@ missing_for() {
     for tool in ${tools[$part]}; do
       case $tool in
         root) is_root || echo root ;;
-        archives) [ -x ../shared/released/open.sh ] || echo "the archives in ../shared/released" ;;
         chromium) has chromium || may_use_apt || echo chromium ;;
         postgresql) has_postgres || may_use_apt || echo "postgresql (Debian's package)" ;;
         micromamba) has micromamba || echo "micromamba (https://mamba.readthedocs.io tells how to install it)" ;;
@@ -94,7 +93,7 @@ compile_java() {
 }
 
 part root root
-part archives archives
+part archives "tar xz curl"
 part dpkg "dpkg dpkg-shlibdeps adduser unshare setpriv ip ss"
 part shell "curl jq"
 part valgrind "valgrind size"

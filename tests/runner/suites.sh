@@ -9,6 +9,25 @@ declare -A runners needs wants
 # shellcheck disable=SC2034 # tests/run reads these tables.
 suite() { runners[$1]=$2 needs[$1]=${3:-} wants[$1]=${4:-}; }
 
+# The variants of fault suites, with the variable that selects each. A variant is the first word of a suite's argument.
+declare -A variants
+for varied in cluster network powercut disks; do variants[$varied:bucket]=WEIR_TESTS_WITH_BUCKET=on; done
+for varied in cluster network crossings clients-cluster drills; do
+  variants[$varied:relay]=WEIR_TESTS_RELAY=on variants[$varied:switched]=WEIR_TESTS_RELAY=random
+done
+
+# start_suite NAME[:VARIANT[,ARGUMENT] | :ARGUMENT]
+start_suite() {
+  local name=${1%%:*} variable=${variants[${1%%,*}]:-} argument variant=
+  argument=${1#"$name"}
+  if [ -n "$variable" ]; then
+    local -x "$variable"
+    variant=${argument%%,*}
+    argument=${argument#"$variant"}
+  fi
+  "${runners[$name]}" "$name" ${argument:+"${argument:1}"}
+}
+
 # run_rust NAME [ARGUMENT...] : a suite of tests/src/bin/suites.
 run_rust() { counted "$1" target/debug/suites "$@"; }
 
@@ -37,17 +56,13 @@ suite serverless run_rust
 suite elections run_rust
 suite bucket run_rust "" seaweedfs
 suite powercut run_rust root
-suite powercut-bucket run_rust root
 suite disks run_rust root
-suite disks-bucket run_rust root
 suite schemas run_rust schemas
 suite applications run_rust applications
 suite migration run_rust "applications flink python"
 
 suite cluster run_faults "" java
-suite cluster-bucket run_faults "" java
 suite network run_faults root
-suite network-bucket run_faults root
 # run_faults NAME [FAULTS] : a long run has 100 plain records a second.
 run_faults() { run_rust "$1" ${2:+"$2" "${WEIR_TESTS_SEED:-$RANDOM}" 100}; }
 
@@ -141,22 +156,12 @@ suite drills-long run_long drills
 run_long() { run_pytest "$1" "${1%-long}" "${2:-}" -m long --capture=no; }
 
 suite drills run_drills drills
-# The drills mostly wait, so three files run at a time.
-run_drills() { run_pytest drills drills "${2:-}" -p xdist.plugin -n 3 --dist loadfile; }
-
-for relayed in cluster network crossings clients-cluster drills; do
-  suite "$relayed-relay" run_relayed "${needs[$relayed]}" "${wants[$relayed]}"
-  suite "$relayed-switched" run_relayed "${needs[$relayed]}" "${wants[$relayed]}"
-done
-# run_relayed SUITE-relay|SUITE-switched [ARGUMENT] : the suite with replication.path=bucket, or with that key switched at random.
-run_relayed() {
-  local -x WEIR_TESTS_RELAY=on
-  local name=${1%-*}
-  [ "$1" = "$name-relay" ] || WEIR_TESTS_RELAY=random
-  if [ "$name" = drills ]; then
+run_drills() {
+  if [ -n "${WEIR_TESTS_RELAY:-}" ]; then
     run_pytest drills drills "${2:-test_drills.py}"
   else
-    "${runners[$name]}" "$name" "${@:2}"
+    # The drills mostly wait, so three files run at a time.
+    run_pytest drills drills "${2:-}" -p xdist.plugin -n 3 --dist loadfile
   fi
 }
 
@@ -188,7 +193,7 @@ run_release() {
   run_clients clients
   say "release: schemas and deliveries"
   begin release-deliveries run_pytest deliveries deliveries "test_columns.py or test_commands.py or test_source.py" \
-    -m "not debug_build and not engines and not debezium and not upgrade"
+    -m "not debug_build and not engines and not debezium"
   run_rust schemas
   finish release-deliveries
 }
@@ -248,36 +253,16 @@ suite bench-long run_bench_long "" "applications seaweedfs"
 run_bench_long() { counted bench tests/bench/run --release all; }
 
 suite released run_released "archives python"
-# The archives lie outside the checkout, because they outlive each version of it. The script beside them knows their contents.
-run_released() { counted released open_released "$PWD/../shared/released"; }
-
-open_released() {
-  local all=("$1"/*.tar.xz "$1"/format-*/*.tar.xz) bad
-  PYTHON="$cache/python/bin/python" "$1/open.sh" "${WEIR_BINARY:-target/debug/weir}"
-  bad=$?
-  echo "released: $((${#all[@]} - bad)) passed, $bad failed"
-  return "$bad"
-}
-
-suite upgrade-deliveries run_beside_earlier deliveries
-suite upgrade-links run_beside_earlier links
-suite upgrade-relay run_beside_earlier relay
-run_beside_earlier() {
-  local source="$cache/released-0f91dd8"
-  git cat-file -e "0f91dd8^{commit}" 2>/dev/null || { skip "$1 needs commit 0f91dd8 in the history"; return; }
-  build_released 0f91dd8 "$source" || { fail "building 0f91dd8"; return; }
-  WEIR_EARLIER_BINARY="$source/target/debug/weir" run_pytest "$1" "${1#upgrade-}" "${2:-}" -m upgrade
-}
+run_released() { PYTHON="$cache/python/bin/python" counted released tests/released/open.sh "${WEIR_BINARY:-target/debug/weir}"; }
 
 suite upgrade run_upgrade
-# run_upgrade NAME [COMMIT]
+# run_upgrade NAME [BINARY] : without a binary of the previous release, builds it from the history.
 run_upgrade() {
-  local commit source
-  for commit in ${2:-6144fda a22d05d 0f91dd8}; do
-    source="$cache/released-$commit"
-    git cat-file -e "$commit^{commit}" 2>/dev/null || { skip "upgrade needs commit $commit in the history"; continue; }
-    say "upgrade from $commit"
-    build_released "$commit" "$source" || { fail "building $commit"; continue; }
-    counted "upgrade-$commit" target/debug/suites upgrade "$source/target/debug/weir"
-  done
+  local previous=714546a6
+  local source="$cache/released-$previous"
+  if [ $# -eq 1 ]; then
+    git cat-file -e "$previous^{commit}" 2>/dev/null || { skip "upgrade needs commit $previous in the history"; return; }
+    build_released "$previous" "$source" || { fail "building $previous"; return; }
+  fi
+  run_rust upgrade "$(realpath "${2:-$source/target/debug/weir}")"
 }

@@ -28,7 +28,9 @@ sum_of() {
 # counted NAME COMMAND... : runs it, shows its output and adds its totals. A failing exit status counts as one failure if no other
 # was counted. The status 77 says that it cannot run on this machine.
 counted() {
-  local name=$1 log="$cache/$1.log" status bad
+  # `start_suite` sets the variant, such as `:relay`.
+  local name=$1${variant:-} status bad
+  local log="$cache/${name/:/-}.log"
   shift
   "$@" 2>&1 | tee "$log"
   status=${PIPESTATUS[0]}

@@ -32,30 +32,29 @@ use weir_tests::load::AnyError;
 
 /// The exit status that tells `tests/run` that a suite cannot run on this machine.
 const CANNOT_RUN: u8 = 77;
+/// The variable that gives a bucket to the nodes of `cluster`, `network`, `powercut` and `disks`.
+const WITH_BUCKET: &str = "WEIR_TESTS_WITH_BUCKET";
 
 fn main() -> Result<ExitCode, AnyError> {
     reset_interrupt()?;
+    let storage = if env::var_os(WITH_BUCKET).is_some() { Storage::Bucket } else { Storage::Plain };
     let mut arguments = env::args();
     match arguments.nth(1).unwrap_or_default().as_str() {
         "applications" => applications::main(arguments),
         "bucket" => bucket::main(arguments),
         "chaos" => chaos::main(arguments),
         "clients" => clients::main(arguments),
-        "cluster" => cluster::main(arguments, Storage::Plain),
-        "cluster-bucket" => cluster::main(arguments, Storage::Bucket),
+        "cluster" => cluster::main(arguments, storage),
         "container" => container::main(arguments),
         "crossings" => crossings::main(arguments),
-        "disks" => disks::main(arguments, Storage::Plain),
-        "disks-bucket" => disks::main(arguments, Storage::Bucket),
+        "disks" => disks::main(arguments, storage),
         "elections" => elections::main(),
         "hostile" => hostile::main(arguments),
         "instructions" => instructions::main(arguments),
         "manual" => manual::main(&Vec::from_iter(arguments)),
         "migration" => migration::main(),
-        "network" => network::main(arguments, Storage::Plain),
-        "network-bucket" => network::main(arguments, Storage::Bucket),
-        "powercut" => powercut::main(arguments, Storage::Plain),
-        "powercut-bucket" => powercut::main(arguments, Storage::Bucket),
+        "network" => network::main(arguments, storage),
+        "powercut" => powercut::main(arguments, storage),
         "schemas" => schemas::main(arguments),
         "serverless" => serverless::main(arguments),
         "upgrade" => upgrade::main(arguments),

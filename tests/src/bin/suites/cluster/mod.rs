@@ -7,7 +7,7 @@
 //! `cluster [FAULTS] [SEED] [RATE]`: FAULTS defaults to the number that CI runs. The seed decides which faults
 //! strike which nodes, and when. RATE is the idempotent producer's records a second: a long run needs a low one.
 //!
-//! `cluster-bucket` is the same with tiering and encryption, and ends with a restore.
+//! `tests/run cluster:bucket` is the same with tiering and encryption, and ends with a restore.
 
 mod fault;
 mod voters;

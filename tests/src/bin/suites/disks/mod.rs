@@ -5,7 +5,7 @@
 //!
 //! `disks [ROUNDS]`; with 0 no disk is struck. Ends with status 77 where no disk can be mounted, and prints the reason.
 //!
-//! `disks-bucket` is the same with tiering and encryption, and ends with a restore.
+//! `tests/run disks:bucket` is the same with tiering and encryption, and ends with a restore.
 
 mod round;
 mod serverless;

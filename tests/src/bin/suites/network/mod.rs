@@ -9,7 +9,7 @@
 //! which node it strikes. RATE is the idempotent producer's records a second: a long run needs a low one. Needs root
 //! for network namespaces; without it the suite prints the reason and ends with status 77.
 //!
-//! `network-bucket` is the same with tiering and encryption, and ends with a restore.
+//! `tests/run network:bucket` is the same with tiering and encryption, and ends with a restore.
 
 mod fault;
 

@@ -10,7 +10,7 @@
 //! complete. Power is cut under load, during starts (recovery), after clean stops, and after a kill and a restart. The
 //! suite ends with status 77 where there can be no such disk, and prints the reason.
 //!
-//! `powercut-bucket` is the same with tiering and encryption, and ends with a restore.
+//! `tests/run powercut:bucket` is the same with tiering and encryption, and ends with a restore.
 
 mod check;
 mod load;
