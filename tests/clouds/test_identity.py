@@ -110,9 +110,10 @@ def test_a_key_of_google_is_read_as_users_store_it(google, tmp_path):
     text = google.key_file.read_text()
     file = tmp_path / "key.json"
     named = {"GOOGLE_APPLICATION_CREDENTIALS": str(file)}
-    for encoding in ("utf-8-sig", "utf-16"):
-        file.write_text(text, encoding, newline="\r\n")
-        assert_works("keys", google.place(), named)
+    file.write_text(text, "utf-8-sig", newline="\r\n")
+    assert_works("keys", google.place(), named)
+    file.write_text(text, "utf-16")
+    assert_fails("UTF-8", google.place(), named)
     for content in (text, text.replace("\\n", "\n")):
         assert_works("keys", google.place(), {"WEIR_BUCKET_GOOGLE_KEY": content})
     assert "MII" not in assert_fails("content in bucket.google.key", google.place(), {"GOOGLE_APPLICATION_CREDENTIALS": text})

@@ -158,17 +158,23 @@ def test_a_table_is_erased_after_its_topic_was_deleted(laptop):
     verify(feed, kept)
 
 
-def test_a_file_of_keys_is_read_as_any_editor_saves_it_or_is_rejected(laptop, tmp_path):
+def test_a_file_of_keys_is_read_as_utf8_or_is_rejected(laptop, tmp_path):
     feed = Feed(laptop)
     feed.create()
     send(feed, ["other"])
     delivered(feed)
     file = tmp_path / "keys"
-    saved = ["\ufeffann\r\n \r\n\ufeffmü ller\r".encode(), "ann\rmü ller".encode()]
-    for content in saved + ["ann\r\nmü ller".encode(encoding) for encoding in ("utf-16", "utf-16-be")]:
+    for content in ["\ufeffann\r\n \r\n\ufeffmü ller\r\n".encode(), "ann\nmü ller".encode()]:
         file.write_bytes(content)
         assert erase(feed, "--keys-file", file)["unmatched"] == ["ann", "mü ller"]
-    for content, cause in {"ann\nmüller".encode("cp1252"): "line 2 is not text", b"ann \n": "line 1 begins or ends"}.items():
+    rejected = {
+        "ann\nmüller".encode("cp1252"): "line 2 is not text",
+        "ann".encode("utf-16"): "line 1 is not text",
+        "ann".encode("utf-16-be"): "line 1 is not text",
+        b"ann\rbob": "line 1 is not text",
+        b"ann \n": "line 1 begins or ends",
+    }
+    for content, cause in rejected.items():
         file.write_bytes(content)
         assert cause in feed.command("erase", "--keys-file", file, check=False).stderr
 

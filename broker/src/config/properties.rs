@@ -1,14 +1,28 @@
 //! Parses the `.properties` files that people edit, such as `server.properties`.
 //!
-//! [`weir_storage::properties`] has the rules. This module adds UTF-16, in which editors and shells of Windows save files.
+//! [`weir_storage::properties`] has the rules. This module rejects a file with a zero byte: by those rules, UTF-16 is a
+//! valid file in which no key is known.
 
-use weir_client::utf16;
+pub use weir_storage::properties::Property;
 pub(super) use weir_storage::properties::unescape;
-pub use weir_storage::properties::{PropertiesError, Property};
+
+/// Why a file gives no settings.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PropertiesError {
+    /// The file has a zero byte.
+    #[error("the file is in UTF-16 or is not text: save it as UTF-8")]
+    NotText,
+    /// A line breaks the rules of the format.
+    #[error(transparent)]
+    Syntax(#[from] weir_storage::properties::PropertiesError),
+}
 
 /// Parses a file's settings, in their order.
 pub fn parse(bytes: &[u8]) -> Result<Vec<Property>, PropertiesError> {
-    weir_storage::properties::parse(utf16::decode(bytes).as_deref().map_or(bytes, str::as_bytes))
+    if bytes.contains(&0) {
+        return Err(PropertiesError::NotText);
+    }
+    Ok(weir_storage::properties::parse(bytes)?)
 }
 
 #[cfg(test)]
@@ -16,14 +30,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn utf16_is_read_with_and_without_its_mark() {
-        let text = "a=größe\r\nb=2\r\n";
-        let marked = format!("\u{feff}{text}");
-        for bytes in [u16::to_le_bytes, u16::to_be_bytes] {
-            for text in [text, &marked] {
-                let saved: Vec<u8> = text.encode_utf16().flat_map(bytes).collect();
-                assert_eq!(parse(&saved), parse("a=größe\nb=2".as_bytes()));
-            }
+    fn utf16_is_rejected_with_and_without_its_mark() {
+        for text in ["a=1", "\u{feff}a=1"] {
+            let saved: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            assert_eq!(parse(&saved), Err(PropertiesError::NotText));
         }
     }
 }

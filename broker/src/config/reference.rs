@@ -153,7 +153,7 @@ A node reads its settings from these sources at startup. A later source override
 3. `WEIR_*` environment variables. `WEIR_LOG_DIRS` sets `log.dirs`. Write two underscores for an underscore in a key, and three for a hyphen.
 4. `-o key=value` on the command line.
 
-The file has the syntax of `java.util.Properties`. Its encoding is UTF-8, or UTF-16 with a byte-order mark. Comments may be in any encoding.
+The file has the syntax of `java.util.Properties`. Its encoding is UTF-8. Comments may also be in a legacy encoding such as Latin-1.
 Kafka reads the file as Latin-1, so write non-ASCII characters as `\\uXXXX` in a file that both must read.
 
 ## Where defaults differ from Kafka's

@@ -81,6 +81,5 @@ pub use runtime::one_thread_runtime;
 pub use share_consumer::{Acknowledged, AcquiredRecords, ShareConfig, ShareConsumer, SharePoll, ShareRecord};
 pub use tls::key_store::{Store, StoreFault};
 pub use tls::pem;
-pub use tls::utf16;
 pub use tls::x509;
 pub use tls::{EmbeddedKeys, Identity, Offer, SslKeys, TlsConfig, TlsConfigError, Trust, TrustStore, signatures};

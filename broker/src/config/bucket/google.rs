@@ -2,11 +2,10 @@
 //! and the files of `gcloud` are never read.
 
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, Read};
 use std::sync::Arc;
 
 use weir_bucket::{Federation, GoogleFile, GoogleKey, GoogleSource, KeyLookup};
-use weir_client::utf16;
 
 use super::credentials::{SOURCE, incomplete, metadata_service, private, secret_lookup};
 use super::{Given, Sources};
@@ -63,8 +62,8 @@ fn federated(given: &Given, federation: Box<Federation>) -> Result<GoogleSource,
 }
 
 fn read(path: &str) -> Result<String, String> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(GoogleFile::MAX_BYTES as u64 + 1).read_to_end(&mut bytes));
-    read.map_err(|error| format!("its file cannot be read ({error}): check the path and the file's owner"))?;
-    Ok(utf16::decode(&bytes).unwrap_or_else(|| String::from_utf8_lossy(&bytes).into_owned()))
+    let text = File::open(path).and_then(|file| io::read_to_string(file.take(GoogleFile::MAX_BYTES as u64 + 1)));
+    text.map_err(|error| {
+        format!("its file cannot be read ({error}): check the path, the owner, and that it is in UTF-8")
+    })
 }

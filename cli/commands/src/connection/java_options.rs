@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use weir_client::utf16;
 use weir_protocol::sasl::Mechanism;
 use weir_protocol::sasl::jaas::{self, LoginModule};
 
 use super::variable;
+use crate::input::text;
 
 /// The section of a JAAS file for clients.
 const SECTION: &str = "KafkaClient";
@@ -38,17 +38,14 @@ pub(super) fn path_of(location: &str) -> &Path {
 }
 
 fn module_in(file: &[u8], mechanism: Mechanism) -> Result<LoginModule, String> {
-    let text = utf16::decode(file).unwrap_or_else(|| String::from_utf8_lossy(file).into_owned());
-    let mut sections = jaas::parse_file(text.trim_start_matches('\u{feff}')).map_err(|error| error.to_string())?;
+    let text = text::utf8(file).map_err(|error| error.to_string())?;
+    let mut sections = jaas::parse_file(text).map_err(|error| error.to_string())?;
     let modules = sections.remove(SECTION).unwrap_or_default();
     let class = if mechanism == Mechanism::Plain { ".PlainLoginModule" } else { ".ScramLoginModule" };
     let module = modules.iter().find(|module| module.class.ends_with(class)).or(modules.first());
     let module = module.ok_or_else(|| format!("it has no login module in a section {SECTION}"))?;
     if module.options.values().any(|value| value.contains("${")) {
         return Err("Java replaces ${…} in it with a property, and weir does not: write the value".to_owned());
-    }
-    if module.options.values().any(|value| value.contains(char::REPLACEMENT_CHARACTER)) {
-        return Err("it is not in UTF-8: save it in that encoding".to_owned());
     }
     Ok(module.clone())
 }

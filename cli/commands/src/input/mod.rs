@@ -9,3 +9,4 @@ pub(crate) mod name_pattern;
 pub(crate) mod name_value;
 pub(crate) mod password;
 pub(crate) mod patience;
+pub(crate) mod text;

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
-use weir_client::utf16;
 use weir_protocol::sasl::{Secret, random_bytes};
 
+use super::text;
 use crate::error::{CommandError, Failure};
 
 /// The longest file or line that is read.
@@ -25,7 +25,7 @@ struct NoPassword {
 
 impl Failure for NoPassword {
     fn hint(&self) -> Option<String> {
-        Some("the file must hold the password alone, in one line".to_owned())
+        Some("the file must hold the password alone, in one line of UTF-8".to_owned())
     }
 }
 
@@ -40,13 +40,13 @@ pub(crate) fn read(path: &Path) -> Result<Secret, CommandError> {
     Ok(parse(bytes).map_err(|fault| NoPassword { path: path.to_owned(), fault })?)
 }
 
-/// Takes the one line of a file, as any editor saves it. Blanks at its ends may or may not be meant, so they are refused.
+/// Takes the one line of a file. Blanks at its ends may or may not be meant, so they are refused.
 fn parse(bytes: Vec<u8>) -> Result<Secret, &'static str> {
     if bytes.len() as u64 > MAX_BYTES {
         return Err("is too long for a password");
     }
-    let text = utf16::decode(&bytes).or_else(|| String::from_utf8(bytes).ok()).ok_or("is not text in UTF-8")?;
-    let mut lines = text.trim_start_matches('\u{feff}').split(['\r', '\n']).filter(|line| !line.trim().is_empty());
+    let text = text::utf8(&bytes).map_err(|_| "is not text in UTF-8")?;
+    let mut lines = text.lines().filter(|line| !line.trim().is_empty());
     match (lines.next(), lines.next()) {
         (None, _) => Err("is empty"),
         (_, Some(_)) => Err("has several lines"),
@@ -91,9 +91,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_is_the_same_however_an_editor_saves_it() {
-        let wide: Vec<u8> = "\u{feff}a ü\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in ["a ü", "a ü\n", "\u{feff}a ü\r\n", "\na ü\n \n"].map(Vec::from).into_iter().chain([wide]) {
+    fn line_ends_and_a_byte_order_mark_are_no_part_of_a_password() {
+        for bytes in ["a ü", "a ü\n", "\u{feff}a ü\r\n", "\na ü\n \n"].map(Vec::from) {
             assert_eq!(parse(bytes), Ok(Secret::new("a ü")));
         }
     }

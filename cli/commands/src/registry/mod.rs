@@ -28,7 +28,7 @@ pub(crate) use choice::{SchemaChoice, Version};
 pub(crate) use error::{RegistryError, code, found};
 pub(crate) use proto_tree::ProtoTree;
 pub(crate) use routes::{LEVELS, Setting, subject_candidates};
-pub(crate) use schema_file::{FileOptions, format_of, read_text, text_of};
+pub(crate) use schema_file::{FileOptions, format_of, read_text};
 pub(crate) use stored::{Definition, Place, Reference, Stored, context_of};
 pub(crate) use topic::TopicSettings;
 pub(crate) use transport::{Registry, Route};

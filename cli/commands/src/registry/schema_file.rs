@@ -1,4 +1,4 @@
-//! A schema in a file: its text as any editor saves it, its type and its references.
+//! A schema in a file: its text, its type and its references.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::value::RawValue;
-use weir_client::utf16;
 use weir_schema::Format;
 use weir_schema::limits::MAX_SCHEMA_BYTES;
 
@@ -15,8 +14,9 @@ use super::stored::Reference;
 use super::{Definition, Registry, Version};
 use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
+use crate::input::text;
 
-/// The largest file. UTF-16 and indentation make it larger than its schema.
+/// The largest file. Indentation makes it larger than its schema.
 const MAX_FILE_BYTES: usize = 4 * MAX_SCHEMA_BYTES;
 /// Keys that JSON Schema has, and Avro has not.
 const JSON_SCHEMA_KEYS: [&str; 8] = ["$schema", "$id", "$ref", "$defs", "properties", "oneOf", "anyOf", "allOf"];
@@ -93,16 +93,11 @@ fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The text of a file in UTF-8 or UTF-16, without a byte order mark.
-pub(crate) fn text_of(bytes: &[u8]) -> Option<String> {
-    utf16::decode(bytes).or_else(|| Some(str::from_utf8(bytes).ok()?.trim_start_matches('\u{feff}').to_owned()))
-}
-
 fn schema_text(bytes: &[u8]) -> Result<String, String> {
     if bytes.len() > MAX_FILE_BYTES {
         return Err(format!("has more than {MAX_FILE_BYTES} bytes, too many for a schema"));
     }
-    let text = text_of(bytes).ok_or("is not text in UTF-8: save it in that encoding")?;
+    let text = text::utf8(bytes).map_err(|_| "is not text in UTF-8: save it in that encoding")?;
     if text.trim().is_empty() { Err("is empty".to_owned()) } else { Ok(text.replace("\r\n", "\n").replace('\r', "\n")) }
 }
 
@@ -150,9 +145,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_schema_is_the_same_however_an_editor_saves_it() {
-        let wide: Vec<u8> = "\u{feff}// ü\r\na".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in ["// ü\na", "\u{feff}// ü\r\na", "// ü\ra"].map(Vec::from).into_iter().chain([wide]) {
+    fn line_ends_and_a_byte_order_mark_do_not_change_a_schema() {
+        for bytes in ["// ü\na", "\u{feff}// ü\r\na", "// ü\ra"].map(Vec::from) {
             assert_eq!(schema_text(&bytes).unwrap(), "// ü\na");
         }
         assert!(schema_text(b"// \xfc").unwrap_err().contains("UTF-8"));

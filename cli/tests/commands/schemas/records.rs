@@ -13,7 +13,7 @@ const READ: &str = "consume t --from earliest -e";
 fn lines_of_every_format_come_back_as_json() {
     let (_broker, shell) = start();
     shell.write("lines", "\u{feff}\"k\"|{\"id\":1}\r\n\r\n");
-    shell.write("wide", "\u{feff}{\r\n\"at\": 1}".encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>());
+    shell.write("marked", "\u{feff}{\r\n\"at\": 1}");
     shell.prepare(&[
         "topic create t -p 1",
         "produce t -f lines --key-separator | --key-schema text.avsc --schema 1.avsc",
@@ -26,7 +26,7 @@ fn lines_of_every_format_come_back_as_json() {
         r#"produce t --schema latest -v '{"id":2,"note":"a"}'"#,
         r#"produce t --schema 1 -v '{"id":3}'"#,
         r#"produce t --schema id:5 --message shop.Bill -v '{"sum":{"cents":4}}'"#,
-        "produce t --schema event.json --subject events --value-file wide",
+        "produce t --schema event.json --subject events --value-file marked",
         "produce t --schema latest --key k --tombstone",
         "produce t -v {}",
     ]);

@@ -12,7 +12,6 @@ mod relaxed;
 pub mod signatures;
 mod ssl_keys;
 mod trust_store;
-pub mod utf16;
 pub mod x509;
 
 use rustls::client::Resumption;

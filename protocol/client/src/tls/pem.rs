@@ -8,8 +8,6 @@
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use crate::tls::utf16;
-
 const BEGIN: &str = "-----BEGIN ";
 const END: &str = "-----END ";
 const DASHES: &str = "-----";
@@ -32,7 +30,9 @@ pub enum PemError {
     #[error("the text between a -----BEGIN and its -----END line is not base64")]
     Damaged,
     /// There is no private key.
-    #[error("it holds no PRIVATE KEY, RSA PRIVATE KEY or EC PRIVATE KEY block in PEM form")]
+    #[error(
+        "it holds no PRIVATE KEY, RSA PRIVATE KEY or EC PRIVATE KEY block in PEM form; save PEM as UTF-8, not UTF-16"
+    )]
     NoKey,
     /// The private key has a password, in a form that Kafka does not read either.
     #[error(
@@ -128,10 +128,10 @@ fn blocks(text: &str) -> impl Iterator<Item = Result<Block, PemError>> {
     })
 }
 
-/// Decodes `text` from UTF-8 or UTF-16. Backslashes and the escapes `\n` and `\r` become white space: settings and
-/// environment variables of containers hold them in place of line ends.
+/// Decodes `text` lossily, because only its ASCII blocks count. Backslashes and the escapes `\n` and `\r` become white
+/// space: settings and environment variables of containers hold them in place of line ends.
 fn decoded(text: &[u8]) -> String {
-    let text = utf16::decode(text).unwrap_or_else(|| String::from_utf8_lossy(text).into_owned());
+    let text = String::from_utf8_lossy(text).into_owned();
     if text.contains('\\') { text.replace("\\n", "\n").replace("\\r", "\r").replace('\\', " ") } else { text }
 }
 
@@ -164,7 +164,7 @@ mod tests {
         assert_eq!(certificates(around.as_bytes()).unwrap().len(), 2);
         private_key(around.as_bytes()).unwrap();
         let wide: Vec<u8> = "\u{feff}".encode_utf16().chain(key.encode_utf16()).flat_map(u16::to_le_bytes).collect();
-        private_key(&wide).unwrap();
+        assert_eq!(private_key(&wide).unwrap_err(), PemError::NoKey);
     }
 
     #[test]

@@ -22,12 +22,11 @@ fn check_mistake(text: &str, expected: &str) {
 }
 
 #[test]
-fn names_are_text_however_an_editor_saves_the_file() {
+fn names_are_text_and_the_file_is_in_utf8() {
     let text = "\u{feff}topics:\r\n- name: no\r\n- name: 010\r\n---\r\n";
     let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
-    for bytes in [text.as_bytes(), &wide] {
-        assert_eq!(items(bytes), ["topic 010", "topic no"]);
-    }
+    assert_eq!(items(text.as_bytes()), ["topic 010", "topic no"]);
+    assert!(parse(&wide).unwrap_err().to_string().contains("not in UTF-8"));
 }
 
 #[test]

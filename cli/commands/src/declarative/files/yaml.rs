@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, StrInput};
-use weir_client::utf16;
 
 use super::mistake::{Mistake, Place};
 use super::node::{Content, Node};
+use crate::input::text::{self, NotUtf8};
 
 const MAX_DEPTH: usize = 32;
 /// The most nodes that the anchors and aliases of one file copy.
@@ -17,15 +17,13 @@ const MERGE_KEY: &str = "<<";
 const SYNTAX_REMEDY: &str =
     "indent with spaces, and quote a value that begins with a sign such as * or contains \": \"";
 
-/// The documents of a file in UTF-8 or UTF-16.
+/// The documents of a file in UTF-8.
 pub(super) fn documents(file: &Path, bytes: &[u8]) -> Result<Vec<Node>, Mistake> {
     let start = Place { file: file.into(), line: 1, key: "".into() };
-    let wide = utf16::decode(bytes);
-    let text = wide.as_deref().map_or_else(|| str::from_utf8(bytes), Ok).map_err(|error| {
-        let line = 1 + bytes.iter().take(error.valid_up_to()).filter(|byte| **byte == b'\n').count();
+    let text = text::utf8(bytes).map_err(|NotUtf8 { line }| {
         Place { line, ..start.clone() }.mistake("the text is not in UTF-8", "save the file as UTF-8")
     })?;
-    let parser = Parser::new_from_str(text.trim_start_matches('\u{feff}'));
+    let parser = Parser::new_from_str(text);
     let mut reader = Reader { parser, anchors: HashMap::new(), copied_nodes: 0 };
     reader.list(&start, 0)
 }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use weir_admin::finding::counted;
 use weir_admin::text::quantity;
-use weir_client::utf16;
 use weir_delivery::api::{
     self, Description, EraseAnswer, ErasureState, ErasureStatus, MAX_ERASED_KEY_BYTES, MAX_ERASED_KEYS,
 };
@@ -19,6 +18,7 @@ use crate::connection::{ClusterOptions, candidates};
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::input::text;
 use crate::output::{self, Format};
 
 /// The keys with their line breaks.
@@ -113,25 +113,33 @@ fn read(path: &str) -> io::Result<Vec<String>> {
     keys_in(&bytes).map_err(io::Error::other)
 }
 
-/// Reads a key from each line that is not blank. Rejects a line whose key would miss its rows for an invisible reason.
-fn keys_in(bytes: &[u8]) -> Result<Vec<String>, String> {
-    let text = utf16::decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
+/// A line whose key would miss its rows for an invisible reason.
+#[derive(Debug, thiserror::Error)]
+enum KeyLineError {
+    #[error("line {0} is not text in UTF-8: save the file as UTF-8, or write bytes as \\x00ff")]
+    NotText(usize),
+    #[error("line {0} begins or ends with white space: remove it, or give that key with --key")]
+    WhiteSpace(usize),
+}
+
+/// Reads a key from each line that is not blank.
+fn keys_in(bytes: &[u8]) -> Result<Vec<String>, KeyLineError> {
+    let text = text::utf8(bytes).map_err(|error| KeyLineError::NotText(error.line))?;
     let mut keys = Vec::new();
-    for (number, line) in (1..).zip(text.replace("\r\n", "\n").split(['\n', '\r'])) {
+    for (number, line) in (1..).zip(text.lines()) {
         // Files that were joined have a byte order mark in the middle.
         let line = line.trim_start_matches('\u{feff}');
         let key = line.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{200b}');
+        if key.is_empty() {
+            continue;
+        }
         if key.contains(|letter: char| letter == char::REPLACEMENT_CHARACTER || letter.is_control() && letter != '\t') {
-            return Err(format!(
-                "line {number} is not text in UTF-8: save the file as UTF-8, or write bytes as \\x00ff"
-            ));
+            return Err(KeyLineError::NotText(number));
         }
-        if key != line && !key.is_empty() {
-            return Err(format!(
-                "line {number} begins or ends with white space: remove it, or give that key with --key"
-            ));
+        if key != line {
+            return Err(KeyLineError::WhiteSpace(number));
         }
-        keys.extend((!key.is_empty()).then(|| key.to_owned()));
+        keys.push(key.to_owned());
     }
     Ok(keys)
 }

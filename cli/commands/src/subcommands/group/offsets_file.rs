@@ -1,21 +1,21 @@
 //! Offsets in a file, one line of CSV for each partition: `topic,partition,offset`, as `kafka-consumer-groups.sh`
 //! exports and reads them. Its exports of several groups have the group in front.
 //!
-//! People edit these files, also in spreadsheets. So blanks around fields, other separators, a header, comments and empty
-//! rows are taken. Every other line counts, is told of, or is an error.
+//! People edit these files, so blanks around fields, a header, comments and empty rows are accepted. Every other line
+//! counts, is reported, or is an error.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use csv::StringRecord;
-use weir_client::{CommittedOffsets, utf16};
+use weir_client::CommittedOffsets;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
 use crate::error::{CommandError, Failure};
+use crate::input::text;
 use crate::output::remark;
 
-const SEPARATORS: [u8; 4] = *b",;\t|";
 const COLUMNS: &str = "write topic,partition,offset or group,topic,partition,offset";
 /// Most numbers of lines in one remark.
 const MAX_TOLD_LINES: usize = 10;
@@ -60,8 +60,10 @@ impl Row {
 impl OffsetsFile {
     /// Reads the file, which may be a pipe. Tells of lines that have no effect on `groups`.
     pub(crate) fn read(path: &Path, groups: &[&str]) -> Result<Self, CommandError> {
-        let bytes = std::fs::read(path).map_err(|source| CommandError::File { path: path.to_owned(), source })?;
-        let rows = parse(&bytes).map_err(|fault| FileError::Line { path: path.to_owned(), fault })?;
+        let unreadable = |source| CommandError::File { path: path.to_owned(), source };
+        let bytes = std::fs::read(path).map_err(unreadable)?;
+        let text = text::utf8(&bytes).map_err(|error| unreadable(std::io::Error::other(error)))?;
+        let rows = parse(text).map_err(|fault| FileError::Line { path: path.to_owned(), fault })?;
         for sentence in without_effect(&rows, groups) {
             remark(&format!("{}: {sentence}", path.display()));
         }
@@ -109,13 +111,13 @@ fn without_effect(rows: &[Row], groups: &[&str]) -> Vec<String> {
     reasons.into_iter().filter_map(sentence).collect()
 }
 
-fn parse(bytes: &[u8]) -> Result<Vec<Row>, Fault> {
-    let text = utf16::decode(bytes).unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned());
+fn parse(text: &str) -> Result<Vec<Row>, Fault> {
     // Files that were concatenated have a byte order mark in the middle too.
-    let text = text.replace('\u{feff}', "").replace("\r\n", "\n").replace('\r', "\n");
-    let mut reader = csv::ReaderBuilder::new();
-    let mut reader = reader.has_headers(false).flexible(true).delimiter(separator(&text)).from_reader(text.as_bytes());
-    let (mut rows, mut header, mut record) = (Vec::new(), None, StringRecord::new());
+    let text = text.replace('\u{feff}', "").replace("\r\n", "\n");
+    let mut reader = csv::ReaderBuilder::new().has_headers(false).flexible(true).from_reader(text.as_bytes());
+    let mut rows = Vec::new();
+    let mut header = None;
+    let mut record = StringRecord::new();
     loop {
         // The reader passes over empty lines before a record.
         let rest = text.get(reader.position().byte() as usize..).unwrap_or_default();
@@ -133,17 +135,10 @@ fn parse(bytes: &[u8]) -> Result<Vec<Row>, Fault> {
         match (row(line, &fields, header.as_ref()), Header::of(&fields)) {
             (Ok(row), _) => rows.push(row),
             (Err(_), Some(found)) => header = Some(found),
-            // Spreadsheets may name the separator in the first line.
-            _ if fields.first().is_none_or(|first| first.starts_with('#') || first.starts_with("sep=")) => {}
+            _ if fields.first().is_none_or(|first| first.starts_with('#')) => {}
             (Err(reason), None) => return Err((line, reason)),
         }
     }
-}
-
-/// The separator that the most lines have twice. A comma wins a tie.
-fn separator(text: &str) -> u8 {
-    let lines = |separator: &u8| text.lines().filter(|line| line.matches(char::from(*separator)).count() >= 2).count();
-    SEPARATORS.into_iter().rev().max_by_key(lines).unwrap_or(b',')
 }
 
 /// A field without blanks at its ends, and without quotes that the reader has kept because of such a blank.
@@ -215,8 +210,8 @@ pub(crate) fn lines_of(group: &str, offsets: &CommittedOffsets) -> String {
 mod tests {
     use super::*;
 
-    fn file(bytes: impl AsRef<[u8]>) -> OffsetsFile {
-        OffsetsFile { path: "f".into(), rows: parse(bytes.as_ref()).unwrap() }
+    fn file(text: impl AsRef<str>) -> OffsetsFile {
+        OffsetsFile { path: "f".into(), rows: parse(text.as_ref()).unwrap() }
     }
 
     fn offsets() -> CommittedOffsets {
@@ -238,31 +233,29 @@ mod tests {
     }
 
     #[test]
-    fn a_file_means_the_same_however_it_was_saved() {
+    fn blanks_comments_and_a_header_do_not_change_the_offsets() {
         let texts = [
             "a, 0, 7 \n b.c ,\t12,\u{a0}0\n",
             "\u{feff}a,0,7\r\n\r\nb.c,12,0\r\n \r\n,,\r\n",
             "a,0.0,7.0\rb.c,12,0\r",
             "g ,a,0,7\n g, \"b.c\", \"12\",0,,\n",
-            "sep=;\n# before\n#a;1;1\na;0;7\nb.c;12;0",
-            "Offset\tTopic\tPartition\tNote\n7\ta\t0\tfirst\n0\tb.c\t12",
+            "# before\n#a,1,1\na,0,7\nb.c,12,0",
+            "Offset,Topic,Partition,Note\n7,a,0,first\n0,b.c,12",
             "GROUP,TOPIC,PARTITION,NEW-OFFSET\ng,a,0,7\ng,b.c,12,0",
         ];
         for text in texts {
             assert_eq!(file(text).offsets_of("g").unwrap(), offsets(), "{text}");
         }
-        let wide: Vec<u8> = texts[1].encode_utf16().flat_map(u16::to_le_bytes).collect();
-        assert_eq!(file(wide).offsets_of("g").unwrap(), offsets());
     }
 
     #[test]
     fn the_line_at_fault_is_named() {
         let cases =
-            [("Offsets\na,0,1", 1), ("a,0,1\r\n\r\n\r\na,1\n", 4), ("a,0,-1", 1), ("1,2,a,0,1", 1), ("a;0;1.234", 1)];
+            [("Offsets\na,0,1", 1), ("a,0,1\r\n\r\n\r\na,1\n", 4), ("a,0,-1", 1), ("1,2,a,0,1", 1), ("a;0;1", 1)];
         for (text, line) in cases {
-            assert_eq!(parse(text.as_bytes()).unwrap_err().0, line, "{text}");
+            assert_eq!(parse(text).unwrap_err().0, line, "{text}");
         }
-        assert!(parse(b"a,x,2\n").unwrap_err().1.starts_with("the partition is \"x\""));
+        assert!(parse("a,x,2\n").unwrap_err().1.starts_with("the partition is \"x\""));
     }
 
     #[test]

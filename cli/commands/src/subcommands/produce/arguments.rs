@@ -20,8 +20,8 @@ use crate::error::CommandError;
 use crate::input::delivery_options::DeliveryOptions;
 use crate::input::help::examples;
 use crate::input::patience::Patience;
+use crate::input::text::utf8;
 use crate::output::{Format, remark};
-use crate::registry::text_of;
 use crate::terminal;
 
 /// Write records to a topic: one a line of standard input, unless an option says otherwise.
@@ -150,11 +150,15 @@ impl Arguments {
         }
         let value = match (&self.value, &self.value_file) {
             (Some(value), _) => Bytes::copy_from_slice(value.as_bytes()),
-            (None, Some(path)) => match std::fs::read(path) {
-                Ok(bytes) if self.schemas.schema.is_some() => text_of(&bytes).map_or(bytes, String::into_bytes).into(),
-                Ok(bytes) => bytes.into(),
-                Err(source) => return Err(CommandError::File { path: path.clone(), source }),
-            },
+            (None, Some(path)) => {
+                let unreadable = |source| CommandError::File { path: path.clone(), source };
+                let bytes = std::fs::read(path).map_err(unreadable)?;
+                if self.schemas.schema.is_some() {
+                    utf8(&bytes).map_err(|error| unreadable(io::Error::other(error)))?.to_owned().into()
+                } else {
+                    bytes.into()
+                }
+            }
             (None, None) => return Ok(None),
         };
         Ok(Some(Some(value)))

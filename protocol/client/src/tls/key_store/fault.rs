@@ -36,7 +36,7 @@ pub enum StoreFault {
     #[error("it holds no private key with a certificate; is it a trust store?")]
     NoKey,
     /// There is no certificate.
-    #[error("it holds no certificate in PEM, JKS or PKCS12 form")]
+    #[error("it holds no certificate in PEM, JKS or PKCS12 form; save PEM as UTF-8, not UTF-16")]
     NoCertificate,
     /// There is no revocation list.
     #[error("it holds no revocation list in PEM or DER form; `openssl ca -gencrl` writes one, an empty one too")]
