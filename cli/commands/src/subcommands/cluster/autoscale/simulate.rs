@@ -48,10 +48,11 @@ const USED_KEYS: [&str; 15] = [
     "weir cluster autoscale simulate day.csv",
     "weir cluster autoscale simulate day.csv --replicas 3 --bucket",
     "weir cluster autoscale simulate day.csv --set serverless.brokers.max=2",
+    "weir cluster autoscale simulate --in in.json --out out.json",
 ])]
 pub(super) struct Arguments {
     #[command(flatten)]
-    source: trace::Source,
+    files: trace::TraceFiles,
     /// Set a key of serverless mode; may be given many times.
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<NameValue>,
@@ -93,7 +94,7 @@ pub(super) fn run(arguments: &Arguments, format: Format) -> Result<(), CommandEr
         delay_s: arguments.delay,
         retention_s: (!has_bucket).then_some(arguments.retention.as_secs()),
     };
-    let trace = arguments.source.read()?;
+    let trace = arguments.files.read()?;
     let replay = replay(&trace.points, &policy, shape.with(&settings));
     match format {
         Format::Json => output::print_json(&Simulation { trace: trace.summary, replay }),

@@ -1,71 +1,65 @@
-//! The text of a file's cells, whatever its format: a column of times, and columns of values beside it.
+//! The one CSV layout of a trace.
+//!
+//! ```text
+//! time,in,out
+//! 2026-03-02T08:00:00Z,12MB,24MB
+//! 1772442000,12500000,0
+//! ```
+//!
+//! Numbers are whole, because `1.250` and `1,250` each have two readings.
 
-use csv::StringRecord;
+use csv::{Position, ReaderBuilder, StringRecord, Trim};
+use weir_admin::text::{quantity, timestamp};
+use weir_controller::autoscale::TracePoint;
 
-/// The most characters of a cell that a message shows.
-const MAX_SHOWN: usize = 40;
+use super::TIME_LIMIT_S;
+use super::error::{TraceError, excerpt};
 
-/// Columns of equal length.
-#[derive(Debug, Default)]
-pub(super) struct Table {
-    pub(super) time: Column,
-    pub(super) columns: Vec<Column>,
-    /// The line of each row in the file. Empty for JSON.
-    pub(super) lines: Vec<u64>,
-    /// Whether the format makes `1.234` a fraction, as JSON and commas between the cells do.
-    pub(super) has_decimal_point: bool,
-    /// Whether the values are one of CloudWatch's statistics.
-    pub(super) is_cloudwatch: bool,
+const HEADING: [&str; 3] = ["time", "in", "out"];
+
+/// Returns a point for each line below the heading.
+pub(super) fn parse(text: &str) -> Result<Vec<TracePoint>, TraceError> {
+    let mut reader = ReaderBuilder::new().flexible(true).trim(Trim::All).from_reader(text.as_bytes());
+    if reader.headers()?.iter().ne(HEADING) {
+        return Err(TraceError::Heading(excerpt(text.trim_start().lines().next().unwrap_or_default())));
+    }
+    let mut points = Vec::new();
+    let mut record = StringRecord::new();
+    while reader.read_record(&mut record)? {
+        let line = || line_of(&record, text);
+        if record.len() != HEADING.len() {
+            return Err(TraceError::Width { line: line(), cells: record.len() });
+        }
+        let rate = |cell: &str| bytes_per_s(cell).ok_or_else(|| TraceError::Rate { line: line(), cell: excerpt(cell) });
+        points.push(TracePoint {
+            time_s: time_s(&record[0]).ok_or_else(|| TraceError::Time { line: line(), cell: excerpt(&record[0]) })?,
+            in_bytes_per_s: rate(&record[1])?,
+            out_bytes_per_s: rate(&record[2])?,
+        });
+    }
+    Ok(points)
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Column {
-    /// Empty if the file has none.
-    pub(super) heading: String,
-    /// The position in the file, from 1.
-    pub(super) number: usize,
-    /// The cells from top to bottom, in one allocation.
-    pub(super) cells: StringRecord,
+/// The line in which a record begins. The reader's position is before the line breaks that precede the record.
+fn line_of(record: &StringRecord, text: &str) -> usize {
+    let position = record.position().map_or(0, Position::byte) as usize;
+    let start = text.len() - text[position..].trim_start_matches(['\r', '\n']).len();
+    1 + text[..start].matches('\n').count()
 }
 
-impl Table {
-    /// A table for one series, without samples.
-    pub(super) fn of_series(heading: String) -> Self {
-        let time = Column { heading: "time".to_owned(), ..Column::default() };
-        let columns = vec![Column { heading, number: 2, ..Column::default() }];
-        Self { time, columns, has_decimal_point: true, ..Self::default() }
+fn time_s(cell: &str) -> Option<u64> {
+    if let Ok(time_s) = cell.parse::<u64>() {
+        return (time_s < TIME_LIMIT_S).then_some(time_s);
     }
-
-    /// Adds a sample to a table for one series.
-    pub(super) fn push(&mut self, time: &str, value: &str) {
-        self.time.cells.push_field(time);
-        self.columns[0].cells.push_field(value);
+    // A date without a zone may be local time, which would shift the load against `serverless.schedule`.
+    let after_day = cell.get("2026-03-02".len()..)?;
+    if !after_day.contains(['Z', 'z', '+', '-']) {
+        return None;
     }
-
-    /// `line 3`, or `sample 3` in JSON.
-    pub(super) fn row(&self, row: usize) -> String {
-        self.lines.get(row).map_or_else(|| format!("sample {}", row + 1), |line| format!("line {line}"))
-    }
-
-    /// The place and the text of a cell: `line 3, column 2 (in): "12 apples"`.
-    pub(super) fn cell(&self, column: &Column, row: usize) -> String {
-        let text: String = column.cells[row].chars().take(MAX_SHOWN).collect();
-        let place = if self.lines.is_empty() || column.heading.is_empty() {
-            column.name()
-        } else {
-            format!("column {} ({})", column.number, column.heading)
-        };
-        format!("{}, {place}: \"{text}\"", self.row(row))
-    }
+    u64::try_from(timestamp::parse(cell)? / 1000).ok()
 }
 
-impl Column {
-    /// The heading, or else `column 2`.
-    pub(super) fn name(&self) -> String {
-        if self.heading.is_empty() { format!("column {}", self.number) } else { self.heading.clone() }
-    }
-
-    pub(super) fn first(&self) -> &str {
-        self.cells.get(0).unwrap_or_default()
-    }
+fn bytes_per_s(cell: &str) -> Option<u64> {
+    // `12Mb` may mean bits.
+    if cell.ends_with('b') { None } else { quantity::size_bytes(cell).ok() }
 }
