@@ -62,8 +62,7 @@ impl From<LetterError> for CommandError {
             | LetterError::Busy(_)
             | LetterError::TooFar
             | LetterError::InDoubt(_)
-            | LetterError::Stale
-            | LetterError::Upgrading(_) => RedriveError::Letters(error).into(),
+            | LetterError::Stale => RedriveError::Letters(error).into(),
         }
     }
 }

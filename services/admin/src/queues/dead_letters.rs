@@ -52,12 +52,6 @@ pub enum LetterError {
     /// The command has taken so long that another may have sent its letters.
     #[error("the command was suspended or stalled for too long to go on safely; run it again")]
     Stale,
-    /// The leader would ignore the marks and the shipment that an upgraded leader has stored.
-    #[error(
-        "the leader of {0} is not upgraded yet, and may not know which letters are settled; finish the upgrade, or \
-         make an upgraded broker its leader"
-    )]
-    Upgrading(TopicPartition),
     /// The bookmark cannot hold the mark.
     #[error("two million unsettled letters precede this one; redrive or purge those first")]
     TooFar,

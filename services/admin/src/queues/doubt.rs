@@ -30,7 +30,7 @@ impl FromStr for Decision {
 /// The reason why a command cannot tell whether records are written.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum Cause {
-    #[error("Kafka and earlier releases can neither stop that command nor count its records")]
+    #[error("these brokers can neither stop that command nor count its records")]
     Unfenced,
     #[error("the search for their records in {0} needs Read on the topic")]
     Unreadable(TopicPartition),
@@ -38,8 +38,6 @@ pub(super) enum Cause {
     Removed(TopicPartition),
     #[error("the search for their records has reached its limit before the end of {0}")]
     TooLong(TopicPartition),
-    #[error("this earlier release cannot tell which, and an upgraded broker can")]
-    RolledBack,
 }
 
 /// Letters of one partition that another command may have sent.
@@ -74,10 +72,6 @@ impl Doubt {
 
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let finding = match self.cause {
-            Cause::RolledBack => "a later release may have sent or discarded some of",
-            _ => "an unfinished redrive or retry may have sent",
-        };
-        write!(f, "{finding} {}: {}", self.letters(), self.cause)
+        write!(f, "an unfinished redrive or retry may have sent {}: {}", self.letters(), self.cause)
     }
 }

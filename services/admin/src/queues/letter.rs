@@ -117,7 +117,7 @@ impl<'a> Letter<'a> {
     }
 
     /// Whether `record`, which is at the letter's origin, is the one that was given up. A topic that is created again repeats
-    /// offsets. Letters of Kafka and of earlier releases name no timestamp, but none is older than its record.
+    /// offsets. Kafka's letters and some stored ones name no timestamp, but no letter is older than its record.
     pub(super) fn stands_for(&self, record: &Record) -> bool {
         match self.last(dead_letter::TIMESTAMP) {
             Some(timestamp) => timestamp == record.timestamp.to_string().as_bytes(),

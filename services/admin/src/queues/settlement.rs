@@ -12,7 +12,7 @@ use weir_protocol::share::OPENING_EPOCH;
 use super::share_offsets::share_offsets;
 use crate::failure::Failed;
 
-/// Applies a settlement in a partition in which the group has a state. `None` if the leader is Kafka or an earlier release.
+/// Applies a settlement in a partition in which the group has a state. `None` if the leader is Kafka.
 pub(super) async fn settle(
     client: &Client,
     group: &str,
@@ -20,14 +20,6 @@ pub(super) async fn settle(
     settlement: &Settlement,
 ) -> Result<Option<Settled>, ClientError> {
     at_leader(client, partition, |leader| ask(client, leader, group, partition, settlement)).await
-}
-
-/// Whether any broker that answers knows settlements. No shipment has the id 0, so the request changes nothing.
-pub(super) async fn is_known(client: &Client, group: &str, partition: &TopicPartition) -> bool {
-    let probe = Settlement::End(0);
-    let asked = Vec::from_iter(client.metadata().brokers.keys().map(|id| ask(client, *id, group, partition, &probe)));
-    let answers = futures_util::future::join_all(asked).await;
-    answers.iter().any(|it| matches!(it, Ok(Some(_)) | Err(ClientError::Refused { api: ApiKey::ShareAcknowledge, .. })))
 }
 
 /// Makes a request at a partition's leader, and repeats it after a retriable error.
@@ -52,7 +44,7 @@ async fn ask(
 ) -> Result<Option<Settled>, ClientError> {
     let topic_id = client.metadata().topics.get(&partition.topic).and_then(|topic| topic.id).unwrap_or_default();
     let partitions = vec![AcknowledgePartition::default().with_partition_index(partition.partition.get())];
-    // Other brokers refuse this epoch, and change nothing.
+    // Kafka refuses this epoch, and changes nothing.
     let request = ShareAcknowledgeRequest::default()
         .with_group_id(Some(GroupId(StrBytes::from_string(group.to_owned()))))
         .with_member_id(Some(StrBytes::from_static_str("settlement")))

@@ -1,7 +1,7 @@
-//! Notes the letters that are being sent, on Kafka and on earlier releases, which store no shipments.
+//! Notes the letters that are being sent, on Kafka, which stores no shipments.
 //!
 //! A claim is the start offset of a second share group, and so never expires. The letters between the bookmark and the
-//! claim may have been sent. These brokers have no conditional write, so commands take turns by Lamport's splitter, which
+//! claim may have been sent. Kafka has no conditional write, so commands take turns by Lamport's splitter, which
 //! at most one of them passes:
 //!
 //! ```text
@@ -10,7 +10,6 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
-use std::slice;
 use std::time::Duration;
 
 use tokio::time::timeout;
@@ -20,8 +19,8 @@ use weir_protocol::ids::TopicPartition;
 
 use crate::failure::Failed;
 use crate::queues::bookmark::Bookmark;
-use crate::queues::dead_letters::{self, LETTER_ISOLATION, LetterError, Owner};
-use crate::queues::share_offsets::{begin_at, share_offsets};
+use crate::queues::dead_letters::Owner;
+use crate::queues::share_offsets::begin_at;
 
 /// The longest wait for the list of groups, which needs every broker.
 const LIST_TIMEOUT: Duration = Duration::from_secs(1);
@@ -51,22 +50,6 @@ impl<'a> Claims<'a> {
         let claims = if_allowed(Bookmark::read(self.admin, &self.group).await)?.unwrap_or_default();
         let bookmark = Bookmark::read(self.admin, &self.bookmark_group).await?;
         Ok(bookmark.start(partition).unwrap_or(0)..claims.start(partition).unwrap_or(0))
-    }
-
-    /// The offsets behind the bookmark, if a later release has marked or shipped some. An earlier release shows marks only in
-    /// the lag, and a shipment as held records.
-    pub(super) async fn with_hidden_marks(
-        &self,
-        partition: &TopicPartition,
-    ) -> Result<Option<Range<i64>>, LetterError> {
-        // The end is read first, so that a new letter cannot pass for a mark.
-        let kept = dead_letters::kept(self.admin, slice::from_ref(partition), LETTER_ISOLATION).await?;
-        let end = kept.get(partition).map_or(0, |offsets| offsets.end);
-        let progress = share_offsets(self.admin, &self.bookmark_group).await?.remove(partition);
-        // Kafka has no marks, and tells no backlog.
-        let counts = progress.and_then(|it| Some((it.start_offset?, it.lag?, it.backlog?.held)));
-        let marked = counts.filter(|&(start, lag, held)| start < end && (held > 0 || lag < end - start));
-        Ok(marked.map(|(start, ..)| start..end))
     }
 
     /// Claims the letters before `end`.

@@ -1,4 +1,4 @@
-//! Sends and settles each dead letter once, also if commands of this release overlap or are interrupted.
+//! Sends and settles each dead letter once, also if commands overlap or are interrupted.
 //!
 //! ```text
 //! store a shipment in the bookmark ──► write its records ──► finish the written letters ──► end the shipment
@@ -7,9 +7,9 @@
 //! The bookmark's leader stores one shipment for a partition, and none with a settled letter. A command that meets another
 //! shipment waits, and then takes it over: it seals the targets, which stops the first writer for good and counts its
 //! records, and makes the last two steps. So the length of the wait decides nothing. If the records cannot be counted, the
-//! shipment stays until the user has made a [`Decision`]. On Kafka and earlier releases, a `claim` replaces the shipment.
+//! shipment stays until the user has made a [`Decision`]. On Kafka, a `claim` replaces the shipment.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::time::{Duration, Instant};
 
@@ -47,10 +47,8 @@ pub(super) struct Courier<'a> {
     /// The partitions that the bookmark does not have yet, with their first offsets.
     unbegun: BTreeMap<TopicPartition, i64>,
     claims: Claims<'a>,
-    /// Whether an earlier command may have left a claim, perhaps before an upgrade.
+    /// Whether an earlier command may have left a claim. Stored data of Weir can have one too.
     may_meet_claim: bool,
-    /// The partitions that were checked for marks from before a rollback.
-    checked: BTreeSet<TopicPartition>,
     /// Whether the user knows that no claim protects this run.
     is_warned: bool,
     /// Applies to the first doubt only, which is the one that the user was told of.
@@ -78,38 +76,15 @@ impl<'a> Courier<'a> {
         let claims = Claims::new(admin, owner);
         let may_meet_claim = claims.may_exist().await;
         let group = owner.bookmark_group();
-        Ok(Self {
-            admin,
-            group,
-            unbegun,
-            claims,
-            may_meet_claim,
-            checked: BTreeSet::new(),
-            is_warned: false,
-            decision: None,
-            discarded: None,
-        })
+        Ok(Self { admin, group, unbegun, claims, may_meet_claim, is_warned: false, decision: None, discarded: None })
     }
 
     /// Settles all letters before `offset`.
-    pub(super) async fn move_to(&mut self, partition: &TopicPartition, mut offset: i64) -> Result<(), LetterError> {
+    pub(super) async fn move_to(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), LetterError> {
         if self.settle(partition, &Settlement::Purge(offset)).await?.is_some() {
             return Ok(());
         }
-        if settlement::is_known(self.admin.client(), &self.group, partition).await {
-            return Err(LetterError::Upgrading(partition.clone()));
-        }
-        // A move on these brokers erases the marks.
-        if self.checked.insert(partition.clone())
-            && let Some(offsets) = Box::pin(self.claims.with_hidden_marks(partition)).await?
-        {
-            let end = offsets.end;
-            let doubt = Doubt { partition: partition.clone(), offsets: vec![offsets], cause: Cause::RolledBack };
-            if self.decide(doubt)? == Decision::Discard {
-                offset = offset.max(end);
-            }
-        }
-        // These brokers would also move it back, behind the letters that another command has sent.
+        // Kafka would also move the bookmark back, behind the letters that another command has sent.
         if Bookmark::read(self.admin, &self.group).await?.start(partition) < Some(offset) {
             let offsets = [(partition.clone(), offset)].into();
             begin_at(self.admin, &self.group, &offsets).await.map_err(|error| self.failed(error))?;
@@ -117,7 +92,7 @@ impl<'a> Courier<'a> {
         Ok(())
     }
 
-    /// Marks a letter, and returns whether it was dead. `None` if the leader is Kafka or an earlier release.
+    /// Marks a letter, and returns whether it was dead. `None` if the leader is Kafka.
     pub(super) async fn discard(
         &mut self,
         partition: &TopicPartition,
@@ -127,7 +102,7 @@ impl<'a> Courier<'a> {
     }
 
     /// Sends and marks those of these ascending `letters` that are still dead, and calls `on_sent` for each. Returns the
-    /// letters that are left because the leader is Kafka or an earlier release.
+    /// letters that are left because the leader is Kafka.
     pub(super) async fn send(
         &mut self,
         partition: &TopicPartition,

@@ -63,7 +63,7 @@ pub(super) async fn fates(admin: &Admin, shipment: &Shipment) -> Result<Fates, L
     Ok(fates)
 }
 
-/// Returns the number of the producer's records that the leader knows of. `None` if the leader is of an earlier release.
+/// Returns the number of the producer's records that the leader knows of. `None` if the answer confirms no seal.
 async fn seal(
     client: &Client,
     leader: BrokerId,
@@ -73,7 +73,7 @@ async fn seal(
     let topic = WritableTxnMarkerTopic::default()
         .with_name(TopicName(StrBytes::from_string(target.topic.to_string())))
         .with_partition_indexes(vec![target.partition.get()]);
-    // An earlier release refuses this epoch, and changes nothing.
+    // A broker that ignores the tag refuses this epoch, and changes nothing.
     let marker = WritableTxnMarker::default().with_producer_id(id.into()).with_producer_epoch(NO_PRODUCER_EPOCH);
     let request = WriteTxnMarkersRequest::default()
         .with_markers(vec![marker.with_topics(vec![topic])])

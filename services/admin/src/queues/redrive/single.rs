@@ -118,7 +118,7 @@ pub enum SingleError {
     #[error("the letter was retried, skipped, purged or discarded already")]
     Settled,
     /// The leader cannot mark it.
-    #[error("single letters can be marked only by brokers of Weir, in this release or a later one; redrive them all")]
+    #[error("single letters can be marked only by brokers of Weir; redrive them all")]
     Unsupported,
     /// Its record cannot be found, and why.
     #[error("{0}")]

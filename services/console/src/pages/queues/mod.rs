@@ -89,9 +89,7 @@ impl From<LetterError> for Problem {
                 StatusCode::CONFLICT,
                 format_args!("{doubt}. Decide under “Letters in doubt” in the form “Redrive”."),
             ),
-            LetterError::Busy(_) | LetterError::Stale | LetterError::Upgrading(_) => {
-                Self::new(StatusCode::CONFLICT, error)
-            }
+            LetterError::Busy(_) | LetterError::Stale => Self::new(StatusCode::CONFLICT, error),
             LetterError::TooFar => Self::input(error),
             LetterError::Shortened(_) => Self::coded(None, error),
         }
