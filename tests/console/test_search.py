@@ -438,7 +438,7 @@ def test_brokers_that_cannot_search_are_named_with_a_way_out(new_cluster):
         of_query = Search(cluster, topic, "--where", "a = 1", status=1).told
         proxy.shutdown()
     assert "Apache Kafka" in told and "grep" in told
-    assert "does not understand queries" in of_query and "Found" not in of_query
+    assert "Apache Kafka" in of_query and "Found" not in of_query
 
 
 def steps(cluster, name, topic_id, client_id, count=1, spans=1):

@@ -70,7 +70,7 @@ pub struct Step {
     pub client_id: String,
     /// The conditions.
     pub filter: Filter,
-    /// The timestamps of the matches. An earlier release ignores them, so the client checks them too.
+    /// The timestamps of the matches.
     #[serde(default)]
     pub times: Times,
     /// The order.
@@ -110,10 +110,10 @@ pub struct StepAnswer {
     /// See [`Matcher::unseen_fields`](super::Matcher::unseen_fields).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unseen_fields: Option<Vec<String>>,
-    /// See [`Matcher::incomparable`](super::Matcher::incomparable). An earlier release reports none.
+    /// See [`Matcher::incomparable`](super::Matcher::incomparable).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub incomparable: Vec<String>,
-    /// Whether the leader fills in [`Scanned::unstable`]. An earlier release does not.
+    /// Always set. Without it, a client in a rolling upgrade would distrust [`Scanned::unstable`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub reports_unstable: bool,
 }

@@ -38,8 +38,6 @@ pub(super) struct Cursor {
     undecoded: u64,
     /// The offsets that an open transaction hid when the end was resolved.
     unstable: Range<i64>,
-    /// The stable end and the high watermark at a leader of an earlier release, while its first step is repeated.
-    checked: Option<Range<i64>>,
     /// If it continues a search that goes newest first: that search's edge, and the offsets that were hidden above it.
     pub(super) hidden_above: Option<(i64, u64)>,
     trouble: Option<Trouble>,
@@ -71,7 +69,6 @@ impl Cursor {
             unreadable: 0,
             undecoded: 0,
             unstable: 0..0,
-            checked: None,
             hidden_above: None,
             trouble: None,
         }
@@ -251,30 +248,6 @@ impl Cursor {
         };
         let (edge, earlier) = self.hidden_above.unwrap_or((end, 0));
         length(&(start..end.min(edge))).saturating_add(earlier)
-    }
-
-    /// Whether `scanned` resolves its end, and a transaction that the leader has not reported may begin there.
-    pub(super) fn doubts_end(&self, query: &Query, scanned: &Scanned) -> bool {
-        self.unscanned.is_none()
-            && self.checked.is_none()
-            && self.hidden_above.is_none()
-            && !query.uncommitted
-            && query.until.is_some_and(|until| until != Bound::Offset(scanned.offsets.end))
-    }
-
-    /// Whether a step of an earlier release counts. If the check has found a later stable end, a transaction may have ended
-    /// since the step. The step is then repeated once, so that it comes after the check.
-    pub(super) fn accepts(&mut self, scanned: &mut Scanned) -> bool {
-        if let Some(checked) = self.checked.take() {
-            scanned.unstable = checked.start.max(scanned.offsets.end)..checked.end;
-        } else if self.unscanned.is_none() && scanned.offsets.end < scanned.unstable.start {
-            self.checked = Some(scanned.unstable.clone());
-        }
-        !self.repeats_step()
-    }
-
-    pub(super) fn repeats_step(&self) -> bool {
-        self.checked.is_some()
     }
 }
 

@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use tokio::time::{sleep_until, timeout};
-use weir_client::{Client, ClientError, Isolation, Metadata, OffsetSpec};
+use tokio::time::sleep_until;
+use weir_client::{Client, ClientError, Metadata};
 use weir_private::Refused;
 use weir_private::search::{MAX_ANSWER_BYTES, MAX_SPANS, Scanned, Span, Step, StepAnswer};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, TopicId, TopicPartition};
+use weir_protocol::ids::{BrokerId, TopicId};
 use weir_protocol::ordered::Ordered;
 
 use super::cursor::Cursor;
@@ -33,8 +33,6 @@ const MIN_PAUSE: Duration = Duration::from_millis(5);
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// The interval at which leaders and new partitions are looked up while nothing fails.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
-/// The longest wait for the ends of partitions whose leaders have just answered.
-const ENDS_PATIENCE: Duration = Duration::from_secs(2);
 
 /// Why a search cannot go on. A partition that fails is no error: the [`Coverage`] names it.
 #[derive(Debug, thiserror::Error)]
@@ -49,14 +47,8 @@ pub enum SearchError {
     #[error(transparent)]
     Refused(Refused),
     /// The brokers do not know the request.
-    #[error("the brokers cannot search: they are Apache Kafka or an earlier release of Weir")]
+    #[error("the brokers cannot search: they are Apache Kafka, or Weir of another release than this program")]
     Unsupported,
-    /// A leader does not know a condition of the request.
-    #[error(
-        "broker {0} does not understand queries and decoders: it is Apache Kafka or an earlier release of Weir; \
-         upgrade it, or search with --field, --key, --header or --contains"
-    )]
-    NoQueries(BrokerId),
 }
 
 /// A search in progress. The brokers keep nothing for it, so dropping it stops it.
@@ -114,9 +106,6 @@ impl Search {
             }
         }
         search.round(search.merge.unresolved()).await?;
-        if search.merge.cursors.values().any(Cursor::repeats_step) {
-            search.round(search.merge.unresolved()).await?;
-        }
         search.next_round_at = now + search.totals.throttled;
         Ok(search)
     }
@@ -187,45 +176,6 @@ impl Search {
         Ok(found)
     }
 
-    /// Looks for open transactions, which a leader of an earlier release does not report.
-    async fn find_unstable(&self, outcomes: &mut [(i32, Result<Scanned, Refused>)]) {
-        let mut doubtful = BTreeMap::new();
-        for (index, outcome) in &*outcomes {
-            if let Ok(scanned) = outcome
-                && self.merge.cursors.get(index).is_some_and(|it| it.doubts_end(&self.query, scanned))
-            {
-                doubtful.insert(*index, scanned.offsets.end);
-            }
-        }
-        // The high watermarks come first, so that records which arrive meanwhile do not seem to be hidden.
-        let high_watermarks = self.ends(&doubtful, Isolation::ReadUncommitted).await;
-        doubtful.retain(|index, end| high_watermarks.get(index).is_none_or(|high_watermark| *end < *high_watermark));
-        let stable_ends = if high_watermarks.is_empty() {
-            BTreeMap::new()
-        } else {
-            self.ends(&doubtful, Isolation::ReadCommitted).await
-        };
-        for (index, outcome) in outcomes {
-            if doubtful.contains_key(&*index) {
-                set_unstable(outcome, stable_ends.get(&*index).copied(), high_watermarks.get(&*index).copied());
-            }
-        }
-    }
-
-    /// The ends of the partitions that are keys of `partitions`. There are none if a leader fails.
-    async fn ends(&self, partitions: &BTreeMap<i32, i64>, isolation: Isolation) -> BTreeMap<i32, i64> {
-        let topic = self.query.topic.as_str();
-        let wanted: Vec<_> =
-            partitions.keys().map(|index| (TopicPartition::new(topic, *index), OffsetSpec::Latest)).collect();
-        if wanted.is_empty() {
-            return BTreeMap::new();
-        }
-        let Ok(Ok(listed)) = timeout(ENDS_PATIENCE, self.client.list_offsets(&wanted, isolation)).await else {
-            return BTreeMap::new();
-        };
-        listed.iter().filter_map(|(it, end)| Some((it.partition.get(), end.offset?))).into_map()
-    }
-
     /// Notes the leaders, and returns the chosen partitions.
     fn learn(&mut self, metadata: &Metadata) -> Result<Vec<i32>, SearchError> {
         let Query { topic: name, partitions: chosen, .. } = &self.query;
@@ -247,7 +197,8 @@ impl Search {
     }
 
     async fn round(&mut self, spans: Vec<Span>) -> Result<(), SearchError> {
-        let (mut by_leader, mut outcomes) = (BTreeMap::<BrokerId, Vec<Span>>::new(), Vec::new());
+        let mut by_leader = BTreeMap::<BrokerId, Vec<Span>>::new();
+        let mut outcomes = Vec::new();
         let failed =
             |span: &Span, message| (span.partition, Err(Refused { code: ErrorCode::LeaderNotAvailable, message }));
         for span in spans {
@@ -260,25 +211,17 @@ impl Search {
             by_leader.iter().flat_map(|(leader, all)| all.chunks(MAX_SPANS).map(|it| (*leader, it))).collect();
         let max_bytes = MAX_ANSWER_BYTES / steps.len().max(1);
         let asked: Vec<_> = steps.iter().map(|(leader, spans)| self.step(*leader, spans, max_bytes)).collect();
-        let (answers, mut throttle) = (join_all(asked).await, Duration::ZERO);
-        let is_first = !self.is_supported;
-        let filter = self.filter();
-        let has_query = filter.query.is_some() || filter.decoders.iter().any(Option::is_some);
+        let answers = join_all(asked).await;
+        let mut throttle = Duration::ZERO;
         self.is_supported |= answers.iter().any(Result::is_ok);
-        let mut of_earlier_release = Vec::<(i32, Result<Scanned, Refused>)>::new();
         for ((leader, spans), answer) in steps.into_iter().zip(answers) {
             match answer {
                 Ok(answer) => {
                     throttle = throttle.max(Duration::from_millis(answer.throttle_time_ms.into()));
-                    if answer.reports_unstable {
-                        outcomes.extend(answer.partitions);
-                    } else {
-                        of_earlier_release.extend(answer.partitions);
-                    }
+                    outcomes.extend(answer.partitions);
                     self.totals.note_unseen(answer.unseen_fields);
                     self.totals.incomparable.extend(answer.incomparable);
                 }
-                Err(Unanswered::Closed) if is_first && has_query => return Err(SearchError::NoQueries(leader)),
                 Err(Unanswered::Closed) if !self.is_supported => return Err(SearchError::Unsupported),
                 Err(Unanswered::Refused(it)) if !it.code.is_retriable() => return Err(SearchError::Refused(it)),
                 Err(cause) => {
@@ -286,19 +229,13 @@ impl Search {
                 }
             }
         }
-        self.find_unstable(&mut of_earlier_release).await;
-        of_earlier_release.retain_mut(|(index, outcome)| match (self.merge.cursors.get_mut(&*index), outcome) {
-            (Some(cursor), Ok(scanned)) => cursor.accepts(scanned),
-            _ => true,
-        });
-        outcomes.extend(of_earlier_release);
         self.note(outcomes);
         self.next_round_at = Instant::now() + self.backoff.last_pause().max(throttle);
         self.totals.throttled += throttle;
         Ok(())
     }
 
-    /// The filter for the leaders. Decoders matter only to conditions, and earlier releases know none.
+    /// The filter for the leaders. Decoders matter only to conditions.
     fn filter(&self) -> Filter {
         if self.query.filter.is_empty() { Filter::default() } else { self.query.filter.clone() }
     }
@@ -319,16 +256,13 @@ impl Search {
 
     /// Hands the outcomes of a round to their partitions, and sets the pause before the next one.
     fn note(&mut self, outcomes: Vec<(i32, Result<Scanned, Refused>)>) {
-        let (config, now, mut has_advanced) = (self.client.config(), Instant::now(), false);
+        let config = self.client.config();
+        let now = Instant::now();
+        let mut has_advanced = false;
         let patience = config.retry_for.unwrap_or(config.request_timeout);
-        let times = self.query.times();
-        for (partition, mut outcome) in outcomes {
-            match &mut outcome {
-                Ok(scanned) => {
-                    self.totals.read_bytes += scanned.read_bytes;
-                    // A leader of an earlier release sends the records of all times.
-                    scanned.matches.retain(|found| times.admits(found.record.timestamp));
-                }
+        for (partition, outcome) in outcomes {
+            match &outcome {
+                Ok(scanned) => self.totals.read_bytes += scanned.read_bytes,
                 Err(_) => self.refresh_at = now,
             }
             if let Some(cursor) = self.merge.cursors.get_mut(&partition) {
@@ -340,22 +274,6 @@ impl Search {
         } else {
             self.backoff.next_pause();
         }
-    }
-}
-
-/// Without both ends, the step counts as failed. It is then repeated, and the coverage names the partition meanwhile.
-pub(super) fn set_unstable(
-    outcome: &mut Result<Scanned, Refused>,
-    stable_end: Option<i64>,
-    high_watermark: Option<i64>,
-) {
-    let Some((start, end)) = stable_end.zip(high_watermark) else {
-        let message = "the check for an open transaction has failed".to_owned();
-        *outcome = Err(Refused { code: ErrorCode::RequestTimedOut, message });
-        return;
-    };
-    if let Ok(scanned) = outcome {
-        scanned.unstable = start..end;
     }
 }
 

@@ -9,7 +9,6 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::Record;
 
 use super::cursor::Cursor;
-use super::driver::set_unstable;
 use super::merge::{MAX_WAITING_BYTES, Merge};
 use super::*;
 
@@ -128,36 +127,5 @@ fn a_position_is_read_back_and_refused_if_it_is_cut_or_changed() {
         for broken in [front.to_owned(), format!("{front}{}{}", rng.alphanumeric(), &back[1..])] {
             assert!(broken == text || broken.parse::<Position>().is_err(), "{broken}");
         }
-    }
-}
-
-#[test]
-fn a_range_is_not_whole_until_the_check_for_an_open_transaction_has_succeeded() {
-    let query = Query { until: Some(Bound::End), uncommitted: false, ..Query::new("t") };
-    let mut cursor = Cursor::new(0, Direction::OldestFirst, Bound::Start, query.until);
-    let states = [(None, None), (None, Some(5)), (Some(3), Some(5))].map(|(stable_end, high_watermark)| {
-        let scanned = Scanned { offsets: 0..3, remaining: 3..3, ..Scanned::default() };
-        assert!(cursor.doubts_end(&query, &scanned));
-        let mut outcome = Ok(scanned);
-        set_unstable(&mut outcome, stable_end, high_watermark);
-        cursor.on_step(outcome, Instant::now(), PATIENCE);
-        (cursor.coverage().failure.is_some(), cursor.needs_step(), cursor.hidden(&query))
-    });
-    assert_eq!(states, [(true, true, 0), (true, true, 0), (false, false, 2)]);
-}
-
-#[test]
-fn a_step_is_repeated_once_if_a_transaction_may_have_ended_before_the_check() {
-    let query = Query { until: Some(Bound::End), uncommitted: false, ..Query::new("t") };
-    let step = |end: i64| Scanned { offsets: 0..end, remaining: 0..end, ..Scanned::default() };
-    // A second transaction begins at 6, and may end before the second step.
-    for (end, hidden) in [(6, 2), (9, 0)] {
-        let mut cursor = Cursor::new(0, Direction::OldestFirst, Bound::Start, query.until);
-        assert!(!cursor.accepts(&mut Scanned { unstable: 6..8, ..step(3) }));
-        let mut second = step(end);
-        assert!(!cursor.doubts_end(&query, &second));
-        assert!(cursor.accepts(&mut second));
-        cursor.on_step(Ok(second), Instant::now(), PATIENCE);
-        assert_eq!((cursor.coverage().remaining, cursor.hidden(&query)), (0..end, hidden));
     }
 }

@@ -100,7 +100,7 @@ impl Failure for NotSearched {
             SearchError::Unsupported => {
                 Some(format!("filter on this side: weir consume {topic} --from earliest --exit-at-end | grep TEXT"))
             }
-            SearchError::Invalid(_) | SearchError::Client(_) | SearchError::NoQueries(_) => None,
+            SearchError::Invalid(_) | SearchError::Client(_) => None,
         }
     }
 }

@@ -115,7 +115,7 @@ impl From<SearchError> for Problem {
             SearchError::Invalid(message) => Self::input(message),
             SearchError::Client(error) => error.into(),
             SearchError::Refused(refused) => Self::coded(Some(refused.code), refused),
-            SearchError::Unsupported | SearchError::NoQueries(_) => Self::coded(None, error),
+            SearchError::Unsupported => Self::coded(None, error),
         }
     }
 }

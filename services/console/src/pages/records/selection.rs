@@ -56,7 +56,7 @@ pub(super) fn query(visit: &Visit, order: Order) -> Result<Query, Problem> {
         _ => (bound("from", "from")?.unwrap_or(Bound::Start), bound("until", "before")?.or(Some(Bound::End))),
     };
     outline(visit)?;
-    // Text and hex only change how a part is shown, and earlier releases refuse a search with decoders.
+    // Text and hex only change how a part is shown.
     let both = visit.parsed("as", str::parse::<Decoder>)?.filter(|it| !matches!(it, Decoder::Text | Decoder::Hex));
     let decoder = |name| visit.parsed(name, str::parse::<Decoder>).map(|it| it.or(both).and_then(Decoder::chosen));
     let filter = Filter {
