@@ -1,4 +1,4 @@
-"""Dead letters, redrives and counts where they meet rollbacks, new starts, kills, erasures and earlier releases."""
+"""Dead letters, redrives and counts where they meet rollbacks, new starts, kills and erasures."""
 
 import json
 import signal

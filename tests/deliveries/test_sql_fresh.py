@@ -13,7 +13,6 @@ import rig
 from feeds import Feed
 from harness import CACHE, PATIENCE_S, eventually, register, unique
 from lake import Lake
-from links.proxy import Proxy
 from test_mirrors import PLACEHOLDER, Database, delivered
 
 
@@ -234,18 +233,6 @@ def test_a_table_that_is_not_made_yet_does_not_mean_its_unmasked_topic(new_clust
         failed = cluster.weir("sql", *options, input="from orders;", check=False)
         assert failed.returncode == 1 and "has not made it yet" in failed.stderr and "ann@" not in failed.stdout
     assert sql(cluster, "select email from topics.orders")[0] == [("ann@example.com",)]
-
-    # An earlier release names no such table, and refuses the request `table`. Any broker may answer each request.
-    node = cluster.nodes[1]
-    with Proxy(node) as proxy:
-        node.stop()
-        node.settings["advertised.listeners"] = f"PLAINTEXT://{proxy.address}"
-        node.start()
-        for refusal in ({}, {b'{"table":': b'{"later":'}):
-            proxy.replacements = {b'"table_names"': b'"knows_patterns"', **refusal}
-            failed = cluster.weir("sql", "select email from orders", check=False)
-            assert failed.returncode == 1 and "not made yet" in failed.stderr and "ann@" not in failed.stdout
-            assert sql(cluster, "select email from topics.orders")[0] == [("ann@example.com",)]
 
 
 def test_timestamps_out_of_order_falsify_neither_since_nor_the_remark(laptop):

@@ -1,10 +1,9 @@
 """A node's services read in their own zone, and the rest of their traffic shows in `weir cluster cost`."""
 
 import json
-import os
 
 import pytest
-from harness import PATIENCE_S, Cluster, eventually, metric, unique
+from harness import PATIENCE_S, eventually, metric, unique
 from test_http import received
 from test_sql import Shell
 
@@ -73,18 +72,3 @@ def test_the_requests_to_the_bucket_have_their_price(trio):
     before = writes()
     report = trio.json("cluster", "cost")
     assert cost(before) * 0.999 <= report["bucket"][0]["per_month"] <= cost(writes()) * 1.001
-
-
-@pytest.mark.upgrade
-def test_a_leader_of_an_earlier_release_is_read_and_named(tmp_path):
-    cluster = Cluster(tmp_path, nodes=3)
-    current, cluster.binary = cluster.binary, os.environ["WEIR_EARLIER_BINARY"]
-    with cluster:
-        cluster.nodes[1].stop()
-        cluster.binary = current
-        cluster.nodes[1].start()
-        topic = cluster.topic(partitions=3)
-        fill(cluster, topic, "old")
-        assert over_http(cluster, topic) == ["old"] * 3 and over_http(cluster, topic, 1) == []
-        missing = json.loads(cluster.weir("cluster", "cost", "-o", "json", check=False).stdout)["missing_brokers"]
-        assert list(missing) == ["2", "3"] and "earlier release" in missing["2"]

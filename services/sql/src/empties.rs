@@ -25,13 +25,12 @@ pub(crate) fn restored(query: String, columns: &[Field]) -> String {
     if all.is_empty() { query } else { format!("SELECT * REPLACE ({all}) FROM ({query})") }
 }
 
-/// The warning for a table of an earlier release, which kept no trace of such values.
+/// The warning for a table of the first mapping, which has no trace of such values.
 pub(crate) fn warning(table: &str, schema: &Schema, words: Option<&Words>) -> Option<String> {
     let is_used = |field: &&Field| words.is_none_or(|it| it.takes_all_columns() || it.may_use(&field.name));
     let names = joined(containers(&schema.fields).filter(is_used).map(|it| it.name.clone()));
-    (schema.has_first_mapping() && !names.is_empty()).then(|| {
-        format!("table {table} may have NULL for [] or {{}} of plain JSON in {names}, in rows from an earlier release")
-    })
+    (schema.has_first_mapping() && !names.is_empty())
+        .then(|| format!("table {table} may have NULL for [] or {{}} of plain JSON in {names}, in its older rows"))
 }
 
 fn containers(columns: &[Field]) -> impl Iterator<Item = &Field> {

@@ -10,14 +10,13 @@ use weir_client::Client;
 use weir_delivery::api::{self, ApiError, TableListing, TableVersion};
 use weir_delivery::settings::NAMESPACE;
 use weir_delivery::tables::served::DataFiles;
-use weir_protocol::error_code::ErrorCode;
 
 use crate::files::{Files, Reader, is_in_bucket};
 use crate::gaps::Gaps;
+use crate::hints;
 use crate::topic::{self, Selection};
 use crate::views::Views;
 use crate::words::{LATEST, Words, is_named_in};
-use crate::{hints, syntax};
 
 /// The schema in which every topic has its name.
 pub(crate) const TOPICS: &str = "topics";
@@ -105,15 +104,7 @@ pub async fn gather(client: &Client, wanted: Wanted<'_>, reader: Reader<'_>) -> 
     let needs_content = !words.needs_only_positions();
     let only_names = words.only_names();
     let mut left = topics.len() as u64;
-    for (topic, mut view_names) in topics {
-        if view_names.iter().any(|name| name.len() == 1) && may_mean_table(client, &topic).await? {
-            let failure = views.fail(format!(
-                "{topic} may be a table that is not made yet, which a broker of an earlier release does not list: \
-                 repeat the query after the upgrade, or read the topic itself as {TOPICS}.{}",
-                syntax::readable_identifier(&topic)
-            ));
-            view_names.extract_if(.., |name| name.len() == 1).for_each(|name| views.add_view(&name, &failure));
-        }
+    for (topic, view_names) in topics {
         let share_bytes = views.files.room_bytes / left;
         let (max_bytes, limit) = if is_confined && words.is_description() {
             (share_bytes.min(SAMPLE_BYTES), "the sample that DESCRIBE reads")
@@ -160,21 +151,6 @@ fn means_table(parts: &[String], namespace: Option<&str>, table: &str) -> bool {
         && (name == table || name.strip_suffix(LATEST) == Some(table))
 }
 
-/// Whether a name that the listings lack may be a table's all the same. Any broker may have given those, and one of an earlier
-/// release omits the tables that are not made yet. Such a broker refuses this request.
-async fn may_mean_table(client: &Client, name: &str) -> Result<bool, ApiError> {
-    let name = name.to_ascii_lowercase();
-    for table in [Some(&*name), name.strip_suffix(LATEST)].iter().flatten() {
-        match api::table(client, table, false).await {
-            Ok(tables) if tables.iter().all(|it| it.namespace != NAMESPACE) => {}
-            Ok(_) => return Ok(true),
-            Err(ApiError::Refused(refused)) if refused.code == ErrorCode::InvalidRequest => return Ok(true),
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(false)
-}
-
 /// Lists the tables, and keeps the files that the reader cannot open by itself.
 async fn tables_up_to_now(
     client: &Client,
@@ -184,17 +160,11 @@ async fn tables_up_to_now(
 ) -> Result<Vec<TableListing>, ApiError> {
     let mut all = Vec::new();
     for name in names {
-        let fresh = api::table(client, name, files.is_confined).await;
-        let tables = match fresh {
-            Err(ApiError::Refused(refused)) if refused.code == ErrorCode::InvalidRequest => {
-                up_to_last_commit(client, name, "a broker runs an earlier release").await?
-            }
-            // The user's DuckDB needs no memory of ours for the committed rows.
-            Ok(tables) if !files.is_confined && !has_room(&tables, files) => {
-                up_to_last_commit(client, name, "they do not fit into the query's memory (--max-bytes)").await?
-            }
-            tables => tables?,
-        };
+        let mut tables = api::table(client, name, files.is_confined).await?;
+        // The user's DuckDB needs no memory of ours for the committed rows.
+        if !files.is_confined && !has_room(&tables, files) {
+            tables = up_to_last_commit(client, name).await?;
+        }
         for mut table in tables {
             if let Err(cause) = keep_files(&mut table, reader, files).await {
                 table.version = Err(cause);
@@ -205,11 +175,11 @@ async fn tables_up_to_now(
     Ok(all)
 }
 
-/// Lists the tables of this name without their uncommitted records, for which `cause` is the reason.
-async fn up_to_last_commit(client: &Client, name: &str, cause: &str) -> Result<Vec<TableListing>, ApiError> {
+/// Lists the tables of this name without their uncommitted records, which are too large.
+async fn up_to_last_commit(client: &Client, name: &str) -> Result<Vec<TableListing>, ApiError> {
     let mut tables = api::tables(client, Some(vec![name.to_owned()])).await?;
     for version in tables.iter_mut().filter_map(|table| table.version.as_mut().ok()) {
-        version.uncommitted.shortfall = Some(cause.to_owned());
+        version.uncommitted.shortfall = Some("they do not fit into the query's memory (--max-bytes)".to_owned());
     }
     Ok(tables)
 }

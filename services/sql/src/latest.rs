@@ -67,7 +67,7 @@ fn notices(columns: &[Field], field: &dyn Fn(&[&str]) -> Option<String>) -> Vec<
         .collect()
 }
 
-/// The outermost fields of the values with their columns, which an earlier release has put inside `payload`.
+/// The outermost fields of the values with their columns. A stored table may have them inside `payload`.
 fn outermost_columns(columns: &[Field]) -> Vec<(&str, String)> {
     let payload = columns.iter().find(|it| it.source() == "payload" && matches!(it.kind, Type::Struct(_)));
     let mut found = Vec::new();
@@ -86,7 +86,7 @@ fn outermost_columns(columns: &[Field]) -> Vec<(&str, String)> {
     found
 }
 
-/// Whether the columns are those of Debezium's envelope, which an earlier release has put inside `payload`.
+/// Whether the columns are those of Debezium's envelope. A stored table may have them inside `payload`.
 fn is_envelope(columns: &[Field]) -> bool {
     let payload = columns.iter().find(|column| column.source() == "payload").map(|column| column.kind.children());
     [columns].into_iter().chain(payload).any(|fields| {

@@ -13,7 +13,6 @@ use weir_admin::topics::lookup;
 use weir_client::{Admin, Client, ClientError, Isolation, OffsetSpec, timestamp};
 use weir_delivery::api::{self, ApiError, Content, Excerpt, ExcerptRequest, ExcerptSummary, OffsetRanges};
 use weir_protocol::acl::Operation;
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::share::dead_letter;
 use weir_table::types::names::{HEADERS, OURS, REST};
 use weir_table::types::{Field, Schema};
@@ -87,12 +86,8 @@ pub(crate) async fn view(
 ) -> Result<TopicView, String> {
     let withheld = api::withheld_offsets(client, topic).await.map_err(|error| with_remedy(&error))?;
     let (all, request) = open(client, topic, selection).await.map_err(|error| with_remedy(&error))?;
-    let (read, unread) = read_back(client, request, &all, selection.max_bytes).await.map_err(|error| match error {
-        ApiError::Refused(refused) if refused.code == ErrorCode::InvalidRequest => {
-            "a broker runs an earlier release, which has no SQL over topics".to_owned()
-        }
-        error => error.to_string(),
-    })?;
+    let (read, unread) =
+        read_back(client, request, &all, selection.max_bytes).await.map_err(|error| error.to_string())?;
     let complete_ms = complete_after(client, topic, &unread, &read.summary).await;
     let mut remarks = vec![range_remark(&all, &unread, &read.summary, complete_ms, selection)];
     remarks[0].extend(withheld.iter().map(|withheld| format!(", but not to its end: {withheld}")));

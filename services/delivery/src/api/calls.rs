@@ -37,7 +37,7 @@ pub async fn create(client: &Client, create: Create) -> Result<Changed, ApiError
     call(client, Command::Create(create)).await
 }
 
-/// Returns the warnings that [`create`] would give about the masks. A broker of an earlier release refuses it with INVALID_REQUEST.
+/// Returns the warnings that [`create`] would give about the masks.
 pub async fn try_masks(client: &Client, create: &Create) -> Result<Vec<String>, ApiError> {
     if create.options.masks().next().is_none() {
         return Ok(Vec::new());
@@ -109,7 +109,7 @@ pub async fn tables(client: &Client, only: Option<Vec<String>>) -> Result<Vec<Ta
 }
 
 /// Lists the tables of this name, each with the records that it has not committed yet. With `lists_bucket`, the files of a table in
-/// a bucket are named too. A broker of an earlier release refuses it with INVALID_REQUEST.
+/// a bucket are named too.
 pub async fn table(client: &Client, name: &str, lists_bucket: bool) -> Result<Vec<TableListing>, ApiError> {
     call(client, Command::Table { name: name.to_owned(), lists_bucket }).await
 }

@@ -65,7 +65,7 @@ pub(crate) enum Command {
     Excerpt(ExcerptRequest),
     /// Asks for the node's own share of each delivery. Nodes send it to each other.
     Report,
-    /// Has an empty answer. A node of an earlier release refuses it.
+    /// Has an empty answer. In a rolling upgrade, a node may need it from all others to create a pattern.
     KnowsPatterns,
     /// [`weir_private::standby::DeliveriesRequest::Export`].
     Export,

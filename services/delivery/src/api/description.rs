@@ -31,7 +31,7 @@ pub struct Description {
     /// The dead letters that no redrive has taken yet, by its counts. The topic's retention may have deleted some.
     #[serde(default)]
     pub letters_to_redrive: u64,
-    /// The dead letters that earlier releases have written, if only `weir topic redrive` accepts them.
+    /// The dead letters that are stored without a signature, if only `weir topic redrive` accepts them.
     #[serde(default)]
     pub unsigned_letters: u64,
     /// Its latest redrive.

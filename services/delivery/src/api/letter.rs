@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
-use weir_admin::brokers::{self, Unanswered};
 use weir_admin::queues::bookmark::Bookmark;
 use weir_admin::queues::dead_letters::Owner;
 use weir_admin::queues::letter::Letter;
@@ -21,7 +20,7 @@ use weir_protocol::ids::TopicPartition;
 use weir_protocol::records::Record;
 
 use super::calls::call;
-use super::{ApiError, Asked, Command, RedriveAnswer, RedriveState, RedriveStatus, describe, list_unless_kafka};
+use super::{ApiError, Command, RedriveAnswer, RedriveState, RedriveStatus, describe, list_unless_kafka};
 
 /// The last header of a delivery's letter: `1.ROUND.REDRIVE.MAC`.
 pub(crate) const SIGNATURE: &str = "__dlq.errors.delivery.signature";
@@ -128,7 +127,7 @@ pub(crate) struct RetryOrder {
 pub enum Keeper<'a> {
     /// The delivery of this name.
     Delivery(&'a str),
-    /// The bookmark of this owner. It also has the letters of a delivery that is gone, or of an earlier release.
+    /// The bookmark of this owner. It also has the letters of a delivery that is gone, and unsigned ones.
     Bookmark(Owner<'a>),
 }
 
@@ -202,7 +201,8 @@ pub async fn leave_out_marked(client: &Client, topic: &str, redrive: &mut Redriv
     let mut marked = BTreeMap::new();
     for delivery in list_unless_kafka(client).await? {
         if delivery.dead_letter_topic == topic && delivery.topics.is_none() {
-            let letters = marked_letters(client, &delivery.name, topic).await?;
+            let command = Command::MarkedLetters { name: delivery.name.clone(), topic: topic.to_owned() };
+            let letters: MarkedLetters = call(client, command).await?;
             marked.insert(delivery.name, letters);
         }
     }
@@ -210,22 +210,6 @@ pub async fn leave_out_marked(client: &Client, topic: &str, redrive: &mut Redriv
         marked.get(Letter::of(record)?.delivery()?)?.leaves_out(LetterId::claimed_by(record)?)
     });
     Ok(())
-}
-
-/// An earlier release refuses the question. A delivery has no marks only if all brokers do.
-async fn marked_letters(client: &Client, name: &str, topic: &str) -> Result<MarkedLetters, ApiError> {
-    let command = || Command::MarkedLetters { name: name.to_owned(), topic: topic.to_owned() };
-    match call(client, command()).await {
-        Err(ApiError::Refused(refused)) if refused.code == ErrorCode::InvalidRequest => {}
-        answer => return answer,
-    }
-    let mut all = brokers::ask_all(client, &Asked::<MarkedLetters>::from(command())).await?;
-    let may_know = |cause: &Unanswered| cause.code() != Some(ErrorCode::InvalidRequest);
-    match (all.answers.pop_first(), all.missing.into_values().find(may_know)) {
-        (Some((_, letters)), _) => Ok(letters),
-        (None, Some(cause)) => Err(ApiError::Unanswered(cause)),
-        (None, None) => Ok(MarkedLetters::default()),
-    }
 }
 
 /// Why a letter is not retried or discarded.

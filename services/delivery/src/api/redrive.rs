@@ -73,7 +73,7 @@ impl FoundLetters {
 
     /// A sentence for each kind of letter that is not redriven.
     pub fn remarks(&self) -> Vec<String> {
-        let unsigned = "Skipped dead letters without this delivery's signature (from an earlier release, delivery or \
+        let unsigned = "Skipped dead letters without this delivery's signature (unsigned, from an earlier delivery or \
                         topic, or written by another client)";
         let kinds = [
             (self.repeated, "Skipped dead letters that repeat a record"),

@@ -17,11 +17,10 @@ use crate::state::{State, Transaction};
 
 /// The prefix of the keys of all definitions.
 pub(crate) const DEFINITIONS: &str = "delivery/";
-/// The key that tells whether a delivery's schemas must belong to its topic. It is no field of the definition, because a
-/// node of an earlier release would drop that.
+/// The key that tells whether a delivery's schemas must belong to its topic.
 const OWN_SUBJECTS_KEY: &str = "own-subjects";
-/// A sealed option without a value, in a delivery that got a mask or a filter from this release. A node of an earlier
-/// release waits at it, since it would not look inside Kafka Connect's wrapper, and would deliver the masked fields.
+/// A sealed option without a value, in a delivery whose masks and filters have always looked inside Kafka Connect's wrapper.
+/// A definition that is stored without it may have delivered such fields unmasked.
 const RULES_MARK: &str = "masks-and-filters-2";
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -126,7 +125,7 @@ impl Definition {
         Ok(decided.unwrap_or(keeps))
     }
 
-    /// Whether it decodes with the schemas of all subjects. `None` for a delivery of an earlier release, which did so,
+    /// Whether it decodes with the schemas of all subjects. `None` if it is stored without that key: it does so
     /// until its records have shown whether it needs them.
     pub(crate) fn takes_any_subject(&self, state: &State) -> Result<Option<bool>, Halt> {
         Ok(match self.options.all("schema-subject") {
@@ -195,7 +194,7 @@ impl Definition {
         Ok(())
     }
 
-    /// Whether it got a mask or a filter from this release, so that no earlier release runs it.
+    /// Whether it has the [`RULES_MARK`].
     pub(crate) fn has_present_rules(&self) -> bool {
         self.sealed.has(RULES_MARK)
     }

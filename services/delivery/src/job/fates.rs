@@ -1,7 +1,6 @@
 //! The recent rejections of a delivery and the outcome of its latest redrive, under `job/ID/fates`.
 //!
-//! They are stored with the progress, under a key of their own, since earlier releases rewrite the progress. A delivery
-//! without dead letters never writes that key.
+//! They are stored with the progress, under a key of their own. A delivery without dead letters never writes that key.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +34,7 @@ pub(crate) enum Fate {
 pub(crate) struct Fates {
     /// The dead letters among the recent records. Later records dilute it.
     rejections: f64,
-    /// The delivery's signed letters. The rest of its count of dead letters is from earlier releases.
+    /// The delivery's signed letters. The rest of its count of dead letters is stored without a signature.
     #[serde(default)]
     pub(crate) signed: u64,
     /// The number of the redrive that the following fields describe.
@@ -137,7 +136,7 @@ impl Fates {
             && self.awaiting(redrive, definition, totals) + self.unusable(definition, totals) == 0
     }
 
-    /// The unsigned letters of earlier releases that only `weir topic redrive` accepts.
+    /// The unsigned letters that only `weir topic redrive` accepts.
     pub(crate) fn unusable(&self, definition: &Definition, totals: Counts) -> u64 {
         if definition.appends_rows() { 0 } else { totals.dead_letters.saturating_sub(self.signed) }
     }

@@ -4,8 +4,8 @@
 //! a schema that is registered later does not decode keys like those that were delivered as bytes. A form is stored before
 //! its first key is delivered, and a table's forms outlive its delivery.
 //!
-//! Earlier releases delivered keys in AWS Glue's format as bytes, and stored no form for them. So these keys stay bytes in a
-//! target that such a release may have written. A table's ledger tells that; for other targets, the forms do.
+//! A target whose stored state lacks `knows_glue` may have keys in AWS Glue's format as bytes, with no form stored for them. So
+//! these keys stay bytes there. A table has that field in its ledger; other targets have it in their forms.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,7 @@ pub(crate) struct KeyForms {
     pub(crate) templates: BTreeSet<String>,
     /// Whether there were more templates, or a larger one.
     pub(crate) lacks_templates: bool,
-    /// Whether a release that knows Glue's keys has created the delivery. A table has this in its ledger.
+    /// Whether each key of Glue that was delivered has its form stored. A table has this in its ledger.
     #[serde(default)]
     pub(crate) knows_glue: bool,
 }
@@ -73,8 +73,8 @@ impl KeyForms {
         }
     }
 
-    /// Whether an earlier release may have delivered to the index or the topic that has these forms.
-    pub(crate) fn follow_earlier_release(&self, state: &State, definition: &Definition) -> Result<bool, Halt> {
+    /// Whether the index or the topic that has these forms may have keys of Glue without a stored form.
+    pub(crate) fn may_lack_glue(&self, state: &State, definition: &Definition) -> Result<bool, Halt> {
         let is_table = definition.options.kind() == Ok(Kind::Table);
         Ok(!is_table && !self.knows_glue && Progress::load(state, definition)?.counts.records > 0)
     }

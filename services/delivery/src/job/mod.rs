@@ -92,7 +92,7 @@ pub(crate) struct Job {
     pub(crate) table: OnceLock<Uuid>,
     /// Whether its rows are only shown to a query. It stores nothing then.
     pub(crate) is_preview: bool,
-    /// Whether it previews a table that an earlier release has written. The delivery's own run may not have stored yet that
+    /// Whether it previews a table whose ledger lacks `knows_glue`. The delivery's own run may not have stored yet that
     /// keys in AWS Glue's format stay bytes.
     pub(crate) previews_earlier_table: bool,
     tally: Arc<Mutex<Tally>>,

@@ -1,6 +1,4 @@
 //! Counts with names, such as the matches of each mask, under `job/ID/counts`. All nodes add their news to them.
-//!
-//! They are stored apart from the progress, which a node of an earlier release rewrites without fields that it lacks.
 
 use std::collections::BTreeMap;
 

@@ -77,7 +77,7 @@ pub(crate) struct Redrive {
     pub(crate) follows_rollback: bool,
     /// Whether it skips the records whose key has a later record.
     pub(crate) skips_superseded: bool,
-    /// Whether it takes the letters of earlier releases, if the topic has the very same records.
+    /// Whether it takes unsigned letters, if the topic has the very same records.
     pub(crate) takes_unsigned: bool,
     /// The first position of its inputs, and a bound on the offsets of its records.
     pub(crate) base: i64,

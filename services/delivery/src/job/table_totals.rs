@@ -14,8 +14,7 @@ const KEY: &str = "table-totals";
 /// Most series that are remembered. Late news of an earlier one is dropped.
 const MAX_SERIES: usize = 64;
 
-/// The totals of each series, by the sequence number at its start. A node of an earlier release drops the totals from the
-/// ledger, and so ends a series.
+/// The totals of each series, by the sequence number at its start. A ledger that is stored without totals ends a series.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct TableTotals(BTreeMap<i64, Counts>);
 

@@ -5,8 +5,8 @@
 //!
 //! - A record whose letter was announced is never delivered in that round. If the next run finds no letter, it writes one,
 //!   and the late letter of a frozen node is a mere copy.
-//! - A letter counts once a commit of its round has confirmed it. A new round, or a node of a release without journals, may
-//!   deliver the record instead. The letter is then void.
+//! - A letter counts once a commit of its round has confirmed it. A new round, or progress that was stored without a
+//!   journal, may have delivered the record instead. The letter is then void.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -63,7 +63,7 @@ fn missing(awaited: u64, found: &FoundLetters, unread: u64) -> u64 {
     awaited.saturating_sub(found.letters + found.repeated + found.unsigned + unread)
 }
 
-/// The missing letters that a restore may have lost. Those of earlier releases do not count, or an upgrade would report a
+/// The missing letters that a restore may have lost. Unsigned ones do not count, or an upgrade would report a
 /// restore of long ago.
 fn lost_by_restore(found: &FoundLetters, fates: &Fates) -> u64 {
     found.missing.min(fates.signed)

@@ -44,7 +44,7 @@ fn judge(declared: &Declared, fields: &[String]) -> Result<Option<String>, Strin
         let lower = path.to_lowercase();
         let spellings = ["", "value.", "after.", "payload."].map(|prefix| lower.strip_prefix(prefix));
         let is_meant = |field: &&String| spellings.contains(&Some(field.to_lowercase().as_str()));
-        // A table of an earlier release may have Connect's wrapper in its paths.
+        // A stored table may have Connect's wrapper in its paths.
         match fields.iter().find(is_meant) {
             Some(_) if lower.starts_with("payload.") => {}
             Some(field) => {

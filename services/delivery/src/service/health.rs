@@ -65,7 +65,7 @@ pub(super) fn of_letters(definition: &Definition, progress: &Progress, fates: &F
     let redrive = match (fates.signed, fates.unusable(definition, progress.counts)) {
         (_, 0) => to_target,
         (0, _) => to_topic,
-        _ => format!("{to_target}, which skips those of an earlier release, or else {to_topic}"),
+        _ => format!("{to_target}, which skips the unsigned ones, or else {to_topic}"),
     };
     Some(Trouble {
         facts: Facts::default(),

@@ -63,7 +63,7 @@ impl Session {
         let found = source::read_letter(&self.node, &definition, *place).await?;
         let (topic_id, record) = found.ok_or_else(|| invalid(format!("topic {topic} has no record there")))?;
         let Some((stamp, letter)) = Signer::load(state, &definition)?.open(&record) else {
-            let origins = "it is from an earlier release, delivery or topic, or another client wrote it";
+            let origins = "it is unsigned, or from an earlier delivery or topic, or another client wrote it";
             return Err(invalid(format!("the letter lacks the signature of delivery {name}: {origins}")));
         };
         let id = stamp.id(letter.partition, letter.record.offset);

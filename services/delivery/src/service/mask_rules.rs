@@ -98,7 +98,7 @@ pub(super) fn check_change(old: Version<'_>, new: Version<'_>, has_decoded_keys:
     }
     let has_other_format = old.settings.formats[Part::Key as usize] != new.settings.formats[Part::Key as usize];
     if new.settings.has_keys() && has_other_format {
-        notes.push("A key that an earlier release has decoded does not replace its earlier records.".to_owned());
+        notes.push("A key that was delivered in decoded form does not replace its earlier records.".to_owned());
     } else if new.settings.has_keys() && old.settings.subjects != new.settings.subjects {
         notes.push("Keys with a schema id that was delivered before keep their form, decoded or not.".to_owned());
     }

@@ -10,7 +10,7 @@
 //! | `large_record` | the key of a record that does not fit the memory |
 //! | `framing`, `decoder` | the schemas that records name; the formats and schemas of both parts |
 //! | `reader` | the decoder of a job, with the subjects and the forms of keys that earlier runs have settled |
-//! | `upgrade` | the checks of a delivery that an earlier release has created |
+//! | `upgrade` | the checks of a delivery that is stored without its subjects or the mark of its rules |
 //! | `selection`, `sieve` | the filters' decision on a record; the way from a piece to a chunk |
 //! | `sample` | masks and declared columns tried on a topic's newest records |
 //! | `fetch`, `leaders` | one exchange with a leader; the requests in flight |

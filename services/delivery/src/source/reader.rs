@@ -28,7 +28,7 @@ impl Reader {
         let forms_key = KeyForms::key(&job.definition, &job.settings, job.table.get().copied());
         let mut forms = KeyForms::load(&job.node.state, forms_key.as_deref())?;
         if let Some(key) = &forms_key
-            && (job.previews_earlier_table || forms.follow_earlier_release(&job.node.state, &job.definition)?)
+            && (job.previews_earlier_table || forms.may_lack_glue(&job.node.state, &job.definition)?)
             && forms.keep_glue_as_bytes(&job.settings)
             && !job.is_preview
         {

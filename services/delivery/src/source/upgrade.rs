@@ -1,4 +1,5 @@
-//! The deliveries that an earlier release has created. Their records show whether this release would give keys another form.
+//! Deliveries stored without their subjects, or without the mark of their rules. Their records show whether keys would get
+//! another form than the target has.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +22,7 @@ const SAMPLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The key of the definition's revision in which [`check_key_masks`] has stopped the delivery.
 const STOPPED_KEY: &str = "stopped-for-key-masks";
 
-/// Decides for a delivery of an earlier release, which has decoded with the schemas of all subjects. It goes on doing so
+/// Decides for a delivery without stored subjects, which has decoded with the schemas of all subjects. It goes on doing so
 /// if the records up to the end of `first` use other subjects than the topic's own, as those of a copied topic do.
 pub(super) async fn needs_other_subjects(job: &Arc<Job>, first: &Chunk) -> Result<bool, Halt> {
     let Job { node, definition, settings, .. } = &**job;
@@ -48,7 +49,7 @@ pub(super) async fn needs_other_subjects(job: &Arc<Job>, first: &Chunk) -> Resul
     Ok(!update.await?)
 }
 
-/// Stops the delivery until a user resumes it, if a mask begins to match its keys. The earlier release did not look inside
+/// Stops the delivery until a user resumes it, if a mask begins to match its keys. Without the mark, masks did not look inside
 /// Kafka Connect's wrapper, so the target has these keys unmasked.
 pub(super) async fn check_key_masks(job: &Job, first: &Chunk) -> Result<(), Halt> {
     let definition = &job.definition;
@@ -80,7 +81,9 @@ pub(super) async fn check_key_masks(job: &Job, first: &Chunk) -> Result<(), Halt
         return Ok(());
     }
     Err(Halt::stop(
-        format_args!("the earlier release did not apply --{option} {path:.200} inside Kafka Connect's wrapper"),
+        format_args!(
+            "before its upgrade, the delivery did not apply --{option} {path:.200} inside Kafka Connect's wrapper"
+        ),
         format!(
             "deliver to a new table or index, because this one has unmasked keys that masked keys neither replace nor \
              delete; `weir delivery resume {}` continues in spite of that",

@@ -112,7 +112,7 @@ pub(super) async fn claim(job: &Arc<Job>) -> Result<Option<Table>, Halt> {
     Ok(is_ours.then_some(table))
 }
 
-/// Stores that keys in AWS Glue's format stay bytes, as an earlier release may have written them to the table.
+/// Stores that keys in AWS Glue's format stay bytes, as the table may have them in that form.
 async fn keep_glue_keys(job: &Job, forms_key: &str) -> Result<(), Halt> {
     let mut forms = KeyForms::load(&job.node.state, Some(forms_key))?;
     if job.settings.has_keys() && forms.keep_glue_as_bytes(&job.settings) {

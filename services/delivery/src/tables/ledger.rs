@@ -17,7 +17,7 @@ use crate::settings::Start;
 
 const KEY: &str = "weir.ledger";
 const VERSION: u32 = 1;
-/// The version in a mirror. A release that knows no mirrors cannot read it, and so appends nothing.
+/// The version in a mirror.
 const MIRROR_VERSION: u32 = 2;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -42,18 +42,18 @@ pub(super) struct Ledger {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) totals: Option<(i64, Counts)>,
     /// The offsets before `positions` that were deleted before delivery. Unlike `totals`, the count follows a rollback, and
-    /// passes to the next delivery. It is a lower bound, because an earlier release drops this field.
+    /// passes to the next delivery. It is a lower bound, because a stored ledger may lack this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) skipped: Option<u64>,
-    /// Whether a new start has taken `positions` back, so that a newer row can have a lower offset. An earlier release
-    /// drops this field.
+    /// Whether a new start has taken `positions` back, so that a newer row can have a lower offset. A stored ledger
+    /// may lack this field although that has happened.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) repeats_offsets: bool,
     /// The sequence numbers of our snapshots from which and to which the table was last rolled back. That may have undone
     /// a redrive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) rollback: Option<(i64, i64)>,
-    /// Whether only releases that know AWS Glue's keys have written the table. An earlier one drops this field.
+    /// Whether each key in AWS Glue's format has its form stored. Without this field, the table may have such keys as bytes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) knows_glue: bool,
     /// Whether a rollback has made the property wrong. The next snapshot mends it.

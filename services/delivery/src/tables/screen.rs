@@ -1,7 +1,7 @@
 //! Keeps a redrive from doubling a row of an appending table, and from adding one that `--keep-rows` would remove.
 //!
-//! A record can have both a letter and a row: after a rollback, a restore or a new start, or because of a frozen node or one
-//! of an earlier release. Whatever the cause, the table knows its rows by partition, offset and time. The time tells apart
+//! A record can have both a letter and a row: after a rollback, a restore or a new start, or because of a frozen node or an
+//! unsigned letter. Whatever the cause, the table knows its rows by partition, offset and time. The time tells apart
 //! the records of two logs that had the same offsets.
 
 use std::collections::BTreeMap;

@@ -20,7 +20,7 @@ use crate::types::{DAY_MICROS, Primitive, READABLE_DAYS, READABLE_MICROS};
 const INFINITY: i64 = 9_223_372_036_825_200_000;
 const MINUS_INFINITY: i64 = -9_223_372_036_832_400_000;
 const INFINITE_TIMESTAMPS: [i64; 4] = [INFINITY, MINUS_INFINITY, i64::MAX, i64::MIN];
-/// The same for dates. Older releases send the second number.
+/// The same for dates. Older versions of Debezium send the second number.
 const INFINITY_DAYS: [i64; 2] = [2_146_033_979, -2_147_472_692];
 const MINUS_INFINITY_DAYS: i64 = -2_147_472_691;
 /// The longest decimal that is converted, and the largest scale. Conversion takes quadratic time. Both cover PostgreSQL's

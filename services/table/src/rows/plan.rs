@@ -149,7 +149,7 @@ impl Binding<'_> {
         }
     }
 
-    /// Whether a field of a logical type has a column for its plain values, as in a table of an earlier release.
+    /// Whether a field of a logical type has a column for its plain values, as stored tables may have.
     fn has_plain_column(&self, parent: usize, source: &str, plain: Kind, logical: Form) -> bool {
         let Some(node) = self.tree.child(parent, source) else { return false };
         let has = self.tree[node].kind;
@@ -209,7 +209,7 @@ impl Binding<'_> {
         let node = self.tree.child(parent, source).or_else(|| self.tree.add(parent, source, needs))?;
         let has = self.tree[node].kind;
         let may_widen = self.tree[node].origin != Origin::Declared;
-        // An earlier release has not noted which strings hold JSON. And a later version of a JSON schema may describe a
+        // A stored table may not note which strings hold JSON. And a later version of a JSON schema may describe a
         // value that the table keeps as text.
         let needs_text = needs == Kind::Text || self.is_json && needs.primitive().is_none();
         if may_widen && needs_text && has == Kind::Primitive(Primitive::String) {

@@ -81,7 +81,7 @@ impl Content {
 }
 
 impl Schema {
-    /// Whether the table was made under version 1 of the mapping, by an earlier release.
+    /// Whether the table was made under version 1 of the mapping.
     pub fn has_first_mapping(&self) -> bool {
         self.fields.iter().any(|field| field.source() == OFFSET && field.doc.as_deref() != Some(MAPPING_DOC))
     }

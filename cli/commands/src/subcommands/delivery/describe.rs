@@ -44,7 +44,7 @@ fn head(delivery: &Description) -> String {
     if delivery.unsigned_letters > 0 {
         let letters = counted(delivery.unsigned_letters as usize, "dead letter");
         let command = format!("weir topic redrive {} --to {}", delivery.dead_letter_topic, delivery.topic);
-        lines.push(format!("an earlier release wrote {letters}, which only `{command}` accepts"));
+        lines.push(format!("it has {letters} without a signature, which only `{command}` accepts"));
     }
     if delivery.letters_to_redrive > 0 {
         let letters = counted(delivery.letters_to_redrive as usize, "dead letter");

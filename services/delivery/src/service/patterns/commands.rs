@@ -79,7 +79,7 @@ impl Session {
         let _ = update.await;
     }
 
-    /// A delivery of the same name, which only an earlier release can create, hides the pattern.
+    /// No command creates a delivery with a pattern's name, but a stored state may have one. It hides the pattern.
     pub(in crate::service) fn known_pattern(&self, name: &str) -> Result<Option<Pattern>, Halt> {
         let is_hidden = self.node.state.get::<Definition>(&Definition::key_of(name))?.is_some();
         Ok(self.node.state.get(&Pattern::key_of(name))?.filter(|pattern| !is_hidden && self.sees_pattern(pattern)))

@@ -1,7 +1,6 @@
 //! `create` and `alter` of a pattern. The masks are checked against all its topics together.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use weir_admin::brokers::ask_all;
 use weir_admin::finding::some;
 use weir_client::host::{Caller, Resource};
 use weir_private::Refused;
@@ -11,11 +10,10 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::commands::{MAX_CONCURRENT, unfinished_deletion};
 use super::stored::{MAX_TOPICS, PATTERNS, Pattern, eligible_topics};
-use crate::api::{Alter, Asked, Changed, Command, Create};
-use crate::halt::Halt;
+use crate::api::{Alter, Changed, Create};
 use crate::job::Definition;
 use crate::service::commands::{Session, failed, invalid, overtaken, refused};
-use crate::service::{mask_rules, targets, topic};
+use crate::service::{mask_rules, targets};
 use crate::settings::{Options, Settings, Target, Version};
 use crate::tables;
 
@@ -42,7 +40,6 @@ impl Session {
             Some(_) => return Err(taken()),
             None => {}
         }
-        self.check_releases().await?;
         let mut new = Pattern::new(Definition::new(name.clone(), String::new(), host.owner(&*self.caller), now_ms()));
         new.definition.restores = host.restores();
         let notes = self.complete_pattern(None, &mut new, options).await?;
@@ -66,16 +63,6 @@ impl Session {
         })
         .await?;
         Ok(Changed { name: name.clone(), is_changed: true, notes })
-    }
-
-    /// A node of an earlier release would deny that the pattern exists, and as the first broker it would miss new topics.
-    async fn check_releases(&self) -> Result<(), Refused> {
-        let client = topic::quick_client(self.caller.client());
-        let asked = ask_all(&client, &Asked::<Vec<()>>::from(Command::KnowsPatterns)).await.map_err(Halt::from)?;
-        match asked.missing.iter().find(|(_, cause)| cause.code() == Some(ErrorCode::InvalidRequest)) {
-            Some((id, _)) => Err(invalid(format!("node {id} does not know --topic-pattern: finish the upgrade first"))),
-            None => Ok(()),
-        }
     }
 
     pub(super) async fn alter_pattern(&self, old: &Pattern, alter: &Alter) -> Result<Changed, Refused> {

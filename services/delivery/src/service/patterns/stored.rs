@@ -1,4 +1,4 @@
-//! A pattern as it is stored, under `pattern/NAME`. Earlier releases ignore that key, and run the children.
+//! A pattern as it is stored, under `pattern/NAME`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -73,7 +73,7 @@ fn keys_of(node: &Node, definition: &Definition) -> Result<Option<TargetKeys>, H
     let Some(key) = KeyForms::key(definition, &settings, table) else { return Ok(None) };
     let mut forms = KeyForms::load(&node.state, Some(&key))?;
     // The copy starts without counts, so it could not tell.
-    if forms.follow_earlier_release(&node.state, definition)? {
+    if forms.may_lack_glue(&node.state, definition)? {
         forms.keep_glue_as_bytes(&settings);
     }
     Ok((forms != KeyForms::default()).then_some(TargetKeys { table, forms }))

@@ -9,7 +9,7 @@
 //! | `window` | as many of them as fit the memory, checked against the topic |
 //! | `rescan` | the records of the topic that stand in for lost letters |
 //! | `erased` | the letters whose keys were erased from the table |
-//! | `unsigned` | the letters of earlier releases |
+//! | `unsigned` | the letters that are stored without a signature |
 //! | `keys` | the keys of records, as a table decodes them |
 
 mod census;

@@ -1,4 +1,4 @@
-//! The unsigned letters of earlier releases. Any client may have written one, so it only points at a record: the redrive
+//! Letters stored without a signature. Any client may have written one, so it only points at a record: the redrive
 //! takes it if the topic has the very same record, and the table has no row of that.
 
 use std::collections::BTreeMap;

@@ -61,7 +61,7 @@ pub(super) async fn once(table: &Table, sweeper: &mut Sweeper) -> Result<(), Hal
 fn unknown_spellings(table: &Table, erasure: &Erasure) -> Result<Option<String>, Halt> {
     let metadata = table.last_seen();
     let forms = KeyForms::load(&table.job.node.state, Some(&KeyForms::key_of_table(metadata.table_uuid)))?;
-    // An earlier release has stored no templates.
+    // A table of the first mapping has no stored templates.
     let may_be_earlier = metadata.schema().has_first_mapping();
     let sentence = "With --hash key, a key matches only in its producer's spelling, and not all spellings in this table \
                     are known. If the key had others, give the exact text of each, or its hash.";
