@@ -78,7 +78,7 @@ def test_a_quota_takes_a_user_as_acls_spell_it(secured):
     visitor.act("new-quota", fields)
     secured.weir("quota", "set", "--for-user", principal, "consumer_byte_rate=1MB")
     expect_owners(name)
-    # Earlier releases have stored such a name, and its quota must stay within reach.
+    # Kafka's tools store such a name, and its quota must stay within reach.
     secured.weir("quota", "set", "--for-user", f"User:{principal}", "producer_byte_rate=2MB")
     expect_owners(name, principal)
     assert f"of user {principal}," in visitor.get(visitor.get("quotas", q=principal).link("Remove"))

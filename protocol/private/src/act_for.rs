@@ -17,7 +17,7 @@ pub struct ActFor {
     pub address: Option<SocketAddr>,
     /// That of the broker that gets the request.
     pub incarnation_id: u128,
-    /// The id of the broker that sends this, which tells its zone. An earlier release does not name it.
+    /// The id of the broker that sends this, which tells its zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sender: Option<i32>,
 }

@@ -27,10 +27,10 @@ pub struct Groups {
     pub topics: Option<Vec<String>>,
     /// Only this group, with [`TopicLag::partitions`] and [`GroupList::blockers`].
     pub group: Option<String>,
-    /// Only the groups with members, and these. Earlier releases ignore it.
+    /// Only the groups with members, and these.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_members_or: Option<Vec<String>>,
-    /// Only the share groups. Earlier releases ignore it.
+    /// Only the share groups.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_queues: bool,
 }
@@ -64,14 +64,13 @@ pub struct Group {
     pub members: usize,
     /// The topics that it subscribes to or has offsets in, by name.
     pub topics: Vec<TopicLag>,
-    /// Whether [`TopicLag::progress`] is complete. It is not with earlier releases, nor if [`Groups::topics`] is given.
+    /// Whether [`TopicLag::progress`] is complete. It is not if [`Groups::topics`] is given.
     #[serde(default)]
     pub is_tracked: bool,
     /// The time since its last commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_ms: Option<u64>,
-    /// Whether `topics` lacks some that the asker may not describe. It is not set by earlier releases, nor if
-    /// [`Groups::topics`] is given.
+    /// Whether `topics` lacks some that the asker may not describe. It is not set if [`Groups::topics`] is given.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_hidden_topics: bool,
 }
@@ -98,10 +97,10 @@ pub struct TopicLag {
     /// Whether the group has members, and none of them subscribes to the topic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_unsubscribed: bool,
-    /// The first partition whose lag is not known because it has no leader that answers. Earlier releases do not set it.
+    /// The first partition whose lag is not known because it has no leader that answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unanswered: Option<i32>,
-    /// The first partition whose committed offset is beyond its end. Earlier releases do not set it.
+    /// The first partition whose committed offset is beyond its end.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub beyond_end: Option<i32>,
 }

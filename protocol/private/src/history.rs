@@ -30,8 +30,7 @@ pub struct HistoryQuestion {
     pub max_groups: usize,
     /// Whether the largest partitions of a topic or a group are wanted too.
     pub with_partitions: bool,
-    /// The delivery whose series is wanted in place of a subject's. It is no [`Subject`], because an
-    /// earlier release closes the connection at an unknown one.
+    /// The delivery whose series is wanted in place of a subject's.
     pub delivery: Option<String>,
 }
 

@@ -213,8 +213,7 @@ pub struct LinkedTopic {
     pub partition_count: usize,
     /// The offsets that are still to be copied, as far as they are known.
     pub lag: u64,
-    /// Whether `lag` counts every partition. Earlier releases do not set it.
-    #[serde(default)]
+    /// Whether `lag` counts every partition.
     pub is_lag_complete: bool,
     /// Its partitions, by index; none once it is promoted.
     pub partitions: Vec<LinkedPartition>,

@@ -6,7 +6,6 @@
 use bytes::Bytes;
 
 const UNKNOWN: i64 = -1;
-/// Earlier releases read every negative number as unknown.
 const ONLY_MARKERS: i64 = -2;
 const DELETED: i64 = -3;
 

@@ -215,7 +215,7 @@ tags! {
     PURGE_TAG = 10_000 in AlterShareGroupOffsets;
     /// Empty: a partition in which the group has begun keeps its state.
     KEEP_STATE_TAG = 10_001 in AlterShareGroupOffsets;
-    /// Empty: the sender is no redrive of an earlier release, so it may erase the marks of a bookmark.
+    /// Empty: the offsets may erase the marks of a bookmark. In a rolling upgrade, a coordinator may refuse that without it.
     ERASE_MARKS_TAG = 10_002 in AlterShareGroupOffsets;
     /// If the request has it, empty, each partition with [`Finished`](crate::share::Finished) offsets has them in it.
     FINISHED_TAG = 10_001 in DescribeShareGroupOffsets;

@@ -14,7 +14,7 @@ pub const CUT_MARK: char = '…';
 /// Asks for the refusals. Without Describe on the cluster, only those of the asker's user are told, and no failed logins.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ListRefusals {
-    /// Whether the asker can read [`Cause::Produce`]. An earlier release cannot, and does not send this field.
+    /// Always set. Without it, a broker in a rolling upgrade would leave out [`Cause::Produce`].
     #[serde(default)]
     pub with_produce: bool,
 }
@@ -117,14 +117,4 @@ pub enum Standing {
     Reserved,
     /// It is allowed by now.
     Allowed,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_earlier_release_asks_for_no_cause_that_it_cannot_read() {
-        assert!(!serde_json::from_str::<ListRefusals>("{}").unwrap().with_produce);
-    }
 }

@@ -28,7 +28,7 @@ pub struct Backlog {
 }
 
 impl Backlog {
-    /// Seven `i64`, of which the fifth may be -1. Earlier releases send five, and a later one may add more.
+    /// Seven `i64`, of which the fifth may be -1. A later release may add more.
     pub fn encode(&self) -> Bytes {
         let mut out = Writer::classic(Vec::new());
         [self.held, self.delayed, self.dying, self.given_up, self.oldest_ms.unwrap_or(-1)]
@@ -41,10 +41,13 @@ impl Backlog {
     /// Reads the tagged field.
     pub fn decode(bytes: &[u8]) -> Result<Self, ReadError> {
         let mut reader = Reader::classic(bytes);
-        let (held, delayed, dying, given_up) = (reader.i64()?, reader.i64()?, reader.i64()?, reader.i64()?);
+        let held = reader.i64()?;
+        let delayed = reader.i64()?;
+        let dying = reader.i64()?;
+        let given_up = reader.i64()?;
         let oldest_ms = Some(reader.i64()?).filter(|ms| *ms >= 0);
-        let missed = reader.i64().unwrap_or(0);
-        let unreadable_times = reader.i64().unwrap_or(0);
+        let missed = reader.i64()?;
+        let unreadable_times = reader.i64()?;
         Ok(Self { held, delayed, dying, given_up, oldest_ms, missed, unreadable_times })
     }
 }

@@ -22,7 +22,7 @@ pub enum Unanswered {
     #[error("it did not answer within {0:?}")]
     Silent(Duration),
     /// It closed the connection, as a broker does that does not know the question.
-    #[error("it closed the connection: it stops, or is Apache Kafka or an earlier release of Weir")]
+    #[error("it closed the connection: it stops, or is Apache Kafka, or Weir of another release than this program")]
     Closed,
     /// It refused.
     #[error(transparent)]

@@ -13,8 +13,8 @@ use crate::text::acl_words::{operation_word, resource_option, sentence};
 pub const OWN_ONLY: &str = "only those of your own user are shown; Describe on the cluster shows all";
 /// Names the limits of a list of refusals.
 pub const NOT_LISTED: &str = "the list has no timeouts, changes of leader, or errors that a client raises itself, \
-    such as for a missing topic or its own size limit; of other requests than writes, and from brokers of an earlier \
-    release, it has only ACL denials, failed logins and schema violations";
+    such as for a missing topic or its own size limit; of other requests than writes, it has only \
+    ACL denials, failed logins and schema violations";
 
 /// Adds up the answers of several brokers.
 pub fn clients_of_cluster(answers: impl IntoIterator<Item = Clients>) -> Clients {

@@ -1,9 +1,7 @@
 //! Asks a cluster about its links, and changes them.
 
 use weir_client::{Client, PrivateApiError};
-use weir_private::links::{
-    CopyState, LinkAnswer, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic,
-};
+use weir_private::links::{LinkAnswer, LinkDescription, LinkRequest, LinkState, LinkedPartition, LinkedTopic};
 
 use crate::brokers::{self, Unanswered};
 
@@ -53,14 +51,8 @@ pub struct Lag {
 impl Lag {
     /// The lag in some topics of a link.
     pub fn of_topics(link: &LinkDescription, topics: &[LinkedTopic]) -> Self {
-        let is_known = |topic: &LinkedTopic| {
-            // A broker of an earlier release tells only the state and the partitions.
-            topic.is_lag_complete
-                || topic.state == CopyState::Promoted
-                || topic.partitions.iter().filter(|it| it.lag.is_some()).count() == topic.partition_count
-        };
         let offsets = topics.iter().map(|topic| topic.lag).fold(0, u64::saturating_add);
-        Self { offsets, is_exact: topics.iter().all(is_known) && !is_source_away(link) }
+        Self { offsets, is_exact: topics.iter().all(|topic| topic.is_lag_complete) && !is_source_away(link) }
     }
 
     /// `None` if the partition's end is unknown, here or at the source.
@@ -80,6 +72,8 @@ impl Lag {
 
 #[cfg(test)]
 mod tests {
+    use weir_private::links::CopyState;
+
     use super::*;
 
     fn shown(state: LinkState, lags: &[Option<u64>]) -> String {
@@ -98,7 +92,7 @@ mod tests {
             state: CopyState::Copying,
             partition_count: 2,
             lag,
-            is_lag_complete: false,
+            is_lag_complete: lags.iter().flatten().count() == 2,
             partitions,
         };
         Lag::of_topics(&LinkDescription { state, ..LinkDescription::default() }, &[topic]).words(|it| it.to_string())

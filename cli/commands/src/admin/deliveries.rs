@@ -16,7 +16,7 @@ impl Failure for Failed {
     fn hint(&self) -> Option<String> {
         let hint = match self.source {
             ApiError::Unanswered(Unanswered::Closed) => {
-                "deliveries need brokers of Weir, in this release or a later one; if the broker has just stopped, it may \
+                "deliveries need brokers of Weir, in the release of this program; if the broker has just stopped, it may \
                  have made the change, so repeat the command"
             }
             ApiError::Unanswered(_) => "a change may have been made: see `weir delivery list` and `weir health`",

@@ -56,7 +56,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     }
 }
 
-/// Passes over brokers that are down, are not upgraded yet, or have no console.
+/// Passes over brokers that are down or have no console.
 async fn ask_in_turn(client: &Client, question: &SignIn, doing: &'static str) -> Result<Answer, CommandError> {
     let metadata = client.refresh(Some(&[]), false).await.map_err(|error| CommandError::client(doing, error))?;
     let mut first_failure = None;

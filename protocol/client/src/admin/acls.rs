@@ -23,7 +23,7 @@ const SUBJECT: &str = "the ACLs";
 /// The tagged fields of a request or a response.
 pub(super) type Tags = BTreeMap<i32, Bytes>;
 
-/// ACLs with their ids. Kafka and earlier releases tell none.
+/// ACLs with their ids. Kafka tells none.
 type WithIds = Vec<(Acl, Option<Uuid>)>;
 
 impl Admin {

@@ -56,7 +56,7 @@ pub enum CleaningAnswer {
     Accepted,
     /// It cannot, for this reason.
     Refused(String),
-    /// It does not know the request: another program than Weir, or an earlier release.
+    /// It does not know the request: it is another program than Weir.
     NotOffered,
 }
 

@@ -118,12 +118,9 @@ fn topic_metadata(topic: &MetadataResponseTopic) -> Option<TopicMetadata> {
 
 fn partition_metadata(partition: &MetadataResponsePartition) -> PartitionMetadata {
     let ids = |ids: &[weir_protocol::messages::BrokerId]| ids.iter().map(|id| BrokerId(id.0)).collect();
-    let error = ErrorCode::from_code(partition.error_code);
-    // Earlier releases still name a broker that has stopped cleanly as the leader of partitions that no other can lead.
-    let is_led = error != ErrorCode::LeaderNotAvailable;
     PartitionMetadata {
-        error,
-        leader: Some(BrokerId(partition.leader_id.0)).filter(|&id| is_led && id != BrokerId::NONE),
+        error: ErrorCode::from_code(partition.error_code),
+        leader: Some(BrokerId(partition.leader_id.0)).filter(|&id| id != BrokerId::NONE),
         leader_epoch: LeaderEpoch(partition.leader_epoch),
         replicas: ids(&partition.replica_nodes),
         isr: ids(&partition.isr_nodes),

@@ -40,17 +40,11 @@ impl Client {
     ) -> BoxFuture<'a, Result<AppendOutcome, ClientError>> {
         Box::pin(async move {
             let batch = batch(records).map_err(|source| ClientError::Build { partition: partition.clone(), source })?;
-            let Err(mut error) = self.send_at(partition, topic_id, log_end, batch).await else {
+            let Err(error) = self.send_at(partition, topic_id, log_end, batch).await else {
                 return Ok(AppendOutcome::Appended);
             };
-            match &mut error {
-                ClientError::Refused { code: ErrorCode::OffsetOutOfRange, .. } => {
-                    return Ok(AppendOutcome::EndsElsewhere);
-                }
-                ClientError::Refused { code: ErrorCode::InvalidRequiredAcks, message, .. } => {
-                    *message = Some("the leader is of an earlier release, and needs an upgrade".to_owned());
-                }
-                _ => {}
+            if matches!(error, ClientError::Refused { code: ErrorCode::OffsetOutOfRange, .. }) {
+                return Ok(AppendOutcome::EndsElsewhere);
             }
             self.invalidate(&partition.topic);
             Err(error)

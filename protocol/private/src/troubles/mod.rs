@@ -3,17 +3,14 @@
 //! If the request has the field, empty, the answer has it too, with a JSON list of [`Trouble`]s. The caller needs Describe on
 //! the cluster. Other brokers skip the field. If it holds [`FOR_SECURITY_CHECK`], the list also says what is not encrypted.
 
-pub mod sentences;
-
 use serde::{Deserialize, Serialize};
 use weir_protocol::ids::BrokerId;
 
-/// The content of the field in a request of `weir security check`. Earlier releases ignore it.
+/// The content of the field in a request of `weir security check`.
 pub const FOR_SECURITY_CHECK: &[u8] = b"security";
 
 /// A problem of a node that lasts until its cause is removed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "Received")]
 pub struct Trouble {
     /// Its kind and its node. Programs read these, and never the sentences.
     pub facts: Facts,
@@ -30,25 +27,9 @@ pub struct Trouble {
 impl Trouble {
     /// The trouble of a node that is only a controller, as a broker passes it on.
     pub fn of_controller(self, id: BrokerId) -> Self {
-        let what = sentences::of_controller(&self.what, id);
+        // `weir health` continues the sentence with the brokers that have passed the trouble on.
+        let what = format!("{} on controller {id}, reported by", self.what);
         Self { facts: Facts { node: Some(id), ..self.facts }, what, ..self }
-    }
-}
-
-/// A [`Trouble`] on the wire. Earlier releases send no facts, and drop those of a controller when they pass it on.
-#[derive(Deserialize)]
-struct Received {
-    facts: Option<Facts>,
-    severity: Severity,
-    what: String,
-    effect: String,
-    next: String,
-}
-
-impl From<Received> for Trouble {
-    fn from(Received { facts, severity, what, effect, next }: Received) -> Self {
-        let facts = facts.unwrap_or_else(|| sentences::facts_of_earlier_release(&what));
-        Self { facts, severity, what, effect, next }
     }
 }
 
@@ -108,34 +89,11 @@ mod tests {
 
     use super::*;
 
-    fn received(what: &str, facts: Option<serde_json::Value>) -> Trouble {
-        let mut sent = json!({"severity": "Note", "what": what, "effect": "E.", "next": "wait"});
-        sent.as_object_mut().unwrap().extend(facts.map(|facts| ("facts".to_owned(), facts)));
-        serde_json::from_str(&sent.to_string()).unwrap()
-    }
-
     #[test]
-    fn the_sentence_of_an_earlier_release_gives_the_same_trouble_as_the_facts() {
-        for (what, facts) in [
-            ("TLS settings of A do not let nodes connect", Facts::of(Kind::Tls)),
-            ("no master key", Facts::of(Kind::WithoutMasterKey)),
-            ("in the clear: 5 bytes on disk", Facts::at(Kind::InTheClear, "5 bytes on disk")),
-            ("under a former master key: the bucket", Facts::at(Kind::UnderFormerKey, "the bucket")),
-            ("a disk on controller 3 is full", Facts::default()),
-        ] {
-            let own = received(what, None);
-            assert_eq!(own.facts, facts);
-            let passed_on = own.of_controller(BrokerId(3));
-            assert_eq!(passed_on.facts, Facts { node: Some(BrokerId(3)), ..facts });
-            assert_eq!(passed_on, received(&format!("{what} on controller 3, reported by"), None));
-            assert_eq!(serde_json::from_str::<Trouble>(&json!(passed_on).to_string()).unwrap(), passed_on);
-        }
-    }
-
-    #[test]
-    fn facts_win_over_the_sentence_and_an_unknown_kind_is_no_error() {
-        let reworded = received("not encrypted", Some(json!({"kind": "InTheClear", "place": "logs", "later": 1})));
-        assert_eq!(reworded.facts, Facts::at(Kind::InTheClear, "logs"));
-        assert_eq!(received("no master key", Some(json!({"kind": "OfLaterRelease"}))).facts, Facts::default());
+    fn an_unknown_field_or_kind_is_no_error() {
+        let received = |facts: serde_json::Value| serde_json::from_str::<Facts>(&facts.to_string()).unwrap();
+        let known = json!({"kind": "InTheClear", "place": "logs", "later": 1});
+        assert_eq!(received(known), Facts::at(Kind::InTheClear, "logs"));
+        assert_eq!(received(json!({"kind": "OfLaterRelease"})), Facts::default());
     }
 }

@@ -32,7 +32,7 @@ pub fn entity(user: Option<&str>, client_id: Option<&str>, ip: Option<&str>) -> 
     literal_entity(name.as_deref().or(user), client_id, ip)
 }
 
-/// The same, but `User:` is a part of the name. Earlier releases and Kafka's tools store such quotas.
+/// The same, but `User:` is a part of the name. Kafka's tools store such quotas.
 pub fn literal_entity(user: Option<&str>, client_id: Option<&str>, ip: Option<&str>) -> QuotaEntity {
     let parts = [(USER, user), (CLIENT_ID, client_id), (IP, ip)].into_iter();
     let given = parts.filter_map(|(entity_type, name)| Some((entity_type, name?)));

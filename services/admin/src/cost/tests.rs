@@ -36,7 +36,7 @@ fn each_broker_counts_by_its_own_window_and_an_unknown_zone_by_its_share() {
     assert_eq!(report.total().unwrap(), "~1,619.14");
     assert_eq!(report.window(), "1h to 2h");
     assert_eq!(Vec::from_iter(report.topics.iter().map(|it| &*it.topic)), ["replication"]);
-    assert!(report.missing_brokers[&9].contains("earlier release"));
+    assert!(report.missing_brokers[&9].contains("closed the connection"));
 }
 
 #[test]

@@ -18,7 +18,7 @@ pub async fn ask(client: &Client, named: &[&str]) -> BTreeMap<String, Group> {
     let fits = named.iter().map(|name| name.len() + 1).sum::<usize>() < weir_private::MAX_QUESTION_BYTES / 8;
     let with_members_or = fits.then(|| named.iter().map(|name| (*name).to_owned()).collect());
     let question = Groups { with_members_or, ..Groups::default() };
-    // An earlier release may close the connection, which must fail no other request.
+    // A broker that rejects the question closes the connection, which must fail no other request.
     let client = client.dedicated();
     let metadata = client.metadata();
     let lists = join_all(metadata.brokers.keys().map(|broker| of_broker(&client, *broker, &question))).await;

@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_of_an_earlier_release_is_never_called_healthy() {
+    fn an_untracked_group_is_never_called_healthy() {
         let mut group = Group { is_tracked: false, ..group(waiting(1)) };
         group.topics[0].progress.clear();
         assert_eq!(Verdict::of(&group).unwrap().level, Level::Unknown);

@@ -74,7 +74,7 @@ pub type Rights<'a> = &'a (dyn Fn(Operation, Resource<'_>) -> bool + Sync);
 pub enum Replicas {
     /// Every replica.
     All,
-    /// Only the compacted ones, unless a partition lacks its leader or a replica. Earlier releases then list none.
+    /// Only the compacted ones, unless a partition lacks its leader or a replica.
     OfInterest,
 }
 

@@ -174,7 +174,7 @@ async fn survey_before_balancing(admin: &Admin, topic: &str) -> Result<ClusterLo
         if !load.partitions.iter().any(is_moving) || !brokers::is_weir(admin.client()).await.unwrap_or(false) {
             return Ok(load);
         }
-        // An earlier release has no balancer, and gives no answer.
+        // Without an answer, the balancer counts as off.
         let status = brokers::ask_any(admin.client(), &DescribeBalancer {}).await.unwrap_or_default();
         let mut former = status.moving.into_iter().map(|it| (it.partition, it.from)).into_map();
         for it in load.partitions.iter_mut().filter(|it| is_moving(it)) {

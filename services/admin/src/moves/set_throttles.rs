@@ -74,7 +74,7 @@ impl SetThrottles {
 
     async fn add_rates_of_absent(&mut self, admin: &Admin, broker: BrokerId) -> Result<(), ClientError> {
         match admin.describe_absent_broker(broker, &RATE_CONFIGS).await {
-            // Kafka and earlier releases do not tell.
+            // Kafka does not tell.
             Err(error) if error.code() == Some(ErrorCode::InvalidRequest) => self.unread.push(broker),
             configs => self.keep_rates(broker, configs?),
         }

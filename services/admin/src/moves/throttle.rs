@@ -143,7 +143,7 @@ async fn free(admin: &Admin, change: &ThrottleChange, lasting: &SetThrottles, ra
     let Some(absent) = absent.filter(|id| !lasting.may_lack(*id)) else { return Ok(()) };
     match admin.alter_absent_broker(absent, &changes).await {
         Err(error) if error.code() == Some(ErrorCode::BrokerIdNotRegistered) => Ok(()),
-        // Kafka and earlier releases do not offer this.
+        // Kafka does not offer this.
         Err(error) if error.code() == Some(ErrorCode::InvalidRequest) && rates == Rates::Assumed => Ok(()),
         freed => freed,
     }

@@ -12,8 +12,8 @@ use weir_protocol::messages::{DescribeTopicPartitionsRequest, StrBytes, TopicNam
 use crate::failure::Failed;
 use crate::text::nearest::nearest;
 
-/// Most attempts. A topic that was just created may not have reached the broker that is asked, and Kafka and earlier
-/// releases do not [`catch_up`].
+/// Most attempts. A topic that was just created may not have reached the broker that is asked, and Kafka does not
+/// [`catch_up`].
 const ATTEMPTS: u32 = 4;
 const PAUSE: Duration = Duration::from_millis(50);
 /// The pause if only one broker is in service. It is short, because that broker lags behind no other.

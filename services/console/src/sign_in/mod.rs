@@ -34,7 +34,7 @@ const MAX_FORM_BYTES: usize = 16 << 10;
 /// Marks the requests that an open page makes by itself.
 const REFRESH_HEADER: &str = "weir-refresh";
 const UNRECORDED_SIGN_OUT: &str = "This browser is signed out, but a copy of its cookie would still work: the active controller \
-                                   is unavailable or not upgraded yet. Later, weir console --end-sessions ends all sessions.";
+                                   is unavailable. Later, weir console --end-sessions ends all sessions.";
 
 /// The user of a request.
 pub(super) struct Admitted {

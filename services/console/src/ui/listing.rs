@@ -10,7 +10,7 @@ use crate::visit::Visit;
 
 const ROWS_PER_PAGE: usize = 50;
 
-/// The sort keys that columns had in earlier releases, with their present keys. Bookmarks still have the former.
+/// Other sort keys of columns, which addresses saved in browsers may have, each with the column's own key.
 const FORMER_KEYS: [(&str, &str); 6] = [
     ("behind", "time-lag"),
     ("given-up", "failed"),

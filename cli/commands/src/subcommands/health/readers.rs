@@ -1,6 +1,6 @@
 //! Asks whether the consumer groups with members keep up.
 //!
-//! Weir's coordinators track that themselves. The groups of Apache Kafka and of earlier releases are observed from here, before
+//! Weir's coordinators track that themselves. The groups of Apache Kafka are observed from here, before
 //! and after the watch. Both get the same verdict. A coordinator does not tell members apart, so a watch observes its groups too.
 
 use std::collections::{BTreeMap, HashMap};

@@ -48,9 +48,7 @@ struct Cleaned {
 enum CleanError {
     #[error("topic {name} is not a compacted one: its {CLEANUP_POLICY} does not include compact")]
     Policy { name: String },
-    #[error(
-        "broker {broker} cannot compact topic {name} on request: it runs Apache Kafka or an earlier release of Weir"
-    )]
+    #[error("broker {broker} cannot compact topic {name} on request: it runs Apache Kafka")]
     NotOffered { name: String, broker: BrokerId },
     #[error("broker {broker} does not compact topic {name}, partition {}: {reason}", joined(.partitions))]
     Refused { name: String, broker: BrokerId, partitions: Vec<i32>, reason: String },

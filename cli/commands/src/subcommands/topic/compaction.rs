@@ -1,5 +1,4 @@
-//! How far the logs of a topic are compacted, as the brokers tell it. Apache Kafka and earlier releases of Weir tell
-//! nothing.
+//! How far the logs of a topic are compacted, as the brokers tell it. Apache Kafka tells nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

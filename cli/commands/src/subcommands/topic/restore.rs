@@ -58,7 +58,7 @@ impl Failure for NotRestored {
     fn hint(&self) -> Option<String> {
         match self.source {
             Unanswered::Refused(_) => None,
-            Unanswered::Closed => Some("a restore needs brokers of Weir, in this release or a later one".to_owned()),
+            Unanswered::Closed => Some("a restore needs brokers of Weir, in the release of this program".to_owned()),
             _ => Some("the restore may continue; it is safe to run the command again".to_owned()),
         }
     }

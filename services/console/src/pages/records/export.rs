@@ -99,7 +99,7 @@ impl Export {
     async fn start(visit: &Visit, format: Format) -> Result<Self, Problem> {
         let (topic, caller, memory) = (visit.name("topic"), visit.caller.clone(), visit.memory.clone());
         let view = if format == Format::Lines { View([Decoder::Auto; 2]) } else { View::of(visit)? };
-        // An address of an earlier release has neither parameter, and keeps the fixed columns.
+        // An address with neither parameter gets the fixed columns.
         let has_columns = format == Format::Csv && visit.field("columns").or(visit.field("where")).is_some();
         let mut columns = if has_columns { columns::of(visit, &selection::outline(visit)?)? } else { Vec::new() };
         columns.retain(|column| column.csv_name().is_some());
