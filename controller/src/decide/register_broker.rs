@@ -21,9 +21,10 @@ use weir_protocol::ordered::Ordered;
 
 use super::election::{self, Departure, Logs};
 use super::lost_directories;
-use super::{ApiError, Context, Decision};
+use super::{ApiError, Context, Decision, Defaults};
 use crate::image::{
     BrokerRegistration, DIRECTORY_LOST, METADATA_VERSION_FEATURE, MetadataImage, PartitionRegistration,
+    STORAGE_VERSION_FEATURE,
 };
 use crate::record::{BrokerEndpoint, BrokerFeature, MetadataRecord, RegisterBrokerRecord};
 
@@ -76,7 +77,7 @@ pub(super) fn decide(
     context: &mut Context<'_>,
 ) -> Decision<RegisterBrokerResponse> {
     let existing = image.broker(request.broker).map(|existing| &**existing);
-    if let Err(error) = check(image, request, existing, context.defaults.has_master_key) {
+    if let Err(error) = check(image, request, existing, context.defaults) {
         return Decision::unchanged(Err(error));
     }
     let mut record = RegisterBrokerRecord {
@@ -184,7 +185,7 @@ fn check(
     image: &MetadataImage,
     request: &RegisterBrokerRequest,
     existing: Option<&BrokerRegistration>,
-    controller_has_key: bool,
+    defaults: &Defaults,
 ) -> Result<(), ApiError> {
     let cluster_id = image.cluster_id().map_or("", |id| id);
     if *cluster_id != *request.cluster_id {
@@ -198,8 +199,9 @@ fn check(
         return Err(ApiError::new(ErrorCode::DuplicateBrokerRegistration, message));
     }
     check_directories(image, request)?;
+    check_release(request, defaults)?;
     check_features(image, request)?;
-    master_key::check_registration(image, request, controller_has_key)?;
+    master_key::check_registration(image, request, defaults.has_master_key)?;
     super::common_bucket::check_registration(image, request)
 }
 
@@ -220,6 +222,20 @@ fn check_directories(image: &MetadataImage, request: &RegisterBrokerRequest) -> 
         }
     }
     Ok(())
+}
+
+/// Rejects a broker that is too old to run beside this controller. Every broker that can names [`STORAGE_VERSION_FEATURE`].
+fn check_release(request: &RegisterBrokerRequest, defaults: &Defaults) -> Result<(), ApiError> {
+    let names_feature = request.features.iter().any(|feature| &*feature.name == STORAGE_VERSION_FEATURE);
+    if names_feature || !defaults.supported_features.contains_key(STORAGE_VERSION_FEATURE) {
+        return Ok(());
+    }
+    let message = format!(
+        "Broker {} runs a release that is too old for the active controller. Stop all nodes, upgrade each, and start \
+         them again.",
+        request.broker
+    );
+    Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
 }
 
 /// Checks that the broker supports the finalized level of every feature. A feature that it does not name is supported

@@ -4,7 +4,7 @@ use uuid::Uuid;
 use weir_controller::decide::{
     ApiError, LogState, RegisterBrokerRequest, UnregisterBrokerRequest, bucket_feature, is_on_other_disks,
 };
-use weir_controller::image::{ConfigResource, DIRECTORY_LOST, DIRECTORY_UNASSIGNED};
+use weir_controller::image::{ConfigResource, DIRECTORY_LOST, DIRECTORY_UNASSIGNED, STORAGE_VERSION_FEATURE};
 use weir_controller::record::{BrokerFeature, BrokerRegistrationChangeRecord, FeatureLevelRecord, MetadataRecord};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex};
@@ -190,6 +190,21 @@ fn a_broker_must_support_every_finalized_feature() {
              wants a version between 7 and 20, inclusive.",
         ),
     );
+}
+
+#[test]
+fn a_broker_that_is_too_old_is_refused_with_the_remedy() {
+    let mut cluster = Cluster::of(&[]);
+    cluster.defaults.supported_features.insert(STORAGE_VERSION_FEATURE.into(), (0, 1));
+    let message = "Broker 1 runs a release that is too old for the active controller. Stop all nodes, upgrade each, \
+                   and start them again.";
+    let (records, response) = decided!(cluster, RegisterBroker(request(1)));
+    assert_eq!((records, response), (vec![], Err(error(ErrorCode::UnsupportedVersion, message))));
+
+    let mut upgraded = request(1);
+    let name = STORAGE_VERSION_FEATURE.into();
+    upgraded.features.push(BrokerFeature { name, min_supported_level: 0, max_supported_level: 1 });
+    decided!(cluster, RegisterBroker(upgraded)).1.unwrap();
 }
 
 #[test]
