@@ -73,7 +73,7 @@ pub struct ClientSoftware {
 }
 
 impl ClientSoftware {
-    /// Whether it is Weir's own client, of any release.
+    /// Whether it is Weir's own client.
     pub(super) fn is_weir(&self) -> bool {
         self.name == "weir"
     }

@@ -10,10 +10,10 @@ use weir_protocol::ids::Offset;
 
 use super::acquire::MAX_UNFINISHED;
 use super::ledger::{Entry, Kind, State, offsets_of};
-use super::{Rules, Sequence, SharePartition, page, stored};
+use super::{Sequence, SharePartition, page, stored};
 use crate::clock::Now;
 
-/// The number under which the shipment is stored among the pages. Earlier releases keep such a page, and do not read it.
+/// The number under which the shipment is stored among the pages.
 const SHIPMENT_PAGE: i64 = -1;
 
 impl SharePartition {
@@ -85,7 +85,7 @@ impl SharePartition {
         Settled::Done
     }
 
-    /// The number of the shipment's unfinished letters. They are stored as held, which an earlier release reports too.
+    /// The number of the shipment's unfinished letters. They are stored as held.
     pub(super) fn shipped(&self) -> usize {
         self.shipment.as_ref().map_or(0, |it| it.letters().filter(|letter| !self.is_finished(*letter)).count())
     }
@@ -128,14 +128,6 @@ impl SharePartition {
 }
 
 impl stored::State {
-    /// The changes that a leader would write after a purge before this offset. `None` if a page cannot be read.
-    pub(crate) fn changes_of_purge(&self, now: Now, before: Offset) -> Option<Self> {
-        let mut core =
-            SharePartition::open(self, self.progress.end, self.progress.written_in, Rules::default()).ok()?;
-        core.purge(before);
-        core.begin_write(now).map(|(_, changes)| changes)
-    }
-
     /// The finished offsets above the start.
     pub fn finished(&self) -> Result<Finished, ReadError> {
         let end = self.progress.end.get();

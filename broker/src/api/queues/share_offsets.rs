@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use weir_coordinator::group::GroupError;
 use weir_coordinator::share::CopiedStates;
-use weir_private::numbers::{ERASE_MARKS_TAG, SHARE_STATES_TAG};
+use weir_private::numbers::SHARE_STATES_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic;
 use weir_protocol::messages::alter_share_group_offsets_response::{
@@ -46,10 +46,6 @@ pub(in crate::api) fn alter(call: Call, mut request: AlterShareGroupOffsetsReque
         let stored =
             AlterShareGroupOffsetsResponse::default().with_unknown_tagged_field(SHARE_STATES_TAG, Bytes::new());
         return send(call, reply.map(move |outcome| outcome.map_or_else(refused, |()| stored)));
-    }
-    // No other client redrives, so this is an operator's reset.
-    if call.connection.state.client_software.get().is_some_and(|software| !software.is_weir()) {
-        request.unknown_tagged_fields.insert(ERASE_MARKS_TAG, Bytes::new());
     }
     let denied = request.topics.extract_if(.., |topic| !may_read(&call, &topic.topic_name));
     let denied: Vec<_> = denied.map(unaltered).collect();

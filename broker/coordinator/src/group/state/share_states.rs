@@ -9,7 +9,6 @@ use bytes::Bytes;
 use uuid::Uuid;
 use weir_protocol::ids::Offset;
 
-use crate::clock::Now;
 use crate::group::ids::GroupId;
 use crate::group::record::{CoordinatorRecord, ShareHead, ShareStateRecord, TopicIdPartition};
 use crate::share::{Progress, State};
@@ -140,40 +139,6 @@ impl ShareStates {
         let head = ShareStateRecord::Head(Some(ShareHead { sequence, ..ShareHead::at(offset.max(Offset::NONE)) }));
         let pages = stored.into_iter().flat_map(StoredPartition::page_tombstones);
         [head].into_iter().chain(pages).map(|record| record_of(group, partition, record)).collect()
-    }
-
-    /// The records that finish all offsets before `offset`, keep the later marks, and fence the owner. None for a state that
-    /// has come so far, or whose pages cannot be read: its leader reports that.
-    pub(in crate::group) fn advance(
-        &self,
-        now: Now,
-        group: &GroupId,
-        partition: TopicIdPartition,
-        offset: Offset,
-    ) -> Vec<CoordinatorRecord> {
-        let Some((stored, head)) = self.get(group, partition).and_then(|(_, stored)| Some((stored, stored.head?)))
-        else {
-            return self.set(group, partition, offset);
-        };
-        let (progress, mut records) = if offset <= head.progress.start {
-            return Vec::new();
-        } else if offset < head.progress.end {
-            // It keeps `written_in`. If an unclean election has replaced letters, nobody may have sent the new ones.
-            let whole = State { base: head.sequence, progress: head.progress, pages: stored.pages().collect() };
-            let Some(State { progress, pages, .. }) = whole.changes_of_purge(now, offset) else { return Vec::new() };
-            (progress, stored.page_records(&pages))
-        } else {
-            (Progress::at(offset), stored.page_tombstones().collect())
-        };
-        // By the leader epoch, a standby tells its own marks from those that a link may replace.
-        let head = ShareHead {
-            leader_epoch: head.leader_epoch,
-            sequence: head.next_base(),
-            progress,
-            ..ShareHead::at(offset)
-        };
-        records.push(ShareStateRecord::Head(Some(head)));
-        records.into_iter().map(|record| record_of(group, partition, record)).collect()
     }
 
     /// The records that replace a state by one that a link has copied, and fence the owner. The head comes last, as in a

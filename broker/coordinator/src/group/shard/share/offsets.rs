@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
-use weir_private::groups::BOOKMARK_SUFFIX;
-use weir_private::numbers::{ERASE_MARKS_TAG, KEEP_STATE_TAG, PURGE_TAG};
+use weir_private::numbers::{KEEP_STATE_TAG, PURGE_TAG};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_protocol::ids::Offset;
 use weir_protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition as AlteredPartition, AlterShareGroupOffsetsResponseTopic as AlteredTopic,
 };
@@ -18,10 +17,6 @@ use super::Draft;
 use crate::group::record::{GroupEpoch, ShareRecord, TopicIdPartition};
 use crate::group::shard::{Effects, GroupCoordinatorShard, GroupError, Now};
 use crate::group::share::Share;
-use crate::share::Progress;
-
-const WOULD_ERASE_MARKS: &str = "The dead letters before this offset are settled. Some of the others were retried or \
-    discarded, or are being sent, and this command would send them again. Use the weir command of the brokers' release.";
 
 impl GroupCoordinatorShard {
     /// Makes a group go on at the given offsets. Creates the group if there is none (KAFKA-19662). With
@@ -59,29 +54,6 @@ impl GroupCoordinatorShard {
             draft.write(ShareRecord::GroupEpoch(Some(GroupEpoch::default())));
         }
         let states = self.durable.share_states();
-        let knows_marks = [ERASE_MARKS_TAG, KEEP_STATE_TAG, PURGE_TAG]
-            .iter()
-            .any(|tag| request.unknown_tagged_fields.contains_key(tag));
-        if !knows_marks
-            && request.group_id.ends_with(BOOKMARK_SUFFIX)
-            && let Some((&partition, &offset)) = offsets.first_key_value().filter(|_| offsets.len() == 1)
-        {
-            // The redrive of an earlier release sets one partition before it sends anything, and after each portion. It may
-            // have sent the letters before the offset. So the move counts, even if an error ends its run.
-            let head = states.get(&draft.id, partition).and_then(|(_, stored)| stored.head);
-            // Only the commands that make marks have a leader open the state.
-            let marked = head.filter(|head| head.leader_epoch.max(head.progress.written_in) != LeaderEpoch::NONE);
-            let must_stop = marked.is_some_and(|head| offset < head.progress.start)
-                || has_marks_ahead(&states.progress(&draft.id).into_map(), partition, offset);
-            if must_stop || marked.is_some() {
-                effects.records.extend(states.advance(now, &draft.id, partition, offset));
-                return if must_stop {
-                    Err(GroupError::new(ErrorCode::InvalidRequest, WOULD_ERASE_MARKS))
-                } else {
-                    Ok(answers)
-                };
-            }
-        }
         if request.unknown_tagged_fields.contains_key(&KEEP_STATE_TAG) {
             for (partition, _) in states.progress(&draft.id).filter(|(_, progress)| progress.end != Offset::NONE) {
                 offsets.remove(&partition);
@@ -147,15 +119,4 @@ impl GroupCoordinatorShard {
         let states = self.durable.share_states();
         effects.records.extend(states.groups().flat_map(|group| states.tombstones(group, &is_gone)));
     }
-}
-
-/// Whether a redrive that is at `offset` of `partition` has yet to reach a mark or a shipment.
-fn has_marks_ahead(
-    bookmark: &BTreeMap<TopicIdPartition, Progress>,
-    partition: TopicIdPartition,
-    offset: Offset,
-) -> bool {
-    let has_marks = |it: &Progress| it.held > 0 || it.unfinished < it.end - it.start;
-    let mut of_topic = bookmark.iter().filter(|(other, _)| other.topic == partition.topic);
-    of_topic.any(|(other, it)| has_marks(it) && (*other != partition || offset < it.end))
 }
