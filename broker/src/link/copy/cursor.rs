@@ -121,11 +121,8 @@ impl Cursor {
         let change = LinkChange::EndEpoch { topic_id, partition, leader_epoch: self.copy.leader_epoch };
         let outcome = copier.links.change(&copier.name, change).await;
         self.state = State::Due(Instant::now() + MAX_BACKOFF);
-        match outcome {
-            Ok(_) => {}
-            // A controller of an earlier release cannot read the request.
-            Err(error) if error.code == ErrorCode::UnknownServerError => self.copy.forget_cut(),
-            Err(error) => self.copy.halt(Halt::Here(format!("its leader epoch cannot be raised: {}", error.message))),
+        if let Err(error) = outcome {
+            self.copy.halt(Halt::Here(format!("its leader epoch cannot be raised: {}", error.message)));
         }
     }
 
@@ -189,11 +186,9 @@ impl Cursor {
                 has_stepped_back && hold.map(|it| it.since_ms) < self.copy.partition.last_write_ms()
             }
         };
-        // A controller of an earlier release knows no holds.
         if is_due
             && !position.is_empty()
             && let Err(code) = node.hold_deletions(StepBack::RestoredSource).await
-            && node.image().has_backup_history()
         {
             return Err(Halt::Here(format!("its deletions cannot be put on hold: {code}")));
         }
@@ -269,11 +264,11 @@ impl Cursor {
                 stays_on_followers,
                 is_restored,
                 is_compacted: position.start < at && partition.has_compacted_from(at),
-                starts: Some(starts),
+                starts,
             });
         }
         if end < source.start {
-            return Some(Halt::Overtaken { end, start: source.start, copy_start: Some(position.start) });
+            return Some(Halt::Overtaken { end, start: source.start, copy_start: position.start });
         }
         // The start of a new leader at the source may lag behind the one that the copy has followed.
         let may_have_lost = position.is_empty() || is_restored_between(self.first_own_epoch(), self.copy.leader_epoch);

@@ -147,7 +147,7 @@ fn unnamed_loss(facts: Facts, kept: Kept) -> Option<Halt> {
         stays_on_followers: false,
         is_restored: false,
         is_compacted: position.start < copied_end && matches!(kept, Kept::Nothing(_)),
-        starts: Some(Starts { copy: position.start, source: facts.source_start }),
+        starts: Starts { copy: position.start, source: facts.source_start },
     })
 }
 

@@ -38,26 +38,15 @@ pub(in crate::link) enum Halt {
         #[serde(rename = "is_in_bucket")]
         is_final: bool,
         /// Whether the source uses a leader epoch again, so that followers here would keep the records.
-        #[serde(default)]
         stays_on_followers: bool,
         /// Whether the source has lost all of them in a restore.
-        #[serde(default)]
         is_restored: bool,
         /// Whether compaction here may have removed earlier records because of them. The copy must then start over.
-        #[serde(default)]
         is_compacted: bool,
-        /// `None` from a leader of an earlier release.
-        #[serde(default)]
-        starts: Option<Starts>,
+        starts: Starts,
     },
     /// The source has deleted the records from the copy's `end` to its own `start`.
-    Overtaken {
-        end: Offset,
-        start: Offset,
-        /// `None` from a leader of an earlier release.
-        #[serde(default)]
-        copy_start: Option<Offset>,
-    },
+    Overtaken { end: Offset, start: Offset, copy_start: Offset },
     /// The source has records before the start of the copy, which ends at `end`. A restore of this cluster has lost them.
     Incomplete { starts: Starts, end: Offset, is_in_bucket: bool },
     /// The source has compacted records from `offset` on, while the copy was behind for longer than tombstones are kept.
@@ -87,9 +76,9 @@ impl Halt {
     /// The offset from which a resync drops the copy's records up to its end; `None` if no resync ends this halt.
     fn drops_from(&self) -> Option<Offset> {
         match *self {
-            Self::Diverged { is_compacted: true, is_final: false, starts: Some(starts), .. } => Some(starts.copy),
+            Self::Diverged { is_compacted: true, is_final: false, starts, .. } => Some(starts.copy),
             Self::Diverged { at, is_final: false, .. } => Some(at),
-            Self::Overtaken { copy_start, .. } => Some(copy_start.unwrap_or(Offset(0))),
+            Self::Overtaken { copy_start, .. } => Some(copy_start),
             Self::Incomplete { starts, is_in_bucket: false, .. } => Some(starts.copy),
             Self::Compacted { .. } => Some(Offset(i64::MAX)),
             _ => None,
@@ -100,7 +89,7 @@ impl Halt {
     pub(in crate::link) fn dropped(&self) -> Vec<Range<Offset>> {
         let Some(from) = self.drops_from() else { return Vec::new() };
         let (trimmed, end) = match *self {
-            Self::Diverged { starts, end, .. } => (starts.map(|it| it.copy..it.source.min(from)), end),
+            Self::Diverged { starts, end, .. } => (Some(starts.copy..starts.source.min(from)), end),
             Self::Overtaken { end, .. } | Self::Incomplete { end, .. } => (None, end),
             _ => return Vec::new(),
         };
@@ -195,12 +184,6 @@ impl Copy {
 
     pub(super) fn is_cut(&self) -> bool {
         self.progress.lock().is_cut
-    }
-
-    /// Lets the copy continue in this leader epoch after all.
-    pub(super) fn forget_cut(&self) {
-        self.progress.lock().is_cut = false;
-        self.partition.forget_cut();
     }
 
     /// Notes whether a reader needs records that the source has deleted. Returns the time for which that has been so.

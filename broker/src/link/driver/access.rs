@@ -1,5 +1,8 @@
 //! Copies the source's ACLs and quotas, and lists the logins that no cluster hands out.
 
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
 use weir_client::{Admin, ClientError};
 use weir_controller::decide::{LinkChange, right_id};
 use weir_controller::record::{CopiedQuota, Origins};
@@ -8,7 +11,6 @@ use weir_protocol::acl::{AclFilter, Operation, Permission, ResourceType};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::link::Extra;
 use weir_protocol::messages::DescribeDelegationTokenRequest;
-use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::Mechanism;
 
 use super::origins;
@@ -60,23 +62,10 @@ impl Copying<'_> {
             Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return,
             Err(error) => return self.unread("ACLs", &error, "Describe", "acl allow"),
         };
-        let (told, is_guessed) = match origins::told_in(&fields) {
-            Some(told) => (told, false),
-            None => {
-                // A Deny that comes back does less harm than one that is missing.
-                let allowing = || acls.iter().filter(|it| it.permission == Permission::Allow).map(right_id).into_set();
-                match origins::guess(self.linked, Extra::Acls, allowing).await {
-                    Ok(guessed) => (guessed.unwrap_or_else(|| self.unchecked("ACLs")), true),
-                    Err(cause) => return self.unguessed("ACLs", &cause),
-                }
-            }
-        };
+        let Some(told) = self.origins("ACLs", &fields).await else { return };
         let image = self.linked.links.image();
         let offered = origins::offered(self.linked, &image, Extra::Acls, &told);
-        let detoured = offered.take_detoured_acls(&mut acls);
-        if is_guessed {
-            self.leave_doubtful(detoured.iter().filter(|acl| !image.acls().contains(acl)).count(), "ACLs");
-        }
+        offered.take_detoured_acls(&mut acls);
         let of_brokers = acls.extract_if(.., |acl| {
             (acl.resource_type, acl.operation, acl.permission)
                 == (ResourceType::Cluster, Operation::ClusterAction, Permission::Allow)
@@ -107,20 +96,10 @@ impl Copying<'_> {
                 value: (*value).into(),
             })
         }));
-        let (told, is_guessed) = match origins::told_in(&fields) {
-            Some(told) => (told, false),
-            None => match origins::guess(self.linked, Extra::Quotas, || quotas.iter().map(right_id).into_set()).await {
-                Ok(guessed) => (guessed.unwrap_or_else(|| self.unchecked("quotas")), true),
-                Err(cause) => return self.unguessed("quotas", &cause),
-            },
-        };
+        let Some(told) = self.origins("quotas", &fields).await else { return };
         let image = self.linked.links.image();
         let offered = origins::offered(self.linked, &image, Extra::Quotas, &told);
-        let detoured = offered.take_detoured_quotas(&mut quotas);
-        if is_guessed {
-            let missing = detoured.iter().filter(|it| image.client_quotas().get(&it.entity, &it.key).is_none());
-            self.leave_doubtful(missing.count(), "quotas");
-        }
+        offered.take_detoured_quotas(&mut quotas);
         let (count, to_store) = (quotas.len(), offered.origins_to_store(quotas.iter().map(right_id)));
         if count > 0 || !offered.link.quotas.is_empty() {
             let refused = self.change(Extra::Quotas, to_store, LinkChange::Quotas(quotas), count).await;
@@ -172,27 +151,20 @@ impl Copying<'_> {
         self.leave(subject, format!("the source does not report them: {}", explain(error)), next);
     }
 
-    fn unguessed(&mut self, subject: &str, cause: &str) {
-        self.leave(subject, format!("the source does not report its own links: {cause}"), "the link retries by itself");
-    }
-
-    /// Names that rights are copied without known origins, and returns none. Withholding them would stop a one-way standby.
-    fn unchecked(&mut self, subject: &str) -> Origins {
-        let reason = "they are copied, but the link's login may not list the links of the source, which runs an earlier \
-                      release, so one that was deleted here can return";
-        let next = "allow the link's login DescribeConfigs on the cluster there, or upgrade the source";
-        self.leave(format!("the check of the origins of {subject}"), reason, next);
-        Origins::default()
-    }
-
-    /// Names the rights that are missing here because their origins were guessed.
-    fn leave_doubtful(&mut self, count: usize, subject: &str) {
-        if count > 0 {
-            let reason = "the source copies rights from this cluster or from another link's source, and its release \
-                          cannot tell its own from copies of deleted ones";
-            let next = "upgrade the source, or give its link --without acls,quotas";
-            self.leave(format!("{count} {subject}"), reason, next);
+    /// The origins of the source's rights. Without them the rights stay behind, because a deleted right could return.
+    async fn origins(&mut self, subject: &str, fields: &BTreeMap<i32, Bytes>) -> Option<Origins> {
+        match origins::of_source(self.linked, fields).await {
+            Ok(Some(told)) => return Some(told),
+            Ok(None) => {
+                let reason = "the source has had a link, and its release is too old to tell its own from copies";
+                self.leave(subject, reason, "upgrade the source");
+            }
+            Err(error) => {
+                let reason = format!("the source does not report whether it has had a link: {}", explain(&error));
+                self.leave(subject, reason, "the link retries by itself");
+            }
         }
+        None
     }
 
     fn leave(&mut self, subject: impl Into<String>, reason: impl Into<String>, next: impl Into<String>) {

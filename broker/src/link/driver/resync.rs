@@ -10,7 +10,6 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use weir_controller::decide::LinkChange;
 use weir_private::Refused;
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 
 use super::transactions::refuse_open_transactions;
@@ -48,19 +47,14 @@ impl Driver {
             if let Some(Halt::Diverged { at, is_final: false, starts, .. }) = report.standing.halt
                 && let Some(partition) = name_of(key)
             {
-                cuts.insert(partition, starts.map_or(at, |starts| at.max(starts.source)));
+                cuts.insert(partition, at.max(starts.source));
                 dropped.push((key.0, key.1, at));
             }
         }
         if !cuts.is_empty() {
             let here = self.links.own_client();
             refuse_open_transactions(&here, &cuts).await?;
-            // A controller of an earlier release cannot read the request. No repair relies on the notes of that time.
-            if let Err(error) = self.links.change(&self.name, LinkChange::Resync(dropped)).await
-                && (error.code != ErrorCode::UnknownServerError || image.has_backup_history())
-            {
-                return Err(error);
-            }
+            self.links.change(&self.name, LinkChange::Resync(dropped)).await?;
             let failed = |error| refused(format!("the offsets of groups cannot be moved back ({error}): try again"));
             groups::cut_back(&here, &image, &cuts).await.map_err(failed)?;
         }

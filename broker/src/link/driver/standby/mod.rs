@@ -73,7 +73,7 @@ pub(super) struct Linked<'a> {
 }
 
 /// The reason why a link without [`Link::knows_standby_kinds`] leaves all three kinds behind.
-const EARLIER_LINK: &str = "an earlier release has created the link";
+const EARLIER_LINK: &str = "the link was created before links copied users, queues and deliveries";
 
 impl Linked<'_> {
     /// Whether the source has finalized this feature of Weir, as it does at its first use. The request needs no right.

@@ -153,10 +153,7 @@ impl Queue {
         let response = here.ask_coordinator(CoordinatorKind::Group, name, &request, code).await;
         let response = response.map_err(|error| failed(&error))?;
         match code(&response) {
-            ErrorCode::None if response.unknown_tagged_fields.contains_key(&SHARE_STATES_TAG) => {}
-            ErrorCode::None => {
-                return Err(Obstacle::lasting("an earlier release coordinates it here", "upgrade all brokers"));
-            }
+            ErrorCode::None => {}
             ErrorCode::NonEmptyGroup | ErrorCode::GroupIdNotFound => {
                 let reason = "a group of this name runs here, or has made progress here, so the source's is not copied";
                 let next =
