@@ -58,7 +58,7 @@ pub(super) const LEFT_BEHIND: [&str; 10] = [
 /// controller's own node takes them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RestoreRequest {
-    /// Gives a generation to a cluster that has none. With 0 it only asks.
+    /// Gives a generation to a cluster that has none. With 0 it only asks. Only brokers of the previous release send it.
     Claim {
         /// The generation.
         generation: u64,

@@ -20,7 +20,7 @@ mod verdict;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use weir_controller::decide::{BackupsRequest, ControllerResponse, Lineage, RestoreRequest};
+use weir_controller::decide::{BackupsRequest, ControllerResponse, Lineage};
 use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage, StepBack};
 use weir_protocol::clock::now_ms;
 
@@ -133,16 +133,12 @@ impl Backups {
         Ok(Look { heads, lineage, found, verdict })
     }
 
-    /// Puts a request to the controller. Below the feature level for it, a look is made as earlier releases make it.
+    /// Puts a request to the controller.
     pub(super) async fn ask_controller(&self, request: BackupsRequest) -> Result<Lineage, String> {
-        let image = self.node.image();
-        if image.feature_level(BUCKET_VERSION_FEATURE) < 1 {
+        if self.node.image().feature_level(BUCKET_VERSION_FEATURE) < 1 {
             return Err(format!(
                 "the feature {BUCKET_VERSION_FEATURE} is not finalized; `kafka-features.sh describe` shows it"
             ));
-        }
-        if request == BackupsRequest::Look && !image.has_backup_history() {
-            return self.claim(0).await;
         }
         match self.node.controller_client.submit(request).await {
             Ok(ControllerResponse::Backups(answer)) => {
@@ -152,22 +148,12 @@ impl Backups {
         }
     }
 
-    async fn claim(&self, generation: u64) -> Result<Lineage, String> {
-        let generation =
-            generation::in_answer(self.node.controller_client.submit(RestoreRequest::Claim { generation }).await)?;
-        Ok(Lineage { generation, backups: self.node.image().bucket().backups().clone() })
-    }
-
     /// Makes an empty bucket the cluster's. The generation is new, so the marker in another broker's bucket no longer counts.
     async fn begin_bucket(&self, before: &Lineage) -> Result<Lineage, String> {
         let from = before.generation;
         let generation = generation::beside(from);
-        let lineage = if self.node.image().has_backup_history() {
-            self.ask_controller(BackupsRequest::Reclaim { from, generation, newest: None, sweep: 0, hold: None })
-                .await?
-        } else {
-            self.claim(generation).await?
-        };
+        let request = BackupsRequest::Reclaim { from, generation, newest: None, sweep: 0, hold: None };
+        let lineage = self.ask_controller(request).await?;
         self.put_marker(lineage.generation).await?;
         Ok(lineage)
     }
@@ -210,7 +196,7 @@ impl Backups {
     }
 }
 
-/// Whether a head is later than metadata that have announced no backup, as those of an earlier release.
+/// Whether a head is later than metadata that have announced no backup. None is announced at level 1 of the bucket's feature.
 fn is_ahead(head: &Head, image: &MetadataImage) -> bool {
     let has_later_pointer = head.partitions.iter().any(|saved| {
         let is_tiered = image.topic(saved.topic_id).is_some_and(|topic| image.is_tiered(&topic.name));
