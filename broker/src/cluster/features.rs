@@ -43,8 +43,8 @@ pub static FEATURES: &[Feature] = &[
     Feature { name: STORAGE_VERSION_FEATURE, min: 0, max: 1, is_automatic: true },
 ];
 
-/// Marks the registration of a broker that gives the console's sessions a voucher. It is never finalized, so earlier releases
-/// store and ignore it.
+/// Marks the registration of a broker that gives the console's sessions a voucher. It is never finalized. The previous
+/// release demands no voucher while a broker without this mark is in service.
 pub(crate) const SESSION_VOUCHERS: &str = "weir.console.vouchers";
 
 impl Administration {

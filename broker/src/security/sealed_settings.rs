@@ -2,7 +2,7 @@
 //!
 //! The node that takes the request seals each value of type password with the key in `secrets.key.file`, before the
 //! controller sees it. The broker that it belongs to opens it for its TLS settings. The controller rejects a new
-//! password without the prefix. One that an earlier release has stored is in clear, and counts as it is.
+//! password without the prefix. A stored password without the prefix is in clear, and counts as it is.
 //!
 //! ```text
 //! {sealed:1}BASE64
@@ -11,7 +11,7 @@
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs, SECURITY_VERSION_FEATURE};
+use weir_controller::image::{ConfigResource, ResourceConfigs};
 use weir_controller::record::{ConfigResourceType, MAX_STRING_BYTES};
 use weir_protocol::sasl::Secret;
 
@@ -26,15 +26,8 @@ const PREFIX: &str = "{sealed:1}";
 const CERTIFICATES: [&str; 2] = ["ssl.keystore.certificate.chain", "ssl.truststore.certificates"];
 
 /// Seals `value` if it is a password of a broker, and if this node can. [`check`] rejects one that stays in clear.
-pub(crate) fn seal(
-    key: Option<&SealingKey>,
-    image: &MetadataImage,
-    (resource, name): (&ConfigResource, &str),
-    value: &mut Arc<str>,
-) {
-    // Without the feature, a broker of an earlier release would take the sealed text for the password.
-    let is_known_to_all = image.feature_level(SECURITY_VERSION_FEATURE) >= 1;
-    if resource.resource_type != ConfigResourceType::Broker || !is_password(name) || !is_known_to_all {
+pub(crate) fn seal(key: Option<&SealingKey>, (resource, name): (&ConfigResource, &str), value: &mut Arc<str>) {
+    if resource.resource_type != ConfigResourceType::Broker || !is_password(name) {
         return;
     }
     let Some(sealed) = key.and_then(|key| key.seal(&Secret::new(value.trim()), &resource.name, name)) else { return };
@@ -49,11 +42,9 @@ pub(crate) fn check(name: &str, value: &str) -> Result<(), ConfigError> {
     if !is_secret_in_clear(name, value) {
         return Ok(());
     }
-    let reason = format!(
-        "It would be stored unencrypted: start every node with the same secrets.key.file (and with \
-         {SECURITY_VERSION_FEATURE} finalized), or set a reference to a config provider instead"
-    );
-    Err(ConfigError { key: name.to_owned(), value: HIDDEN.to_owned(), reason })
+    let reason = "It would be stored unencrypted: start every node with the same secrets.key.file, or set a reference to \
+                  a config provider instead";
+    Err(ConfigError { key: name.to_owned(), value: HIDDEN.to_owned(), reason: reason.to_owned() })
 }
 
 /// The settings `set` of the broker `resource`, with their passwords in clear. A value that `key` does not open stays
@@ -97,7 +88,6 @@ fn is_certificates(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use weir_controller::record::FeatureLevelRecord;
     use weir_protocol::ids::BrokerId;
 
     use super::*;
@@ -108,17 +98,16 @@ mod tests {
         SealingKey::from_file_content(BASE64_STANDARD.encode([byte; 32]).as_bytes())
     }
 
-    /// The settings of broker 1 after a client has set `name`, at this level of the feature.
-    fn stored(key: Option<&SealingKey>, level: i16, name: &str, value: &str) -> ResourceConfigs {
-        let (mut image, mut value) = (MetadataImage::default(), value.into());
-        image.apply(&FeatureLevelRecord { name: SECURITY_VERSION_FEATURE.into(), level }.into()).unwrap();
-        seal(key, &image, (&ConfigResource::broker(BrokerId(1)), name), &mut value);
+    /// The settings of broker 1 after a client has set `name`.
+    fn stored(key: Option<&SealingKey>, name: &str, value: &str) -> ResourceConfigs {
+        let mut value = value.into();
+        seal(key, (&ConfigResource::broker(BrokerId(1)), name), &mut value);
         [(name.into(), value)].into_iter().collect()
     }
 
     #[test]
     fn a_password_opens_only_with_its_key_at_its_broker() {
-        let set = stored(key(1).as_ref(), 1, PASSWORD, "hunter2");
+        let set = stored(key(1).as_ref(), PASSWORD, "hunter2");
         let opened = |key: Option<SealingKey>, id| open(key.as_ref(), &ConfigResource::broker(BrokerId(id)), &set);
         assert!(!set[PASSWORD].contains("hunter2") && in_clear(&set).next().is_none());
         assert_eq!(&*opened(key(1), 1)[PASSWORD], "hunter2");
@@ -126,12 +115,11 @@ mod tests {
     }
 
     #[test]
-    fn without_a_key_or_the_feature_a_password_is_rejected_and_a_stored_one_counts() {
-        for set in [stored(None, 1, PASSWORD, "hunter2"), stored(key(1).as_ref(), 0, PASSWORD, "hunter2")] {
-            assert!(check(PASSWORD, &set[PASSWORD]).is_err_and(|error| !error.to_string().contains("hunter2")));
-            assert_eq!(in_clear(&set).collect::<Vec<_>>(), [PASSWORD]);
-            assert_eq!(&*open(key(1).as_ref(), &ConfigResource::broker(BrokerId(1)), &set)[PASSWORD], "hunter2");
-        }
+    fn without_a_key_a_password_is_rejected_and_a_stored_one_counts() {
+        let set = stored(None, PASSWORD, "hunter2");
+        assert!(check(PASSWORD, &set[PASSWORD]).is_err_and(|error| !error.to_string().contains("hunter2")));
+        assert_eq!(in_clear(&set).collect::<Vec<_>>(), [PASSWORD]);
+        assert_eq!(&*open(key(1).as_ref(), &ConfigResource::broker(BrokerId(1)), &set)[PASSWORD], "hunter2");
     }
 
     #[test]
@@ -143,6 +131,6 @@ mod tests {
     #[test]
     fn certificates_that_fit_a_record_still_do() {
         let (name, value) = ("listener.name.a.ssl.truststore.certificates", "c".repeat(MAX_STRING_BYTES));
-        assert_eq!(*stored(key(1).as_ref(), 1, name, &value)[name], value);
+        assert_eq!(*stored(key(1).as_ref(), name, &value)[name], value);
     }
 }

@@ -8,7 +8,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::security_version::{MAX_RECORDS_PER_REQUEST, check_lengths, check_record_count, check_security_version};
 use super::{ApiError, Context, Decision};
-use crate::image::{BrokerRegistration, MetadataImage, SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES};
+use crate::image::MetadataImage;
 use crate::record::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
 
 /// The most comparisons of a filter with an ACL in one request. The controller decides nothing else meanwhile.
@@ -39,7 +39,7 @@ pub(super) fn create(
     request: &CreateAclsRequest,
     context: &mut Context<'_>,
 ) -> Decision<CreateAclsResponse> {
-    let results: Vec<_> = request.acls.iter().map(|acl| check(image, acl)).collect();
+    let results: Vec<_> = request.acls.iter().map(check).collect();
     let valid = request.acls.iter().zip(&results).filter(|(_, result)| result.is_ok()).map(|(acl, _)| acl);
     let mut seen = HashSet::new();
     let new: Vec<_> = valid.filter(|acl| !image.acls().contains(acl) && seen.insert(*acl)).collect();
@@ -50,7 +50,7 @@ pub(super) fn create(
     Decision { records: new.into_iter().map(record).collect(), response: Ok(results) }
 }
 
-pub(super) fn check(image: &MetadataImage, acl: &Acl) -> Result<(), ApiError> {
+pub(super) fn check(acl: &Acl) -> Result<(), ApiError> {
     check_lengths([&*acl.name, &*acl.principal, &*acl.host])?;
     if acl.name.is_empty() {
         return Err(ApiError::new(ErrorCode::InvalidRequest, "Resource name should not be empty"));
@@ -63,31 +63,19 @@ pub(super) fn check(image: &MetadataImage, acl: &Acl) -> Result<(), ApiError> {
         );
         return Err(ApiError::new(ErrorCode::InvalidRequest, message));
     }
-    check_acl_host(image, &acl.host)
+    check_host(&acl.host)
 }
 
-/// Checks the host of a new ACL. A range is refused while a registered broker, fenced or not, would ignore it.
-pub fn check_acl_host(image: &MetadataImage, host: &str) -> Result<(), ApiError> {
+fn check_host(host: &str) -> Result<(), ApiError> {
     if host.is_empty() {
         return Err(ApiError::new(ErrorCode::InvalidRequest, "Host pattern cannot be null or empty"));
     }
-    if !AddressRange::is_meant_by(host) {
-        return Ok(());
-    }
-    check_lengths([host])?;
-    if let Err(reason) = host.parse::<AddressRange>() {
+    if AddressRange::is_meant_by(host)
+        && let Err(reason) = host.parse::<AddressRange>()
+    {
         return Err(ApiError::new(ErrorCode::InvalidRequest, format!("Invalid CIDR notation '{host}': {reason}")));
     }
-    let enforces_ranges = |broker: &BrokerRegistration| {
-        let levels = broker.features.get(SECURITY_VERSION_FEATURE);
-        levels.is_some_and(|(_, highest)| *highest >= SECURITY_VERSION_WITH_RANGES)
-    };
-    let Some(earlier) = image.brokers().find(|broker| !enforces_ranges(broker)) else { return Ok(()) };
-    let message = format!(
-        "Broker {} runs a release that ignores ACLs for ranges of addresses. Upgrade it, or name single addresses.",
-        earlier.id
-    );
-    Err(ApiError::new(ErrorCode::UnsupportedVersion, message))
+    Ok(())
 }
 
 pub(super) fn delete(

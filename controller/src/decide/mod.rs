@@ -78,7 +78,7 @@ use crate::record::MetadataRecord;
 use election::ElectionContext;
 
 pub use access_keys::{AccessKeyRequest, AccessKeyResponse};
-pub use acls::{CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, check_acl_host};
+pub use acls::{CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse};
 pub use allocate_producer_ids::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, PRODUCER_ID_BLOCK_SIZE, ProducerIdBlock,
 };

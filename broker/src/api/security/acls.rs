@@ -68,12 +68,7 @@ pub(in crate::api) fn describe(call: Call<Administration>, request: DescribeAcls
 
 pub(in crate::api) fn create(call: Call<Administration>, request: CreateAclsRequest) -> Dispatch {
     let admitted = admit(&call, Operation::Alter, "No Authorizer is configured.");
-    let image = call.image();
-    let checked = |creation: &AclCreation| {
-        let acl = admitted.clone().and_then(|()| acl(creation))?;
-        // An active controller of an earlier release would store any range.
-        decide::check_acl_host(&image, &acl.host).map(|()| acl)
-    };
+    let checked = |creation: &AclCreation| admitted.clone().and_then(|()| acl(creation));
     let asked: Vec<_> = request.creations.iter().map(checked).collect();
     let wants_ids = request.unknown_tagged_fields.contains_key(&ACL_ID_TAG);
     call.later(async move |call| {

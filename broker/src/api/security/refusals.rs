@@ -17,10 +17,9 @@ use crate::security::access::Access;
 use crate::security::{Operation, Resource, ResourceType};
 
 pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
-    let Some(ListRefusals { with_produce }) = call.question() else { return refuse_private(&call.connection) };
+    let Some(ListRefusals { .. }) = call.question() else { return refuse_private(&call.connection) };
     let is_own_only = !sees_all(&call);
     let mut refusals = call.node.security.refusals.list();
-    refusals.retain(|refusal| with_produce || !matches!(refusal.cause, Cause::Produce { .. }));
     refusals.retain_mut(|refusal| prepare(&call, refusal, is_own_only));
     Dispatch::Ready(call.answer::<ListRefusals>(Ok(Refusals { refusals, is_own_only })))
 }

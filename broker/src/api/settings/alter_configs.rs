@@ -124,7 +124,7 @@ fn refuse_capitals(key: &str) -> Result<(), ApiError> {
 
 fn seal(call: &Call<Administration>, resource: &ConfigResource, key: &str, value: &mut Option<Arc<str>>) {
     if let Some(value) = value {
-        sealed_settings::seal(call.node.security.logins.sealing_key.as_ref(), &call.image(), (resource, key), value);
+        sealed_settings::seal(call.node.security.logins.sealing_key.as_ref(), (resource, key), value);
     }
 }
 

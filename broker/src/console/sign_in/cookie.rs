@@ -58,7 +58,7 @@ impl Cookie {
         }
     }
 
-    /// The same after each renewal, also by an earlier release.
+    /// The same after each renewal.
     pub(crate) fn id(&self) -> SessionId {
         let digest = ScramMechanism::Sha256.hash(self.user.as_bytes());
         let user = u64::from_be_bytes(*digest.expose().first_chunk().expect("a digest has 32 bytes"));

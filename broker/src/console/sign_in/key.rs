@@ -62,7 +62,7 @@ async fn offer_secret(node: &Administration, replaces: bool) -> Result<(), Refus
 }
 
 fn unrecorded(code: ErrorCode) -> Refused {
-    let message = "The active controller has not recorded the secret of sessions. It is missing or not upgraded yet: \
-                   see `weir health`.";
+    let message =
+        "The active controller has not recorded the secret of sessions. It is unavailable: see `weir health`.";
     Refused { code, message: message.to_owned() }
 }

@@ -13,7 +13,6 @@ use weir_protocol::sasl::{Secret, random_bytes};
 use super::cookie::{Cookie, Voucher};
 use super::notes;
 use crate::cluster::administration::Administration;
-use crate::cluster::features::SESSION_VOUCHERS;
 
 /// The key of this process.
 #[derive(Default)]
@@ -39,16 +38,13 @@ impl Signer {
 
     /// Whether the cookie has a valid voucher, or needs none.
     pub(crate) fn accepts(&self, node: &Administration, cookie: &Cookie, key: &Secret) -> bool {
-        let image = node.image();
-        // A broker of an earlier release gives no vouchers, and would accept a forged cookie anyway.
-        let is_mixed = || image.brokers().any(|it| !it.fenced && !it.features.contains_key(SESSION_VOUCHERS));
-        if node.security.logins.sealing_key.is_some() || is_mixed() {
+        if node.security.logins.sealing_key.is_some() {
             return true;
         }
         let Some(Voucher { signer, signature }) = &cookie.voucher else { return false };
         let [Ok(public_key), Ok(signature)] = [signer, signature].map(|it| BASE64.decode(it)) else { return false };
         let is_own = self.0.get().is_some_and(|pair| pair.public_key().as_ref() == public_key);
-        (is_own || image.session_signers().contains(signer))
+        (is_own || node.image().session_signers().contains(signer))
             && UnparsedPublicKey::new(&ED25519, public_key)
                 .verify(vouched_text(cookie, key).as_bytes(), &signature)
                 .is_ok()

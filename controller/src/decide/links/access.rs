@@ -44,7 +44,7 @@ pub(super) fn acls(
             revoked_acls.insert(right);
             Err(refused("it was this cluster's own, and was deleted here; `weir acl allow` grants it again".to_owned()))
         } else {
-            acls::check(image, acl)
+            acls::check(acl)
         };
         match checked {
             Ok(()) => changes.records.push(AccessControlEntryRecord { id, acl: acl.clone() }.into()),
