@@ -110,7 +110,7 @@ impl Extra {
     }
 }
 
-/// A set of kinds as two fields of JSON. Earlier releases stop at a kind that they do not know, and skip such a field.
+/// A set of kinds as the two fields of JSON in which it is stored.
 mod without {
     use super::*;
 

@@ -87,7 +87,7 @@ fn a_directory_of_apache_kafka_is_left_to_it() {
     let data = options.data_dir();
     kafkas_directory(&data);
     check(&options, &data, &KAFKA);
-    // An earlier release of Weir took the directory over as far as the metadata log, and left these files.
+    // These files remain if Weir has once taken the directory over as far as the metadata log.
     let meta = data.join("meta.properties");
     let rewritten = "cluster.id=4L6g3nShT-eMCtK--X86sw\ndirectory.id=Up9OmLz2gL-SkfF53DOIeQ\nnode.id=1\nversion=1\n";
     fs::write(&meta, format!("{rewritten}weir.metadata.log.id=Up9OmLz2gL-SkfF53DOIeQ\n")).expect("written");

@@ -1,5 +1,5 @@
 //! The coordinators' topics: clients may read them, but neither write to them nor delete records from them. A foreign
-//! record that an earlier release let in takes no group out of service.
+//! record in a stored log takes no group out of service.
 
 use std::fs::OpenOptions;
 use std::io::Write;

@@ -1,7 +1,7 @@
 //! Makes the broker's intervals for groups of the consumer protocol agree with each other and with their bounds.
 //!
-//! Kafka refuses to start if they do not. Earlier releases accepted these keys without effect, and a node that started then
-//! must still start, so the values are corrected with a warning:
+//! Kafka refuses to start if they do not. A file with such values must still start its node after an
+//! upgrade, so the values are corrected with a warning:
 //!
 //! 1. An interval that is not set moves into its bounds.
 //! 2. A heartbeat interval that is not below the session timeout becomes a third of it.

@@ -348,7 +348,7 @@ mod tests {
         assert_eq!(canonical(Kind::Boolean, "TRUE\n"), "true");
         assert_eq!(canonical(Kind::ListOf(&["a", "b"]), " a , b "), "a,b");
         assert_eq!(canonical(Kind::String, " A, b\n"), "A, b");
-        assert_eq!(canonical(Kind::Int(1, 9), " many "), "many", "an earlier release took it");
+        assert_eq!(canonical(Kind::Int(1, 9), " many "), "many", "it may be stored");
     }
 
     #[test]

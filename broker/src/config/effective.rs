@@ -98,7 +98,7 @@ impl<'a> Layers<'a> {
 }
 
 impl Layers<'_> {
-    /// The value of `name` in the layer `source`. Blanks around it are removed, because earlier releases stored them.
+    /// The value of `name` in the layer `source`. Blanks around it are removed, because a stored value may have them.
     fn at(&self, source: Source, name: &str) -> Option<&str> {
         let value = match source {
             Source::DynamicBroker => self.broker.get(name).map(|value| &**value),

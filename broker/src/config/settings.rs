@@ -34,7 +34,7 @@ pub struct Settings {
     providers: Providers,
     /// Whether `min.insync.replicas` was derived from other settings.
     derives_min_insync_replicas: bool,
-    /// Where the first releases of the image would have kept this node's data.
+    /// Where the image would once have kept this node's data.
     former_data_dir: Option<FormerDataDir>,
     /// Set if ZooKeeper is named and no controller is.
     zookeeper: Option<ZooKeeperSettings>,
@@ -384,7 +384,7 @@ impl Settings {
         self.derives_min_insync_replicas
     }
 
-    /// Where the first releases of the image would have kept this node's data; `None` outside of the image.
+    /// Where the image would once have kept this node's data; `None` outside of the image.
     pub(crate) fn former_data_dir(&self) -> Option<&FormerDataDir> {
         self.former_data_dir.as_ref()
     }

@@ -139,7 +139,7 @@ impl Partition {
     }
 }
 
-/// Whether the record at `offset` has a leader epoch. In a copy that an earlier release has written, the list of epochs may
+/// Whether the record at `offset` has a leader epoch. In a stored copy, the list of epochs may
 /// name one that the batch lacks.
 fn has_epoch(log: &Log, offset: Offset) -> Result<bool, ReadError> {
     Ok(log.epoch_for_offset(offset)?.is_some()

@@ -14,8 +14,7 @@ use weir_private::balancer;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::ordered::Ordered;
 
-/// The body of an Autoscale request that asks the active controller for the balancer's state. An earlier release answers that
-/// it has none. At an unknown API it would close a connection that carries other requests.
+/// The body of an Autoscale request that asks the active controller for the balancer's state.
 pub(crate) const OF_BALANCER: &[u8] = b"balancer";
 
 /// Age from which a report no longer counts.

@@ -52,10 +52,10 @@ pub enum StartError {
         /// The id of this process's user.
         user: u32,
     },
-    /// All directories are new, and this node's data is where the first releases of the image kept it.
+    /// All directories are new, and this node's data is in the image's former data directory.
     #[error(
-        "this node would start without data in {dirs}, though its data is in {}, where earlier releases of the image \
-         kept it: to use that data, set {setting} to {}; to start without it, move {} away",
+        "this node would start without data in {dirs}, though its data is in {}, where the image used to \
+         keep it: to use that data, set {setting} to {}; to start without it, move {} away",
         data.display(), data.display(), data.display()
     )]
     DataElsewhere {

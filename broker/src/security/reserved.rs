@@ -27,7 +27,7 @@ pub(super) fn needed_right<'a>(
     let is_unused = image.is_some_and(|image| image.feature_level(DELIVERY_VERSION_FEATURE) < 1);
     match (operation, resource) {
         (Operation::Describe | Operation::DescribeConfigs, _) => Some((operation, resource)),
-        // Earlier releases let users take these names.
+        // Stored metadata may have a user's topic or group with such a name.
         (Operation::Delete, _) if is_unused => Some((operation, resource)),
         // That right fetches as a follower anyway, and a throttled move of replicas sets keys of the topic.
         (Operation::Read | Operation::AlterConfigs, Resource::Topic(_)) => {

@@ -10,7 +10,7 @@ use weir_quorum::Controller;
 use crate::config::{BrokerConfig, key};
 use crate::process::StartInterrupt;
 
-/// The feature also waits for every voter, and one may be away or of an earlier release.
+/// The feature also waits for every voter, and one may be unavailable.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 

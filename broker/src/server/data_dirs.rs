@@ -22,8 +22,8 @@ const OWN_IMAGE_DIR: &str = "/var/lib/weir/data";
 /// The most entries of a folder in which data is looked for.
 const MAX_ENTRIES: usize = 256;
 
-/// Refuses directories that this process cannot use, and a start without the data that the first releases of the image
-/// kept elsewhere. Warns of other data of this node beside a new directory: a changed `log.dirs`, or a volume that is
+/// Refuses directories that this process cannot use, and a start without the data in the image's former
+/// directory. Warns of other data of this node beside a new directory: a changed `log.dirs`, or a volume that is
 /// mounted one level off.
 pub(crate) fn look_at(config: &BrokerConfig) -> Result<(), StartError> {
     let dirs: Vec<PathBuf> =
@@ -129,7 +129,7 @@ mod tests {
         let [own_name, new_name] = [&own, &new].map(|dir| dir.display().to_string());
         assert!([&own_name, &new_name, &line].iter().all(|part| said.contains(*part)), "{said}");
         assert!(!new.exists(), "nothing is written");
-        // The first releases obeyed this.
+        // The image has always obeyed this.
         start(&[format!("log.dirs={new_name}")]).unwrap();
         make_data(&new);
         start(&[]).unwrap();

@@ -2,8 +2,8 @@
 //! `bootstrap.checkpoint`).
 //!
 //! The file `.weir-format` lies in the directory of the metadata log. It is JSON with a `version`, and holds the keys that
-//! check a login, never a password. A directory with nothing but this file counts as new, also for releases that do not
-//! know it. The settings `cluster.id` and `sasl.scram.first.credentials` win over it.
+//! check a login, never a password. A directory with nothing but this file counts as new.
+//! The settings `cluster.id` and `sasl.scram.first.credentials` win over it.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};

@@ -60,7 +60,7 @@ impl OwnClients {
         self.config(Purpose::Service, None)
     }
 
-    /// The settings of a client that every broker takes for its own node. Releases without deliveries refuse it.
+    /// The settings of a client that every broker takes for its own node.
     pub(super) fn of_cluster(&self) -> ClientConfig {
         self.config(Purpose::Service, Some(InProcessClient::Node))
     }

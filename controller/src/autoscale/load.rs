@@ -26,7 +26,7 @@ pub struct BrokerLoad {
     /// Those of them that are in the bucket too, and leave the disks when these fill.
     pub uploaded_bytes: u64,
     /// The most by which the replicas of the partitions that it leads grow within [`FORECAST_MS`](super::FORECAST_MS),
-    /// at their present rates and with their retention. `None` from an earlier release.
+    /// at their present rates and with their retention. `None` if that is unknown.
     pub growth_bytes: Option<u64>,
     /// Bytes that can still be written to its disks, if they tell.
     pub free_bytes: Option<u64>,
@@ -44,7 +44,7 @@ pub struct BrokerLoad {
     pub partitions: Vec<PartitionTraffic>,
     /// Its use of the cluster's limits.
     pub claims: Claims,
-    /// The version of its program; empty from an earlier release.
+    /// The version of its program.
     pub release: String,
     /// Its disks, for the balancer.
     pub disks: Vec<DiskLoad>,

@@ -111,8 +111,7 @@ impl Watch {
     fn upgrade(&self, reports: &Reports) -> Option<String> {
         if let Some((id, _)) = self.serving.iter().find(|(id, _)| !reports.contains_key(id)) {
             return Some(format!(
-                "broker {id} has not reported its load; if that lasts, it runs an earlier release, has another \
-                 balancer.enable, or has a stalled disk"
+                "broker {id} has not reported its load; if that lasts, it has another balancer.enable or a stalled disk"
             ));
         }
         let releases = self.serving.iter().filter_map(|(id, _)| Some(&*reports.get(id)?.release)).into_set();

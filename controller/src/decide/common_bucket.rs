@@ -1,8 +1,7 @@
 //! The bucket that the brokers share. Each leader uploads to its own `bucket.url`, and the next one must find the objects
 //! there.
 //!
-//! A broker names its bucket in its registration, as a feature that is never finalized. Earlier releases store and ignore
-//! such an entry.
+//! A broker names its bucket in its registration, as a feature that is never finalized.
 
 use weir_protocol::error_code::ErrorCode;
 

@@ -66,7 +66,7 @@ fn check(image: &MetadataImage, NoteFleetRequest { before, after, .. }: &NoteFle
     if let Some(id) = before.0.keys().find(|id| after.stage(**id).is_none() && !is_gone(id)) {
         return Err(format!("Broker {id} is not retired and unregistered, so it would count as an operator's."));
     }
-    // An older build may have placed a replica on a broker that was retired before, so only newly retired brokers
+    // Stored metadata may have a replica on a broker that was retired before, so only newly retired brokers
     // are checked. Otherwise that replica would block every change of the fleet.
     let retired: Vec<_> =
         after.in_stage(Stage::Retired).filter(|id| before.stage(*id) != Some(Stage::Retired)).collect();

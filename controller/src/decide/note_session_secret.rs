@@ -1,7 +1,6 @@
 //! NoteSessionSecret: records the secret from which the keys of the console's sessions follow.
 //!
-//! It lies among the configs of the cluster, so earlier releases replay it. No table of settings has its key, so clients can
-//! neither set nor read it.
+//! It lies among the configs of the cluster. No table of settings has its key, so clients can neither set nor read it.
 
 use std::fmt;
 use std::sync::Arc;

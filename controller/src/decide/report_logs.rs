@@ -60,7 +60,7 @@ pub struct LogReport {
     pub last_epoch: LeaderEpoch,
     /// Its log end offset.
     pub log_end: Offset,
-    /// The newest leader epochs of its records, each with the offset of its first record, oldest first; empty from an older build.
+    /// The newest leader epochs of its records, each with the offset of its first record, oldest first.
     #[serde(default)]
     pub epochs: Vec<(LeaderEpoch, Offset)>,
 }

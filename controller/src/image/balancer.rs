@@ -1,7 +1,6 @@
 //! The balancer's durable state: pinned partitions, emptied brokers, its own moves, and whether the cluster was formed with it.
 //!
-//! These notes are configs of all brokers, so earlier releases replay them. No table of settings has their keys, so clients
-//! can neither set nor read them.
+//! These notes are configs of all brokers. No table of settings has their keys, so clients can neither set nor read them.
 //!
 //! ```text
 //! balancer.v1.emptied              BROKER,...

@@ -1,7 +1,7 @@
 //! The time after a step back in the metadata during which retention, the sweep and provisioners delete nothing.
 //!
-//! The hold is a config of all brokers, such as `restore,1767225600000,1767312000000`, so earlier releases replay it. No
-//! table of settings has its key, so clients can neither set nor read it.
+//! The hold is a config of all brokers, such as `restore,1767225600000,1767312000000`. No table of settings has its
+//! key, so clients can neither set nor read it.
 
 use std::fmt;
 

@@ -1,7 +1,7 @@
 //! The cluster's notes about the console's sessions: those that were signed out, and the public keys that vouch for them.
 //!
-//! Both are JSON among the configs of the cluster, so earlier releases replay them. Their keys carry the version. Both are
-//! bounded without a clock, and at its bound each ends old sessions and revives none.
+//! Both are JSON among the configs of the cluster. Their keys carry the version. Both are bounded without a clock,
+//! and at its bound each ends old sessions and revives none.
 
 use std::collections::BTreeSet;
 

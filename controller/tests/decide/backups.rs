@@ -33,7 +33,7 @@ fn announce(cluster: &mut Cluster, newest: Option<BackupId>, next: u32) -> bool 
 #[test]
 fn a_backup_is_announced_only_after_a_head_that_the_metadata_know() {
     let mut cluster = cluster(2);
-    assert!(announce(&mut cluster, Some(id(1)), 2), "the first one follows the head of an earlier release");
+    assert!(announce(&mut cluster, Some(id(1)), 2), "the first one follows a head that was not announced");
     assert!(announce(&mut cluster, Some(id(1)), 3), "the head of 2 is late");
     assert!(announce(&mut cluster, Some(id(2)), 4));
     assert!(!announce(&mut cluster, Some(id(2)), 4), "another driver has taken the number");

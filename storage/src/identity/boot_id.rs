@@ -30,7 +30,7 @@ pub fn current_boot_id() -> Option<String> {
 /// The recorded boot id; `None` if there is none, or if the directory is a copy.
 pub(super) fn read(dir: &Path) -> io::Result<Option<String>> {
     let Some(boot_id) = read_line(&dir.join(BOOT_ID_FILE))? else { return Ok(None) };
-    // Earlier releases wrote no description.
+    // A directory may have a boot id without a description.
     let Some(described) = read_line(&dir.join(INODE_FILE))? else { return Ok(Some(boot_id)) };
     Ok((described == describe(dir)?).then_some(boot_id))
 }

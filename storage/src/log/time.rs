@@ -82,7 +82,7 @@ impl Log {
         let log_start = self.log_start_offset();
         for (view, largest) in segments {
             let Some(batch) = self.locate(&view, largest.offset)? else { continue };
-            // With headers of earlier releases, this may be the time of the file's last write, or belong to another
+            // With uncorrected headers, this may be the time of the file's last write, or belong to another
             // batch. Then the largest timestamp in this batch's header is searched for.
             for newest in [largest.timestamp, batch.header.max_timestamp] {
                 if newest != NO_TIMESTAMP
@@ -147,7 +147,7 @@ impl Log {
         let mut walk = OrderedWalk::towards(start, self, view, &file, &mut buffer)?;
         loop {
             let Some(batch) = walk.next()? else { return Ok(None) };
-            // Earlier releases stored headers without a timestamp although the records have one.
+            // A stored header may have no timestamp although its records have one.
             let told = batch.header.max_timestamp;
             if (told < timestamp_ms && told != NO_TIMESTAMP) || batch.header.last_offset() < start.0 {
                 continue;

@@ -122,8 +122,8 @@ fn is_cleaned(log: &Log) -> bool {
 /// Writes how far each log was cleaned, when its next tombstone or transaction marker may go, and the log starts. A
 /// directory without cleaned logs gets no files for the first two.
 ///
-/// A start believes the offset of a log only if the file with the log starts names the log too. Earlier releases, which
-/// do not know of the offsets, and Apache Kafka write no log start that is that of the first segment. So if one of them
+/// A start believes the offset of a log only if the file with the log starts names the log too. A program that does
+/// not know of the offsets, such as Apache Kafka, writes no log start that is that of the first segment. So if one
 /// has used the directory meanwhile, and may have truncated a log or created another of its name, the log is cleaned
 /// from its beginning. That file is therefore written last.
 pub(super) fn write_cleaned_marks(directory: &Directory, logs: &[Arc<Log>]) -> io::Result<u64> {

@@ -617,7 +617,7 @@ impl LogManager {
     }
 
     /// Lets a clean stop of many logs write one [`crate::stop_checkpoint`] instead of files for each. The caller ensures
-    /// that no earlier release opens the directories afterwards: it would miss producers and leader epochs.
+    /// that whatever opens the directories afterwards reads that file: otherwise it would miss producers and leader epochs.
     pub fn allow_lean_stop(&self) {
         self.shared.may_stop_lean.store(true, Ordering::Release);
     }

@@ -226,7 +226,7 @@ impl ProducerState {
         removed
     }
 
-    /// Like [`Self::remove_expired`], for use after a load. An earlier release may have stored too low a timestamp for
+    /// Like [`Self::remove_expired`], for use after a load. A stored snapshot may have too low a timestamp for
     /// a producer. So a producer that seems expired is kept if the file with its last batch was written to since.
     /// `last_write_ms` returns the time of that write for the batch's offset.
     pub(crate) fn remove_expired_after_load(

@@ -219,7 +219,7 @@ fn a_copy_of_a_directory_in_use_counts_as_unclean_under_the_same_boot() {
     fs::rename(copy, file).unwrap();
     assert_eq!(node.open().last_stop(), LastStop::Unclean);
     fs::remove_file(node.path(0).join(".weir-boot-inode")).unwrap();
-    assert_eq!(node.open().last_stop(), LastStop::SameBoot, "as an earlier release leaves it");
+    assert_eq!(node.open().last_stop(), LastStop::SameBoot, "a boot id without a description counts");
 }
 
 #[test]

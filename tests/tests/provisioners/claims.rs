@@ -165,7 +165,7 @@ async fn a_claim_that_is_older_than_its_set_is_the_clusters_once_its_broker_has_
 }
 
 #[tokio::test]
-async fn a_set_and_a_role_of_earlier_releases_work_with_a_warning() {
+async fn a_set_that_deletes_claims_and_a_role_without_them_work_with_a_warning() {
     let setup = kubernetes();
     let set_policy = |policy| setup.server.state().service.spec["persistentVolumeClaimRetentionPolicy"] = policy;
     set_policy(json!({ "whenScaled": "Delete" }));

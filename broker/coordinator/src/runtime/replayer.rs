@@ -1,6 +1,6 @@
 //! Replays a log's batches into a shard that serves no request yet.
 //!
-//! No record can fail a load: clients of earlier releases could write to internal topics, and a newer release may have
+//! No record can fail a load: a stored log may have records that clients wrote, and a newer release may have
 //! written records that this one cannot read. Such a record is left out, logged with its offset and counted; everything
 //! else is served.
 

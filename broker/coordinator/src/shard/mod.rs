@@ -41,8 +41,8 @@ pub trait CoordinatorShard: Sized + Send + 'static {
     /// Starts the shard: its log has been replayed, and requests follow.
     fn on_loaded(&mut self, now: Now, effects: &mut Effects<Self>);
 
-    /// Follows [`Self::on_loaded`]. Finds the keys that requests look for in another partition, because an earlier release
-    /// has let the topic grow. Returns their number.
+    /// Follows [`Self::on_loaded`]. Finds the keys that requests look for in another partition, because the topic has
+    /// grown since they were stored. Returns their number.
     fn on_misplaced(&mut self, _now: Now, _is_misplaced: &dyn Fn(&str) -> bool) -> usize {
         0
     }

@@ -85,7 +85,7 @@ impl Progress {
         })
     }
 
-    /// Writes the counts that earlier releases do not have, as tagged fields.
+    /// Writes the counts that are tagged fields. A stored head without them has 0 for each.
     pub(crate) fn put_tags(&self, out: &mut Writer) {
         let counted = |count: i64| (count != 0).then_some(count);
         out.tags().with(0, counted(self.missed), Writer::i64).with(1, counted(self.unreadable_times), Writer::i64);
@@ -125,7 +125,7 @@ impl State {
         });
     }
 
-    /// Writes the whole state at the end of a message. An earlier release stops reading before the tags.
+    /// Writes the whole state at the end of a message. The tags follow only if they hold a count.
     pub fn put_last(&self, out: &mut Writer) {
         self.put(out);
         if self.progress.missed != 0 || self.progress.unreadable_times != 0 {

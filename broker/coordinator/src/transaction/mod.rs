@@ -34,15 +34,13 @@ use crate::TRANSACTION_STATE;
 
 /// The message for clients unless transactions [are offered](is_offered).
 pub const NOT_OFFERED: &str =
-    "The feature transaction.version is off: an operator turned it off, or a node of an earlier release is registered.";
+    "The feature transaction.version is off: an operator turned it off, or the upgrade has not finalized it yet.";
 
 /// Whether the cluster offers transactions. The level itself matters to clients alone, which choose their protocol by it.
 ///
 /// In Kafka level 0 stands for version 1, so a cluster that has had transactions keeps them when an operator lowers it
-/// to 0. The topic alone does not show that: it may have been created by hand, or by a release without transactions.
+/// to 0. The topic alone does not show that: it may have been created by hand.
 pub fn is_offered(image: &MetadataImage) -> bool {
     image.feature_level(TRANSACTION_VERSION_FEATURE) > 0
-        || is_held(image, TRANSACTION_VERSION_FEATURE)
-            && image.topic_by_name(TRANSACTION_STATE.name).is_some()
-            && image.brokers().all(|broker| broker.features.contains_key(TRANSACTION_VERSION_FEATURE))
+        || is_held(image, TRANSACTION_VERSION_FEATURE) && image.topic_by_name(TRANSACTION_STATE.name).is_some()
 }

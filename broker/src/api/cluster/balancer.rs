@@ -31,7 +31,7 @@ async fn status(call: &PrivateCall) -> Outcome<DescribeBalancer> {
     }
     // The balancer pauses for a broker on which it is off, so that broker's answer holds for the cluster.
     let status = if balancer::is_on(&node.settings, &node.image()) {
-        let silence = "there is no active controller, or it runs an earlier release or has another balancer.enable";
+        let silence = "there is no active controller, or it has another balancer.enable";
         node.controller_client.balancer_status().await.ok_or_else(|| Refused::new(ErrorCode::NotController, silence))?
     } else {
         off("`weir config set brokers balancer.enable=true` switches it on")

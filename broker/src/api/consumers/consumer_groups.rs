@@ -102,10 +102,8 @@ fn check_enabled(call: &Call) -> Result<(), &'static str> {
     if !call.node.groups.offers_consumer_protocol() {
         Err("The broker's group.coordinator.rebalance.protocols does not name consumer. Use group.protocol=classic.")
     } else if call.image().feature_level(GROUP_VERSION_FEATURE) == 0 {
-        Err(
-            "The feature group.version is off: an operator turned it off, or a node of an earlier release is registered. \
-             Use group.protocol=classic.",
-        )
+        Err("The feature group.version is off: an operator turned it off, or the upgrade has not finalized it yet. \
+             Use group.protocol=classic.")
     } else {
         Ok(())
     }

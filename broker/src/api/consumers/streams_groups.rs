@@ -97,7 +97,7 @@ fn check_enabled(call: &Call) -> Result<(), GroupError> {
         ))
     } else if call.image().feature_level(STREAMS_VERSION_FEATURE) == 0 {
         Err(unsupported(
-            "The feature streams.version is off: an operator turned it off, or a node of an earlier release is registered. \
+            "The feature streams.version is off: an operator turned it off, or the upgrade has not finalized it yet. \
              Use group.protocol=classic.",
         ))
     } else {

@@ -85,7 +85,7 @@ fn describe_group(call: &Call, request: &ShareGroupDescribeRequest, id: &str) ->
 pub(super) fn check_enabled(call: &Call) -> Result<(), &'static str> {
     if call.image().feature_level(SHARE_VERSION_FEATURE) == 0 {
         return Err(
-            "The feature share.version is off: an operator turned it off, or a node of an earlier release is registered.",
+            "The feature share.version is off: an operator turned it off, or the upgrade has not finalized it yet.",
         );
     }
     Ok(())

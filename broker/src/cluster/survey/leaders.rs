@@ -1,7 +1,6 @@
 //! Asks the leaders of partitions where these end, and when records were written.
 //!
-//! The request to another broker is Kafka's ListOffsets, with the tagged field of [`weir_private::next_record`]. A broker that does
-//! not know the field ignores it, so an earlier release still tells where partitions end.
+//! The request to another broker is Kafka's ListOffsets, with the tagged field of [`weir_private::next_record`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
-//! The data directory of the image's first releases.
+//! The former data directory of the image.
 //!
-//! They kept the data there unless `WEIR_LOG_DIRS` or `-o log.dirs` named another directory. Today a file and the
+//! The image kept the data there unless `WEIR_LOG_DIRS` or `-o log.dirs` named another directory. Today a file and the
 //! variables of Kafka's images can name one too, so a container may have its data in a directory that its settings no
 //! longer lead to.
 
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use super::Pairs;
 use super::variables::{self, Meaning};
 
-/// The directory, for a node that these releases would have started there.
+/// The directory, for a node that the image would once have started there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FormerDataDir {
     pub(crate) path: PathBuf,

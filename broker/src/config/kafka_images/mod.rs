@@ -10,7 +10,7 @@
 //! | `escapes` | backslashes in their values |
 //! | `java_options` | the options in `KAFKA_OPTS`, and the keys that they set |
 //! | `key_stores` | keys and certificates where the images expect them |
-//! | `former_data_dir` | the data directory of the first releases of Weir's own image |
+//! | `former_data_dir` | the former data directory of Weir's own image |
 //! | `volumes` | the directories at which the images keep their data |
 
 mod escapes;

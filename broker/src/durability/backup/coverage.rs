@@ -53,7 +53,7 @@ impl<'a> Coverage<'a> {
         self.kind(topic, topic_config(node.id(), &node.settings, self.image, topic).log.cleanup.compact)
     }
 
-    /// Whether the records after a tiered topic's pointer are copied. An earlier release restores no pointer without them.
+    /// Whether the records after a tiered topic's pointer are copied. A head without notes has them for every pointer.
     pub(super) fn copies_tail(self, topic: &str) -> bool {
         !withholds_tail(self.image, topic) || !self.image.has_backup_history()
     }
@@ -62,7 +62,7 @@ impl<'a> Coverage<'a> {
     pub(super) fn topics_without_copy(self, node: &Administration) -> Vec<String> {
         let lacks_copy = |topic: &str| match self.kind_at(node, topic) {
             Kind::Tiered => !self.copies_tail(topic),
-            // A leader of an earlier release copies only compacted logs.
+            // A head without notes may have copies of compacted logs only.
             Kind::Whole => {
                 !self.image.has_backup_history()
                     && !topic_config(node.id(), &node.settings, self.image, topic).log.cleanup.compact

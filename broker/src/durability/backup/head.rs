@@ -25,7 +25,7 @@ use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, Pro
 
 use crate::partition::PartitionKey;
 
-/// The version of a head with [`Notes`]. One without them has 0, which earlier releases read.
+/// The version of a head with [`Notes`]. One without them has 0.
 const VERSION: i16 = 1;
 
 /// The reasons of pins, by their stored numbers.
@@ -167,7 +167,7 @@ pub(crate) struct Copied {
     pub(super) end: Offset,
     /// The leader epoch of the last batch.
     pub(super) last_epoch: LeaderEpoch,
-    /// The CRC of that batch; `None` in the copy of an earlier release.
+    /// The CRC of that batch; `None` in a copy that was stored without it.
     #[serde(default)]
     pub(super) last_crc: Option<u32>,
     pub(super) at: Extent,

@@ -149,8 +149,8 @@ impl Backups {
             return self.answer(call).await;
         }
         let body = serde_json::to_vec(&call).map_err(|error| error.to_string())?;
-        let answer = self.transactions.peers.ask_private(broker, Purpose::Backup, Call::API, Call::VERSION, &body);
-        let answer = answer.await.map_err(|reason| format!("{reason} (it may be of an earlier release)"))?;
+        let answer =
+            self.transactions.peers.ask_private(broker, Purpose::Backup, Call::API, Call::VERSION, &body).await?;
         Call::decode_response(&answer).map_err(|error| format!("its answer cannot be read: {error}"))?
     }
 

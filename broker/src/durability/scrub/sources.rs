@@ -1,7 +1,7 @@
 //! The other copies of a partition's records: its replicas, and the bucket.
 //!
-//! A replica is asked with a consumer's Fetch, which followers answer too (KIP-392), also those of earlier releases. So a
-//! damaged leader is mended from its followers, and only with committed records.
+//! A replica is asked with a consumer's Fetch, which followers answer too (KIP-392). So a damaged leader is mended from
+//! its followers, and only with committed records.
 
 use std::fmt;
 use std::sync::Arc;

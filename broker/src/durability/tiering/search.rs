@@ -163,7 +163,7 @@ impl Search<'_> {
 
 /// The records of a chunk from the offset `from` on that are not earlier than `timestamp_ms`.
 fn records(chunk: &[u8], from: Offset, timestamp_ms: i64) -> impl Iterator<Item = TimestampAndOffset> {
-    // Earlier releases stored headers without a timestamp although the records have one.
+    // A stored header may have no timestamp although its records have one.
     let candidates = batches(chunk).map_while(Result::ok).filter(move |(header, _)| {
         header.last_offset() >= from.get()
             && (header.max_timestamp >= timestamp_ms || header.max_timestamp == NO_TIMESTAMP)

@@ -330,7 +330,7 @@ impl<'a> WholeLog<'a> {
         let tiering = self.tiering?;
         let is_empty = local_start == log.log_end_offset();
         let offset = if self.partition.gap().is_some() {
-            // The retention of an earlier release deleted records before it had the start raised. If it has left none to tell
+            // A stored log may lack records that retention deleted before the start was raised. If none is left to tell
             // their age, nothing else must be able to explain the gap.
             let is_sole_cause = is_empty
                 && tiering.node.image().last_deletion_hold().is_none()

@@ -261,8 +261,8 @@ impl StopQuery {
     }
 }
 
-/// Whether the request is from the chart's restarter, whose rollout would never end unless it allowed an outage. It cannot
-/// say so in the query: it also asks the nodes of the previous release, which reject that parameter.
+/// Whether the request is from the chart's restarter, whose rollout would never end unless it allowed an outage. The
+/// restarter does not say so in the query.
 fn is_from_restarter(headers: &HeaderMap) -> bool {
     headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"weir/"))
 }

@@ -64,11 +64,7 @@ impl Peers {
 
 async fn pass_on(connection: &mut SerialConnection, request: &ActFor) -> io::Result<()> {
     let answer = connection.call_private(ActFor::API, ActFor::VERSION, &serde_json::to_vec(request)?).await;
-    let answer = answer.map_err(|error| {
-        io::Error::other(format!(
-            "the user was not passed on ({error}); a broker of an earlier release needs an upgrade"
-        ))
-    })?;
+    let answer = answer.map_err(|error| io::Error::other(format!("the user was not passed on ({error})")))?;
     match ActFor::decode_response(&answer)? {
         ErrorCode::None => Ok(()),
         code => Err(io::Error::other(format!(

@@ -1,6 +1,5 @@
 //! Puts TLS settings that were not taken, and those in use that nodes refuse, on the node's list of troubles.
 
-use weir_private::troubles::sentences::ABOUT_TLS;
 use weir_private::troubles::{Facts, Kind, Severity, Trouble};
 
 use super::in_use::InUse;
@@ -34,7 +33,7 @@ fn not_taken(listeners: &str, reason: &str) -> Trouble {
     Trouble {
         facts: Facts::of(Kind::Tls),
         severity: Severity::Problem,
-        what: format!("{ABOUT_TLS} of {listeners} have changed and are not applied"),
+        what: format!("TLS settings of {listeners} have changed and are not applied"),
         effect: format!(
             "The reason: {reason}. The old certificates and revocation lists stay in use, but a restart would lose them."
         ),
@@ -53,7 +52,7 @@ fn flawed(listeners: &str, flaw: &str, is_alone: bool) -> Trouble {
     Trouble {
         facts: Facts::of(Kind::Tls),
         severity,
-        what: format!("{ABOUT_TLS} of {listeners} do not let nodes connect"),
+        what: format!("TLS settings of {listeners} do not let nodes connect"),
         effect: format!("The reason: {flaw}. {effect}"),
         next: "fix the files; the node reloads them without a restart".to_owned(),
     }

@@ -228,7 +228,7 @@ impl Source {
             if self.has_acls {
                 return Err(error);
             }
-            // The first release started with any rules, and no right depends on a principal's name.
+            // No right depends on a principal's name, so such a file must still start its node after an upgrade.
             tracing::warn!(%error, "the rules are ignored: principals have the whole names of their certificates");
             Ok(PrincipalRules::default())
         })

@@ -5,7 +5,6 @@ mod ring_keys;
 
 use std::sync::Arc;
 
-use weir_private::troubles::sentences::{IN_THE_CLEAR, UNDER_FORMER_KEY, WITHOUT_MASTER_KEY};
 use weir_private::troubles::{Facts, Kind, Severity, Trouble};
 use weir_quorum::Controller;
 use weir_storage::identity::{self, Owner};
@@ -92,7 +91,7 @@ fn under_former_key(place: &str, next: &str) -> Trouble {
     Trouble {
         facts: Facts::at(Kind::UnderFormerKey, place),
         severity: Severity::Problem,
-        what: format!("{UNDER_FORMER_KEY}{place}"),
+        what: format!("under a former master key: {place}"),
         effect: "Their data may be lost if the former master key is removed now.".to_owned(),
         next: next.to_owned(),
     }
@@ -102,7 +101,7 @@ fn without_key() -> Trouble {
     Trouble {
         facts: Facts::of(Kind::WithoutMasterKey),
         severity: Severity::Note,
-        what: WITHOUT_MASTER_KEY.to_owned(),
+        what: "no master key".to_owned(),
         effect: "The node stores records and metadata in the clear.".to_owned(),
         next: "set encryption.key.file and restart the node".to_owned(),
     }
@@ -112,7 +111,7 @@ fn in_the_clear(what: &str, next: &str) -> Trouble {
     Trouble {
         facts: Facts::at(Kind::InTheClear, what),
         severity: Severity::Problem,
-        what: format!("{IN_THE_CLEAR}{what}"),
+        what: format!("in the clear: {what}"),
         effect: "They were written without a master key, and can be read without one.".to_owned(),
         next: next.to_owned(),
     }

@@ -118,7 +118,7 @@ impl Kubernetes {
         // Without a selector: the set takes a claim by its name, also one that was restored without labels.
         let answer = self.api.send(Method::GET, &self.claims_path(), None).await?;
         let claims = match answer.status {
-            // The Role of earlier releases has no right to claims.
+            // An installed Role may have no right to claims.
             StatusCode::FORBIDDEN => None,
             _ => Some(answer.read::<Items<Claim>>(&format!("list the claims of {namespace}"))?.items),
         };

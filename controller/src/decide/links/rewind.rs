@@ -45,7 +45,7 @@ pub struct DrillAccess {
 }
 
 impl DrillAccess {
-    /// Finds them for `link`. The result is empty if an earlier release has promoted the link.
+    /// Finds them for `link`. The result is empty if the link was stored without [`Link::own_at_promotion`].
     pub fn of(image: &MetadataImage, link: &Link) -> Self {
         let Some(own) = &link.own_at_promotion else { return Self::default() };
         let mut access = Self::not_copied(image, link);

@@ -1,7 +1,7 @@
 //! Keeps a broker without a master key out of a cluster that is encrypted at rest, whose replicas it would store in the clear.
 //!
-//! A broker says in its registration whether it has a key, as a feature that is never finalized. Earlier releases store and
-//! ignore that entry, and send none. Neither does a broker with `encryption.key=none`.
+//! A broker says in its registration whether it has a key, as a feature that is never finalized. A stored registration
+//! may lack that entry, and a broker with `encryption.key=none` sends none.
 
 use weir_protocol::error_code::ErrorCode;
 

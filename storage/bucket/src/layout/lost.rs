@@ -1,7 +1,6 @@
 //! The entries of lost records, and the entry of a part that no manifest lists any more.
 //!
-//! An entry is *flagged* by counting no bytes, so the loss is known to every later leader, and earlier releases read the
-//! manifest as before. It is one of three:
+//! An entry is *flagged* by counting no bytes, so the loss is known to every later leader. It is one of three:
 //!
 //! | its extent | consumers |
 //! |---|---|

@@ -50,7 +50,7 @@ fn a_segment_that_cannot_be_read_stays_and_nothing_that_it_hides_returns() {
 #[test]
 fn a_record_does_not_go_with_another_that_has_its_offset() {
     let mut log = Compacted::new();
-    // Earlier releases took such batches from clients, as Apache Kafka does.
+    // A stored log may have such batches, and Apache Kafka accepts them from clients.
     let mut twins = batch(&["a=1", "b=1"]).build().unwrap();
     let offset_delta = twins.len() - 6;
     assert_eq!(std::mem::take(&mut twins[offset_delta]), 2, "a 1 in zig-zag coding");

@@ -21,7 +21,7 @@ pub(super) fn claiming(claimed: i64, timestamp: i64, producer: Option<(i64, i32)
     bytes
 }
 
-/// Stores a batch as earlier releases did: with the header as the producer sent it.
+/// Stores a batch as old logs have it: with the header as the producer sent it.
 fn store_as_before(log: &TestLog, bytes: Vec<u8>) {
     let mut bytes = bytes;
     patch::set_base_offset(&mut bytes, log.log_end_offset().0);

@@ -152,7 +152,7 @@ pub(in crate::api) fn kind(broker: &Broker, connection: &Connection, client_id: 
         match client_id {
             CONSOLE_CLIENT_ID => Kind::Console,
             DELIVERY_CLIENT_ID => Kind::Delivery,
-            // An earlier release could not decode a new kind.
+            // A SQL query reads as a Kafka client does.
             SQL_CLIENT_ID => Kind::Kafka,
             _ => Kind::Http,
         }

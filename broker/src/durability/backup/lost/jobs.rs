@@ -158,8 +158,7 @@ impl Losses {
     }
 
     fn check_may_repair(&self) -> Result<(), Refused> {
-        let message = "it may not write to the bucket at present, or a node of the cluster has an earlier release; see \
-                       `weir health`";
+        let message = "it may not write to the bucket at present, or weir.bucket.version is below 2; see `weir health`";
         if self.may_repair() { Ok(()) } else { Err(storage_error(message)) }
     }
 

@@ -90,7 +90,7 @@ impl Lineage {
             // A drill's parts may name aborted transactions, so only the search of single parts takes them.
             saved.pointer.take_if(|pointer| drill.is_some() || end < pointer.end.offset);
         }
-        // The resyncs of earlier releases have left no note. None has followed the last promotion.
+        // At level 1 of the bucket's feature, a resync may have left no note. None has followed the last promotion.
         let then = image.links().of_topic(saved.topic_id);
         let is_after_promotion =
             then.is_some_and(|it| it.is_promoted() && it.first_own_epoch == origin.first_own_epoch);

@@ -1,6 +1,6 @@
 //! The aborted transactions among the copies of a tiered log.
 //!
-//! A head lists them, but not for copies that were made while the log was compacted, which earlier releases have reused as
+//! A head lists them, but not for copies that were made while the log was compacted, which a stored head may name as
 //! tails. So the batches are scanned, and only the lists of open transactions are trusted.
 
 use bytes::Bytes;

@@ -83,7 +83,8 @@ impl Round<'_> {
         self.tiering.setting(key!("bucket.rewrite.max.bytes.per.second"))
     }
 
-    /// Earlier releases would not find the pages of a splice. During a hold, a copy would only make the bucket larger.
+    /// The controller accepts a splice only at level 2 of the bucket's feature. During a hold, a copy would only make the
+    /// bucket larger.
     fn may_continue(&self) -> bool {
         let is_allowed = self.tiering.node.image().has_backup_history() && self.tiering.may_delete();
         is_allowed && self.rate() > 0 && Instant::now() < self.deadline

@@ -1,7 +1,7 @@
 //! Creates `__weir_deliveries`.
 //!
-//! The feature `weir.delivery.version` comes first. It shows that every node guards the topic, and keeps earlier releases
-//! out. The controller refuses it while a topic of that name exists, so no user has ever written to the state.
+//! The feature `weir.delivery.version` comes first. The controller refuses it while a topic of that name exists, so no
+//! user has ever written to the state.
 
 use weir_controller::decide::{ApiError, ControllerResponse, CreateTopicsRequest};
 use weir_controller::image::DELIVERY_VERSION_FEATURE;

@@ -127,8 +127,7 @@ impl Restarter {
         let request = Request { method: Method::GET, url, headers: HeaderMap::new(), body: None };
         let failure = match self.nodes.send(&request).await {
             Ok(answer) => match answer.status {
-                // The first releases lack the route.
-                StatusCode::OK | StatusCode::NOT_FOUND => return Ok(None),
+                StatusCode::OK => return Ok(None),
                 StatusCode::SERVICE_UNAVAILABLE => {
                     return Ok(Some(String::from_utf8_lossy(&answer.body).trim().to_owned()));
                 }

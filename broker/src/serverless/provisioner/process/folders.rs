@@ -136,7 +136,7 @@ impl Folders {
         neighbours.map(|entry| entry.path().join(&below)).find(|folder| has_data(folder))
     }
 
-    /// The warning about brokers that an earlier release has put outside the node's volumes.
+    /// The warning about brokers whose folders are outside the node's volumes.
     pub(super) fn warning(&self) -> Option<Trouble> {
         let outside = self.outside.as_ref().filter(|place| brokers_in(place).is_ok_and(|found| !found.is_empty()))?;
         Some(Trouble {

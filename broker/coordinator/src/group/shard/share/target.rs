@@ -36,7 +36,7 @@ impl Draft {
     }
 
     /// Whether each member has a target, and each subscribed partition is in one. In a group that is not divided, each is in
-    /// the targets of all its subscribers, which an earlier release did not provide.
+    /// the targets of all its subscribers. Stored targets may give it to only some of them.
     fn has_complete_targets(&self) -> bool {
         let targeted = self.group.members().flat_map(|(_, member)| member.targeted()).into_set();
         let topics = self.group.own().topics().filter_map(|name| self.image.topic_by_name(name));
