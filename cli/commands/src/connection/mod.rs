@@ -119,6 +119,16 @@ impl Connection {
         Self { bootstrap, login, registry, ..if self.has_tls() { self } else { other.clone() } }
     }
 
+    /// Drops a registry that `changes` would carry over to brokers that may be another cluster's. Returns whether there was one.
+    pub(crate) fn forget_registry_for(&mut self, changes: &Self) -> bool {
+        let (Some(old), Some(new)) = (&self.bootstrap, &changes.bootstrap) else { return false };
+        let none = RegistryOptions::default();
+        if changes.registry != none || old.0.iter().any(|broker| new.0.contains(broker)) {
+            return false;
+        }
+        std::mem::take(&mut self.registry) != none
+    }
+
     fn has_tls(&self) -> bool {
         self.tls_ca.is_some() || self.tls_config.is_some() || self.tls_insecure
     }

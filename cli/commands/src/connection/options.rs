@@ -93,7 +93,7 @@ impl ConnectionOptions {
 
     fn registry_with(&self, for_others: &Connection) -> Result<RegistryChoice, CommandError> {
         let mut chosen = self.typed.registry.clone();
-        let (_, context) = self.address_and_context()?;
+        let (address, context) = self.address_and_context()?;
         // The brokers that were named together with the registry.
         let mut companions = None;
         if chosen == RegistryOptions::default() && self.context.is_none() {
@@ -107,7 +107,7 @@ impl ConnectionOptions {
         if chosen == RegistryOptions::default() && context.registry != chosen {
             companions = Some(context.bootstrap());
         }
-        let cluster = Box::new(self.resolve()?);
+        let cluster = Box::new(self.over(address, context));
         let is_doubtful = companions.is_some_and(|brokers| brokers != cluster.bootstrap());
         Ok(match cluster.registry_access(chosen, for_others)? {
             Some(access) if is_doubtful => RegistryChoice::Doubtful(access, cluster),
@@ -122,9 +122,14 @@ impl ConnectionOptions {
     /// result is the context's, because only that one is tied to the cluster.
     pub(crate) fn resolve(&self) -> Result<Connection, CommandError> {
         let (bootstrap, named) = self.address_and_context()?;
+        Ok(self.over(bootstrap, named))
+    }
+
+    /// The settings of a context, with the options that replace them.
+    fn over(&self, bootstrap: Option<Bootstrap>, named: Connection) -> Connection {
         let chosen =
             Connection { bootstrap, login: self.typed.login.clone().or_variable(), ..self.typed.clone() }.or(&named);
-        Ok(Connection { bootstrap: Some(chosen.bootstrap()), registry: named.registry, ..chosen })
+        Connection { bootstrap: Some(chosen.bootstrap()), registry: named.registry, ..chosen }
     }
 
     /// The address that an option or a variable names, and the settings of the context that applies.

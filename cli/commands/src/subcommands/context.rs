@@ -92,7 +92,10 @@ pub(crate) fn run(arguments: Arguments) -> Result<(), CommandError> {
             }
             // Without a current directory, relative paths stay as they are.
             let here = env::current_dir().unwrap_or_default();
-            let known = file.contexts().get(&name).cloned().unwrap_or_default();
+            let mut known = file.contexts().get(&name).cloned().unwrap_or_default();
+            if known.forget_registry_for(&connection) {
+                output::remark("the brokers are new, so the context's registry is dropped: --registry names one");
+            }
             file.set(&name, &connection.with_files_in(&here).or(&known))?;
             let way = if file.current() == Some(&name) {
                 "commands talk to it now".to_owned()

@@ -107,3 +107,17 @@ fn the_registry_in_the_environment_is_not_used_for_another_cluster() {
     let listed = shell.weir(&format!("schema list -o json --bootstrap {by_another_name}")).json();
     assert!(listed.to_string().contains("t-value") && listed.as_array().unwrap().len() == 1, "{listed}");
 }
+
+#[test]
+fn a_context_that_gets_other_brokers_does_not_keep_its_registry() {
+    let ((first, _), (second, _)) = (start(), start());
+    let shell = Shell::with(&[]);
+    shell.prepare(&[
+        &format!("context set a --bootstrap {} --registry {}", first.address(), first.web_url()),
+        "schema register t-value 1.avsc --context a",
+        &format!("context set a --bootstrap {},kafka.invalid:9092", first.address()),
+    ]);
+    assert!(shell.weir("context show a -o json").json().get("registry").is_some());
+    shell.prepare(&[&format!("context set a --bootstrap {}", second.address())]);
+    assert_eq!(shell.weir("schema list -o json --context a").json(), json!([]));
+}
