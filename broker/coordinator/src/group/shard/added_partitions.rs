@@ -3,7 +3,8 @@
 //!
 //! A group *knows* the partitions that a topic had when the group began to read it, and those that it was given since. Each
 //! offset stores their number, which a commit takes over from the offset of the group's last partition. So an increase is
-//! noticed that happened while no broker ran the shard. The number is in memory for offsets that lack it.
+//! noticed that happened while no broker ran the shard. An offset that lacks the number gets it at the periodic check, and
+//! has it in memory until then.
 //!
 //! A group without offsets in the topic may never commit, and would read a stored offset at each of its starts. So nothing is
 //! stored for it: OffsetFetch answers 0 until the group commits, or begins anew after it was empty.
@@ -65,6 +66,24 @@ impl GroupCoordinatorShard {
                 known_partitions: Some(partition + 1),
             };
             effects.records.push(record(group_id, topic, partition, value));
+        }
+    }
+
+    /// Writes the number of known partitions into the offsets that lack it, so that a stopped group keeps it through a restart.
+    pub(super) fn store_known_partitions(&self, group_id: &str, effects: &mut Effects) {
+        let Some(noted) = self.soft.known_partitions.get(group_id) else { return };
+        let image = self.cluster.image();
+        for topic in self.topics_read_by(&image, group_id) {
+            // An offset with an expiry time has a form without room for the number.
+            if let Some(known) = noted.get(&topic.id)
+                && let Some((partition, last)) = self.offsets_in(group_id, topic).next_back()
+                && last.known_partitions.is_none()
+                && last.expire_timestamp_ms.is_none()
+                && !self.durable.pending().holds(group_id, &topic.name, partition)
+            {
+                let value = OffsetCommitValue { known_partitions: Some(*known), ..last.clone() };
+                effects.records.push(record(group_id, topic, partition, value));
+            }
         }
     }
 
@@ -198,9 +217,14 @@ impl GroupCoordinatorShard {
             // Outdated targets lack the partitions of the members that have left.
             && !group.needs_target()
         {
+            let mut by_id = AHashMap::new();
             for unit in group.members().flat_map(|(_, member)| member.targeted()) {
-                if let Some(topic) = image.topic(unit.topic) {
-                    note(StrBytes::from_string(topic.name.to_string()), unit.index);
+                let last = by_id.entry(unit.topic).or_insert(unit.index);
+                *last = unit.index.max(*last);
+            }
+            for (id, partition) in by_id {
+                if let Some(topic) = image.topic(id) {
+                    note(StrBytes::from_string(topic.name.to_string()), partition);
                 }
             }
         }

@@ -40,6 +40,9 @@ impl GroupCoordinatorShard {
         unchanged.retain(|group_id| {
             let before = effects.records.len();
             self.begin_added_offsets(now, group_id, effects);
+            if effects.records.len() == before {
+                self.store_known_partitions(group_id, effects);
+            }
             effects.records.len() == before
         });
         let before = effects.records.len();

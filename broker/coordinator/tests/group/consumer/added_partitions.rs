@@ -1,5 +1,6 @@
 //! A group reads a partition that is added to its topic from the beginning, with either protocol.
 
+use weir_coordinator::group::CoordinatorRecord;
 use weir_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use weir_protocol::messages::{OffsetDeleteRequest, TopicName};
 
@@ -95,6 +96,21 @@ fn offsets_without_the_number_of_partitions_get_it_when_they_are_loaded() {
     bench.fail_over();
     bench.cluster.grow(TOPIC, 7);
     assert_eq!(bench.fetched(GROUP, TOPIC, 7), [7, -1, -1, -1, -1, -1, 0]);
+}
+
+#[test]
+fn the_periodic_check_stores_the_number_for_a_group_that_commits_no_more() {
+    let mut bench = committed();
+    for record in &mut bench.log {
+        if let CoordinatorRecord::OffsetCommit { value: Some(value), .. } = record {
+            value.known_partitions = None;
+        }
+    }
+    bench.fail_over();
+    bench.advance(bench.config.offsets_retention_check_interval_ms);
+    bench.cluster.grow(SMALL, 3);
+    bench.fail_over();
+    assert_eq!(bench.fetched(GROUP, SMALL, 3), [7, -1, 0]);
 }
 
 #[test]

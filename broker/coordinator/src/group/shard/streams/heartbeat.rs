@@ -59,7 +59,9 @@ impl GroupCoordinatorShard {
             let response = self.streams_leave(now, request, effects)?;
             return Ok(StreamsAnswer { response, missing_topics: Vec::new() });
         }
-        self.before_first_member(&request.group_id);
+        if request.member_epoch == 0 {
+            self.before_first_member(&request.group_id);
+        }
         let mut admitted = self.admit_to_streams(now, request)?;
         let (id, is_first) = (admitted.draft.id.clone(), admitted.is_first);
         let mut application = self.soft.applications.remove(&id).filter(|_| !is_first).unwrap_or_default();
