@@ -21,18 +21,39 @@ use super::PartitionError;
 
 /// Time after a refusal during which a missing sequence is attributed to it.
 const GRACE_MS: i64 = 5_000;
-/// Time of the last refusal, if there was none or none lately.
-const NEVER: i64 = i64::MIN;
 
-/// The last time that a partition asked a producer to try again.
-#[derive(Debug)]
-pub(super) struct Refusals(AtomicI64);
+/// A period that is usually over, and then costs no reading of the clock.
+#[derive(Debug, Default)]
+struct Period {
+    /// 0 once the end has been noticed.
+    until_ms: AtomicI64,
+}
 
-impl Default for Refusals {
-    fn default() -> Self {
-        Self(AtomicI64::new(NEVER))
+impl Period {
+    fn prolong(&self, until_ms: i64) {
+        self.until_ms.store(until_ms, Ordering::Relaxed);
+    }
+
+    /// Whether it lasts. The first call after its end runs `on_end`.
+    fn lasts(&self, now_ms: impl FnOnce() -> i64, on_end: impl FnOnce()) -> bool {
+        let until_ms = self.until_ms.load(Ordering::Relaxed);
+        if until_ms == 0 {
+            return false;
+        }
+        if now_ms() < until_ms {
+            return true;
+        }
+        // Another thread may just have prolonged it.
+        if self.until_ms.compare_exchange(until_ms, 0, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+            on_end();
+        }
+        false
     }
 }
+
+/// The time after a partition has asked a producer to try again.
+#[derive(Debug, Default)]
+pub(super) struct Refusals(Period);
 
 impl Refusals {
     /// Notes an error at `now_ms`, and returns the error that the producer gets.
@@ -40,7 +61,7 @@ impl Refusals {
     pub(super) fn note(&self, error: PartitionError, now_ms: i64) -> PartitionError {
         match error.code {
             ErrorCode::NotLeaderOrFollower | ErrorCode::NotEnoughReplicas | ErrorCode::KafkaStorageError => {
-                self.0.store(now_ms, Ordering::Relaxed);
+                self.0.prolong(now_ms + GRACE_MS);
                 error
             }
             ErrorCode::OutOfOrderSequenceNumber if self.is_recent(|| now_ms) => Self::send_again(),
@@ -50,16 +71,7 @@ impl Refusals {
 
     /// Whether a missing batch may be one that was refused. The clock is read only if there was a refusal.
     pub(super) fn is_recent(&self, now_ms: impl FnOnce() -> i64) -> bool {
-        let refused_ms = self.0.load(Ordering::Relaxed);
-        if refused_ms == NEVER {
-            return false;
-        }
-        let is_recent = now_ms().saturating_sub(refused_ms) < GRACE_MS;
-        if !is_recent {
-            // Keeps a later refusal that another thread has just noted.
-            let _ = self.0.compare_exchange(refused_ms, NEVER, Ordering::Relaxed, Ordering::Relaxed);
-        }
-        is_recent
+        self.0.lasts(now_ms, || {})
     }
 
     /// The error for a batch whose predecessor may have been refused. It does not count as a refusal itself.
@@ -97,8 +109,7 @@ impl Unconfirmed {
 /// At other times no batch is rejected, because KafkaJS mixes up its sequences after a request that has failed in part.
 #[derive(Debug, Default)]
 pub(super) struct Continuations {
-    /// 0 while no batch is rejected.
-    until_ms: AtomicI64,
+    watch: Period,
     rejected: Mutex<Vec<BatchHeader>>,
 }
 
@@ -109,20 +120,12 @@ impl Continuations {
     const WATCH_MS: i64 = 120_000;
 
     pub(super) fn on_new_route(&self, now_ms: i64) {
-        self.until_ms.store(now_ms + Self::WATCH_MS, Ordering::Relaxed);
+        self.watch.prolong(now_ms + Self::WATCH_MS);
     }
 
     /// Whether the route has changed lately. The clock is read only if it may have.
     pub(super) fn is_watching(&self, now_ms: impl FnOnce() -> i64) -> bool {
-        let until_ms = self.until_ms.load(Ordering::Relaxed);
-        if until_ms == 0 {
-            return false;
-        }
-        let is_watching = now_ms() < until_ms;
-        if !is_watching && self.until_ms.compare_exchange(until_ms, 0, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
-            *self.rejected.lock() = Vec::new();
-        }
-        is_watching
+        self.watch.lasts(now_ms, || *self.rejected.lock() = Vec::new())
     }
 
     /// Whether `batch` may be appended. If not, its retry may.
