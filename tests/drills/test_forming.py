@@ -2,6 +2,7 @@
 
 import json
 
+from confluent_kafka import KafkaError
 from harness import eventually
 
 
@@ -15,7 +16,7 @@ def test_no_topic_is_created_with_fewer_replicas_while_a_cluster_forms(site):
     eventually(first.is_ready)
     eventually(second.is_ready)
     producer = cluster.producer({"bootstrap.servers": first.address})
-    assert producer.list_topics("automatic").topics["automatic"].error
+    assert producer.list_topics("automatic").topics["automatic"].error.code() == KafkaError.LEADER_NOT_AVAILABLE
     assert "still forming" in cluster.weir("topic", "create", "early", check=False).stderr
     cluster.weir("topic", "create", "chosen", "--replication-factor", 2)
     late.start()

@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from confluent_kafka import TopicPartition
+from confluent_kafka import OFFSET_INVALID, TopicPartition
 from harness import PATIENCE_S, eventually, unique
 from rig import COMPACTED, IDEMPOTENT, TIERED, values
 
@@ -51,9 +51,9 @@ def commit(cluster, group, topic, offset):
     cluster.commit(group, [TopicPartition(topic, 0, offset, "mark")])
 
 
-def committed(cluster, group, topic):
+def committed(cluster, group, topic, partition=0):
     with closing(cluster.consumer(group)) as consumer:
-        found = consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)[0]
+        found = consumer.committed([TopicPartition(topic, partition)], PATIENCE_S)[0]
         return found.offset, found.metadata
 
 
@@ -87,6 +87,17 @@ def test_deleted_topics_come_back_with_their_offsets_settings_and_groups(cluster
         assert cluster.records(topic) == written[topic] | {2: b"later"}
         assert committed(cluster, f"{topic}-readers", topic)[0] == 2
     cluster.until_health(True)
+
+
+def test_a_restored_group_begins_an_added_partition_at_0(cluster, bucket):
+    topic = cluster.create(unique("grown"), TIERED, partitions=2)
+    cluster.write(topic, [b"value"])
+    commit(cluster, f"{topic}-readers", topic, 1)
+    cluster.weir("topic", "alter", topic, "--partitions", 3)
+    bucket.until_backups()
+    delete(cluster, topic)
+    restore(cluster, topic)
+    assert [committed(cluster, f"{topic}-readers", topic, partition)[0] for partition in range(3)] == [1, OFFSET_INVALID, 0]
 
 
 def test_a_producer_of_the_former_topic_loses_no_record_and_its_open_transaction_is_aborted(cluster, bucket):

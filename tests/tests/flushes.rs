@@ -1,6 +1,10 @@
 //! `acks=all` means two brokers or a disk, and appends wait for a disk that is behind. The tests hold the node's flushes.
 
+use std::io;
+
 use bytes::Bytes;
+use kafka_protocol::messages::ListOffsetsRequest;
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use tempfile::TempDir;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
@@ -8,7 +12,7 @@ use weir_protocol::records::BatchBuilder;
 use weir_storage::manager::MAX_UNFLUSHED_BYTES;
 use weir_tests::cluster::{Cluster, NodeOptions};
 use weir_tests::hold_points::{Hold, HoldPoints};
-use weir_tests::wire::{NewTopic, PRODUCE, Wire, produce_request};
+use weir_tests::wire::{NewTopic, PRODUCE, Wire, produce_request, topic_name};
 use weir_wait::{PATIENCE, matching, until};
 
 const TOPIC: &str = "orders";
@@ -21,7 +25,7 @@ const LONG_MS: i32 = 30_000;
 struct Lone {
     wire: Wire,
     points: HoldPoints,
-    _cluster: Cluster,
+    cluster: Cluster,
     _dir: TempDir,
 }
 
@@ -35,7 +39,7 @@ impl Lone {
         let mut wire = Wire::connect(&cluster.bootstrap()).expect("connected");
         wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
         until("the node leads", || matching(wire.fetch(TOPIC, 0, 0, 1)?.error_code, |code| *code == 0));
-        Self { wire, points, _cluster: cluster, _dir: dir }
+        Self { wire, points, cluster, _dir: dir }
     }
 
     fn hold_flushes(&self) -> Hold {
@@ -46,6 +50,14 @@ impl Lone {
         let request = produce_request(TOPIC, 0, batch.clone()).with_acks(acks).with_timeout_ms(timeout_ms);
         let response = self.wire.call(&request, PRODUCE).expect("an answer");
         ErrorCode::from_code(response.responses[0].partition_responses[0].error_code)
+    }
+
+    fn latest_offset(&mut self) -> io::Result<(ErrorCode, i64)> {
+        let partition = ListOffsetsPartition::default().with_timestamp(-1);
+        let topic = ListOffsetsTopic::default().with_name(topic_name(TOPIC)).with_partitions(vec![partition]);
+        let request = ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
+        let answer = &self.wire.call(&request, 7)?.topics[0].partitions[0];
+        Ok((ErrorCode::from_code(answer.error_code), answer.offset))
     }
 
     fn high_watermark(&mut self) -> i64 {
@@ -74,6 +86,22 @@ fn a_lone_node_acknowledges_acks_1_at_once_and_flushes_afterwards() {
     let hold = node.hold_flushes();
     assert_eq!((node.produce(&batch(10), 1, BRIEF_MS), node.high_watermark()), (ErrorCode::None, 1));
     hold.wait_until_reached(PATIENCE).expect("a flush");
+}
+
+#[test]
+fn the_end_that_consumers_have_seen_does_not_go_back_after_a_kill() {
+    let mut node = Lone::start(&[]);
+    let hold = node.hold_flushes();
+    assert_eq!((node.produce(&batch(10), 1, BRIEF_MS), node.high_watermark()), (ErrorCode::None, 1));
+    node.cluster.node(0).kill().expect("killed");
+    node.cluster.node(0).start(PATIENCE).expect("started");
+    node.wire = Wire::connect(&node.cluster.bootstrap()).expect("connected");
+    let answers = [ErrorCode::None, ErrorCode::OffsetNotAvailable];
+    let (error, end) =
+        until("the node leads", || matching(node.latest_offset()?, |(error, _)| answers.contains(error)));
+    assert!(error == ErrorCode::OffsetNotAvailable || end == 1, "the log ends at {end}");
+    hold.release();
+    until("the end is known", || matching(node.latest_offset()?, |answer| *answer == (ErrorCode::None, 1)));
 }
 
 #[test]

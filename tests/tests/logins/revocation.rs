@@ -160,6 +160,15 @@ fn a_command_changes_and_deletes_its_own_user_with_either_mechanism() {
     }
 }
 
+#[test]
+fn a_command_deletes_its_own_user_after_the_others() {
+    let site = Site::start();
+    let line = format!("user delete ann ben --yes --bootstrap {} --user ann --password-file ann", site.node.address);
+    weir(site.home.path(), &line).unwrap();
+    let users = site.run("user list");
+    assert!(!users.contains("ann") && !users.contains("ben"), "{users}");
+}
+
 #[tokio::test]
 async fn a_deleted_access_key_ends_only_its_own_connections() {
     let site = Site::start();
