@@ -7,7 +7,7 @@ import subprocess
 import pytest
 from harness import CACHE, PATIENCE_S, eventually, secret_file, unique
 
-DUCKDB = CACHE / "deliveries/duckdb_cli/duckdb"
+DUCKDB = CACHE / "clouds/duckdb_cli/duckdb"
 VALUES = [json.dumps({"n": number}) for number in range(100)]
 
 
@@ -24,7 +24,7 @@ def topic(cluster):
 
 
 def sql(cluster, home, variables, query):
-    files = [next(CACHE.glob(f"*/duckdb_extension_{name}/extensions/*/*.duckdb_extension")) for name in ("httpfs", "azure", "avro", "iceberg")]
+    files = [next(CACHE.glob(f"clouds/duckdb_extension_{name}/extensions/*/*.duckdb_extension")) for name in ("httpfs", "azure", "avro", "iceberg")]
     (home / ".duckdbrc").write_text("SET autoinstall_known_extensions = false;\n" + "".join(f"LOAD '{file}';\n" for file in files))
     command = [cluster.binary, "sql", query, "--last-commit", "-o", "csv", "--bootstrap", cluster.bootstrap]
     variables = os.environ | {"HOME": str(home), "PATH": str(DUCKDB.parent)} | variables
