@@ -11,8 +11,9 @@ use crate::report::{Measured, Sheet};
 
 const PARTITIONS: u32 = 1_000;
 const QUICK_PARTITIONS: u32 = 30;
-/// Time between two records of a partition.
-const SPACING: Duration = Duration::from_millis(50);
+/// Time between two records of a partition. librdkafka sends a request for each, and three nodes share the machine with it. The
+/// partitions take turns, so some record meets the beginning of every pause.
+const SPACING: Duration = Duration::from_millis(250);
 
 pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let dir = tempfile::Builder::new().prefix("hand-over-").tempdir_in(bench.work_dir)?;
