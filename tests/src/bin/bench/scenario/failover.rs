@@ -17,15 +17,15 @@ use weir_tests::gaps::Gaps;
 use weir_tests::ledger::Ledger;
 use weir_tests::load::Load;
 
-pub(super) const NODES: usize = 3;
-pub(super) const TOPIC: &str = "failover";
+const NODES: usize = 3;
+const TOPIC: &str = "failover";
 const PARTITIONS: i32 = 6;
 /// Time between two records, which go to each partition in turn.
 const PACE: Duration = Duration::from_micros(500);
 /// How long the load runs undisturbed.
-pub(super) const CALM: Duration = Duration::from_millis(500);
+const CALM: Duration = Duration::from_millis(500);
 /// How long a node may take to come back, and the cluster to be whole.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Number of faults of each kind, and how long they last: longer than the cluster takes to go on without the broker.
 struct Strikes {
@@ -58,41 +58,27 @@ impl Strikes {
 pub(super) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
     let dir = tempfile::Builder::new().prefix("failover-").tempdir_in(bench.work_dir)?;
     let mut cluster = start(dir.path(), measured)?;
-    let strikes = Strikes::of(bench, measured);
-    let violations =
-        under_load(&mut cluster, PARTITIONS, PACE, |cluster, gaps| strike(&strikes, cluster, gaps, measured, sheet))?;
-    sheet.add("failover.violations", measured, violations as f64);
-    Ok(())
-}
-
-/// Runs `work` while a producer writes a record every `pace`. Returns the number of records that were lost, doubled or reordered.
-pub(super) fn under_load(
-    cluster: &mut Cluster,
-    partitions: i32,
-    pace: Duration,
-    work: impl FnOnce(&mut Cluster, &Gaps) -> io::Result<()>,
-) -> io::Result<u64> {
     let load = Load {
         bootstrap: cluster.bootstrap(),
         topic: TOPIC.to_owned(),
-        partitions,
+        partitions: PARTITIONS,
         // A dead node must not keep the client waiting for long, nor fill the queue so that other partitions wait.
         producer: vec![
             ("queue.buffering.max.messages", "1000000".into()),
             ("request.timeout.ms", "1000".into()),
             ("socket.timeout.ms", "1000".into()),
         ],
-        pace: Some(pace),
+        pace: Some(PACE),
         settle: PATIENCE,
     };
     load.create_topic(NODES as i32, &[]).map_err(io::Error::other)?;
     let ledger = Arc::new(Mutex::new(Ledger::default()));
-    let gaps = Arc::new(Gaps::new(partitions));
+    let gaps = Arc::new(Gaps::new(PARTITIONS));
     let goes_on = Arc::new(AtomicBool::new(true));
     let producer = load.producer(Arc::clone(&ledger), Arc::clone(&gaps)).map_err(io::Error::other)?;
     let sender = load.spawn_sender(Arc::clone(&producer), Arc::clone(&goes_on));
 
-    work(cluster, &gaps)?;
+    strike(&Strikes::of(bench, measured), &mut cluster, &gaps, measured, sheet)?;
 
     goes_on.store(false, Ordering::Relaxed);
     let sent = sender.join().map_err(|_| io::Error::other("the sender died"))?.map_err(io::Error::other)?;
@@ -103,7 +89,8 @@ pub(super) fn under_load(
     let ledger = ledger.into_inner().unwrap_or_else(PoisonError::into_inner);
     let unacknowledged = sent.saturating_sub(ledger.acknowledged() as u64 + unplaced);
     let everything = load.read_everything().map_err(io::Error::other)?;
-    Ok(ledger.settle(everything).len() as u64 + unacknowledged)
+    sheet.add("failover.violations", measured, (ledger.settle(everything).len() as u64 + unacknowledged) as f64);
+    Ok(())
 }
 
 fn strike(
@@ -176,7 +163,7 @@ fn each(
 
 /// Waits until the cluster is whole, every node leads its share and writes to every partition are acknowledged without
 /// a gap; returns the place of the active controller.
-pub(super) fn calm(cluster: &Cluster, gaps: &Gaps) -> io::Result<usize> {
+fn calm(cluster: &Cluster, gaps: &Gaps) -> io::Result<usize> {
     let watch = cluster.watch();
     watch.wait_until_whole(TOPIC, PATIENCE)?;
     watch.return_leaders(TOPIC, PATIENCE)?;
@@ -194,6 +181,6 @@ pub(super) fn calm(cluster: &Cluster, gaps: &Gaps) -> io::Result<usize> {
     cluster.place_of(id).ok_or_else(|| io::Error::other("an active controller that is no node"))
 }
 
-pub(super) fn worst(gaps: &Gaps) -> f64 {
+fn worst(gaps: &Gaps) -> f64 {
     gaps.longest().into_iter().max().unwrap_or_default().as_secs_f64()
 }
