@@ -18,7 +18,7 @@
 //! Every input may be hostile. Its size and depth are checked before a library sees it, and no reference is followed to a
 //! URL or a file.
 
-mod avro;
+pub mod avro;
 mod branched;
 pub mod frame;
 mod json;

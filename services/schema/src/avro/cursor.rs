@@ -1,4 +1,4 @@
-//! Reads the parts of Avro's binary encoding from a payload.
+//! Reads the parts of Avro's binary encoding from a payload or a container file.
 //!
 //! A null or a record takes no byte of its own, so a few bytes can stand for any number of values. The cursor counts fields
 //! and items against an allowance, which keeps the work within a multiple of the payload's size.
@@ -13,14 +13,27 @@ pub(super) const MAX_VALUES_PER_BYTE: u64 = 32;
 
 const NOT_UTF8: Problem<'static> = Problem::Malformed("UTF-8 string");
 
-pub(super) struct Cursor<'a> {
+/// The bytes that have not been read yet.
+pub struct Cursor<'a> {
     rest: &'a [u8],
     values_left: u64,
+    checks_block_sizes: bool,
 }
 
 impl<'a> Cursor<'a> {
     pub(super) fn new(payload: &'a [u8]) -> Self {
-        Self { rest: payload, values_left: FREE_VALUES + MAX_VALUES_PER_BYTE * payload.len() as u64 }
+        let values_left = FREE_VALUES + MAX_VALUES_PER_BYTE * payload.len() as u64;
+        Self { rest: payload, values_left, checks_block_sizes: true }
+    }
+
+    /// Reads a part of a container file. The caller must limit the number of values. The sizes of blocks are ignored.
+    pub fn of_file(bytes: &'a [u8]) -> Self {
+        Self { rest: bytes, values_left: u64::MAX, checks_block_sizes: false }
+    }
+
+    /// The number of unread bytes.
+    pub fn bytes_left(&self) -> usize {
+        self.rest.len()
     }
 
     /// Checks that the whole payload has been read.
@@ -35,8 +48,9 @@ impl<'a> Cursor<'a> {
         Ok(())
     }
 
+    /// Reads a fixed number of bytes.
     #[inline]
-    pub(super) fn take(&mut self, length: usize) -> Result<&'a [u8], Fault<'a>> {
+    pub fn take(&mut self, length: usize) -> Result<&'a [u8], Fault<'a>> {
         Ok(self.rest.split_off(..length).ok_or(Problem::Truncated)?)
     }
 
@@ -59,8 +73,9 @@ impl<'a> Cursor<'a> {
         self.zigzag(i32::BITS, "int")
     }
 
+    /// Reads a number of up to 64 bits.
     #[inline]
-    pub(super) fn long(&mut self) -> Result<i64, Fault<'a>> {
+    pub fn long(&mut self) -> Result<i64, Fault<'a>> {
         self.zigzag(i64::BITS, "long")
     }
 
@@ -90,13 +105,15 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    /// Reads a long that must not be negative.
     #[inline(always)]
-    fn length(&mut self) -> Result<usize, Fault<'a>> {
+    pub fn length(&mut self) -> Result<usize, Fault<'a>> {
         usize::try_from(self.long()?).map_err(|_| Problem::Malformed("length").into())
     }
 
+    /// Reads a length, and that many bytes.
     #[inline(always)]
-    pub(super) fn bytes(&mut self) -> Result<&'a [u8], Fault<'a>> {
+    pub fn bytes(&mut self) -> Result<&'a [u8], Fault<'a>> {
         let length = self.length()?;
         self.take(length)
     }
@@ -127,7 +144,7 @@ impl<'a> Cursor<'a> {
 
     /// Calls `item` for each item of an array or a map. Items come in blocks; a negative count is followed by the block's
     /// size, which readers trust when they skip it.
-    pub(super) fn items(&mut self, mut item: impl FnMut(&mut Self) -> Result<(), Fault<'a>>) -> Result<(), Fault<'a>> {
+    pub fn items<E: From<Fault<'a>>>(&mut self, mut item: impl FnMut(&mut Self) -> Result<(), E>) -> Result<(), E> {
         loop {
             let count = self.long()?;
             if count == 0 {
@@ -139,8 +156,8 @@ impl<'a> Cursor<'a> {
             for _ in 0..count.unsigned_abs() {
                 item(self)?;
             }
-            if size.is_some_and(|size| size != before - self.rest.len()) {
-                return Err(Problem::Malformed("size of a block").into());
+            if size.is_some_and(|size| size != before - self.rest.len()) && self.checks_block_sizes {
+                return Err(Fault::from(Problem::Malformed("size of a block")).into());
             }
         }
     }

@@ -55,7 +55,7 @@ pub(super) enum Problem<'a> {
 
 /// A problem with its place. The box keeps results small on the path of valid records.
 #[derive(Debug)]
-pub(super) struct Fault<'a>(Box<Located<'a>>);
+pub struct Fault<'a>(Box<Located<'a>>);
 
 #[derive(Debug)]
 struct Located<'a> {
@@ -70,6 +70,16 @@ impl<'a> Fault<'a> {
     pub(super) fn within(mut self, field: &'a str) -> Self {
         self.0.fields.push(field);
         self
+    }
+
+    /// The part that breaks the rules of the binary encoding, if that is the problem.
+    pub fn malformed_part(&self) -> Option<&'static str> {
+        match self.0.problem {
+            Problem::Truncated => Some("end"),
+            Problem::Malformed("long") => Some("number"),
+            Problem::Malformed(part) => Some(part),
+            _ => None,
+        }
     }
 
     /// The number of fields in its path.

@@ -6,7 +6,7 @@
 //! | `jackson`, `parse`, `defaults`, `print` | from a text to that graph, and back |
 //! | `rules`, `compatibility` | whether a reader can read a writer: one pair of types, and whole schemas |
 //! | `logical_changes` | the changes that are compatible, but alter values |
-//! | `fault`, `cursor`, `validate` | the binary encoding |
+//! | `fault`, `cursor`, `validate` | the binary encoding, whose parts also serve the manifests of `weir_table` |
 //! | `decimal`, `decode`, `literal`, `scalar`, `encode` | from that encoding to JSON, and back |
 //! | `unfold`, `walk` | shapes, and typed values |
 //!
@@ -40,10 +40,13 @@ mod unfold;
 mod validate;
 mod walk;
 
+pub use self::cursor::Cursor;
 pub(crate) use self::decode::branched;
+pub use self::fault::Fault;
 use self::literal::Literal;
 use self::parse::Parser;
 use self::print::Form;
+pub use self::scalar::{write_bytes, write_long};
 use self::types::{Kind, TypeId, Types};
 pub(crate) use self::unfold::{Step, unfold};
 pub(crate) use self::walk::walk;

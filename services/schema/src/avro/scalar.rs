@@ -91,7 +91,9 @@ pub(super) fn non_finite(text: &str) -> Option<f64> {
     }
 }
 
-pub(super) fn write_long(value: i64, out: &mut Vec<u8>) {
+/// Writes an int or a long.
+#[inline]
+pub fn write_long(value: i64, out: &mut Vec<u8>) {
     let mut rest = ((value << 1) ^ (value >> 63)) as u64;
     while rest >= 0x80 {
         out.push(rest as u8 | 0x80);
@@ -105,7 +107,9 @@ pub(super) fn write_count(count: usize, out: &mut Vec<u8>) {
     write_long(count as i64, out);
 }
 
-pub(super) fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+/// Writes bytes or a string, after their length.
+#[inline]
+pub fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     write_count(bytes.len(), out);
     out.extend_from_slice(bytes);
 }

@@ -2,7 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use super::avro::{Datum, Decoder};
+use weir_schema::avro::Cursor;
+
+use super::avro::Datum;
 use super::{DataFile, schemas};
 
 /// The statistics of a file's time column, or of another with 64-bit values. A writer may leave out any of them.
@@ -28,7 +30,7 @@ pub enum Verdict {
 impl Times {
     /// Reads the statistics of the column with this id.
     pub fn of(file: &DataFile, column: i32) -> Self {
-        let details = Decoder::new(&file.details).record(&schemas::FILE_DETAILS).unwrap_or(Datum::Null);
+        let details = Datum::read(&mut Cursor::of_file(&file.details), &schemas::FILE_DETAILS).unwrap_or(Datum::Null);
         let pair = |map: i32, key: i32| {
             let Datum::Array(pairs) = details.field(map) else { return None };
             pairs.iter().find(|pair| pair.number(key) == Ok(column))

@@ -1,6 +1,8 @@
 //! A manifest: files of one partition spec, each with the commit that has added it.
 
-use super::avro::{self, Datum, Unreadable, Writer, put_bytes, put_long, put_optional};
+use weir_schema::avro::{write_bytes, write_long};
+
+use super::avro::{self, Datum, Unreadable, Writer, put_optional};
 use super::data_file::{Content, DataFile};
 use super::manifest_list::Manifest;
 use super::merging::Size;
@@ -107,16 +109,16 @@ pub(super) fn write(
     let mut writer = Writer::new(&schemas::manifest(spec, types), &metadata);
     for ManifestEntry { status, snapshot_id, sequence, file_sequence, file } in entries {
         let out = writer.record();
-        put_long(out, *status as i64);
+        write_long(*status as i64, out);
         put_optional(out, Some(*snapshot_id));
         put_optional(out, (*status != Status::Added).then_some(*sequence));
         put_optional(out, *file_sequence);
-        put_long(out, file.content as i64);
-        put_bytes(out, file.url.as_bytes());
-        put_bytes(out, file.format.as_bytes());
+        write_long(file.content as i64, out);
+        write_bytes(file.url.as_bytes(), out);
+        write_bytes(file.format.as_bytes(), out);
         file.partition.write(types, out)?;
-        put_long(out, file.size.rows as i64);
-        put_long(out, file.size.bytes as i64);
+        write_long(file.size.rows as i64, out);
+        write_long(file.size.bytes as i64, out);
         out.extend(&file.details);
     }
     Some(writer.finish())

@@ -1,6 +1,8 @@
 //! The manifest list: the manifests of one snapshot.
 
-use super::avro::{self, Unreadable, Writer, put_bytes, put_long};
+use weir_schema::avro::{write_bytes, write_long};
+
+use super::avro::{self, Unreadable, Writer};
 use super::metadata::Snapshot;
 use super::schemas;
 
@@ -74,11 +76,11 @@ pub(super) fn write(snapshot: &Snapshot, manifests: &[Manifest]) -> Vec<u8> {
     let mut writer = Writer::new(&schemas::manifest_list(), &metadata);
     for it in manifests {
         let out = writer.record();
-        put_bytes(out, it.url.as_bytes());
+        write_bytes(it.url.as_bytes(), out);
         let head =
             [it.bytes as i64, it.spec_id.into(), it.holds_deletes.into(), it.sequence, it.min_sequence, it.snapshot_id];
         for number in head.into_iter().chain(it.files.map(i64::from)).chain(it.rows.map(|rows| rows as i64)) {
-            put_long(out, number);
+            write_long(number, out);
         }
         out.extend(&it.details);
     }

@@ -1,6 +1,8 @@
 //! The partition specs under which Weir writes files, and the partition of a file.
 
-use super::avro::{Datum, put_bytes, put_long};
+use weir_schema::avro::{write_bytes, write_long};
+
+use super::avro::Datum;
 use super::metadata::{Metadata, PartitionSpec};
 use super::transform::{Scalar, Transform};
 use crate::types::{Field, Leaf, Period, Physical, Primitive, Type, names};
@@ -33,11 +35,11 @@ impl Partition {
     pub(super) fn write(&self, types: &[Primitive], out: &mut Vec<u8>) -> Option<()> {
         for (index, primitive) in types.iter().enumerate() {
             let value = self.0.get(index)?;
-            put_long(out, value.is_some().into());
+            write_long(value.is_some().into(), out);
             match (value, primitive.physical()) {
                 (None, _) => {}
-                (Some(Scalar::Number(number)), Physical::Int | Physical::Long) => put_long(out, *number),
-                (Some(Scalar::Bytes(bytes)), Physical::Bytes) => put_bytes(out, bytes),
+                (Some(Scalar::Number(number)), Physical::Int | Physical::Long) => write_long(*number, out),
+                (Some(Scalar::Bytes(bytes)), Physical::Bytes) => write_bytes(bytes, out),
                 (Some(Scalar::Bytes(bytes)), Physical::Boolean) if bytes.len() == 1 => out.extend_from_slice(bytes),
                 _ => return None,
             }

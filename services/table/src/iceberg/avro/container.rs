@@ -9,9 +9,9 @@ use std::io::{Read, Write};
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
+use weir_schema::avro::{Cursor, write_bytes, write_long};
 
-use super::datum::Decoder;
-use super::{Datum, Shape, Unreadable, put_bytes, put_long};
+use super::{Datum, Shape, Unreadable};
 
 const MAGIC: &[u8] = b"Obj\x01";
 /// A random marker serves only readers that begin in the middle of a file, and manifests are read whole.
@@ -24,9 +24,10 @@ const MAX_FILE_BYTES: usize = 256 << 20;
 
 /// Calls `each` with the records of `file`, decoded by the file's own schema.
 pub(crate) fn read(file: &[u8], each: &mut dyn FnMut(&Datum<'_>) -> Result<(), Unreadable>) -> Result<(), Unreadable> {
-    let mut file = Decoder::new(file.strip_prefix(MAGIC).ok_or(Unreadable::Malformed("header"))?);
-    let (mut schema, mut codec) = (&b""[..], &b"null"[..]);
-    file.items(|pair| {
+    let mut file = Cursor::of_file(file.strip_prefix(MAGIC).ok_or(Unreadable::Malformed("header"))?);
+    let mut schema = &b""[..];
+    let mut codec = &b"null"[..];
+    file.items(|pair| -> Result<(), Unreadable> {
         match (pair.bytes()?, pair.bytes()?) {
             (b"avro.schema", value) => schema = value,
             (b"avro.codec", value) => codec = value,
@@ -34,15 +35,16 @@ pub(crate) fn read(file: &[u8], each: &mut dyn FnMut(&Datum<'_>) -> Result<(), U
         }
         Ok(())
     })?;
-    let (shape, marker) = (Shape::parse(schema)?, file.take(MARKER.len())?);
+    let shape = Shape::parse(schema)?;
+    let marker = file.take(MARKER.len())?;
     let mut bytes_left = MAX_FILE_BYTES;
-    while !file.is_at_end() {
+    while file.bytes_left() > 0 {
         let count = file.length()?;
         let block = decompress(codec, file.bytes()?)?;
         bytes_left = bytes_left.checked_sub(block.len()).ok_or(Unreadable::TooLarge)?;
-        let mut records = Decoder::new(&block);
-        (0..count).try_for_each(|_| each(&records.record(&shape)?))?;
-        if !records.is_at_end() || file.take(MARKER.len())? != marker {
+        let mut records = Cursor::of_file(&block);
+        (0..count).try_for_each(|_| each(&Datum::read(&mut records, &shape)?))?;
+        if records.bytes_left() > 0 || file.take(MARKER.len())? != marker {
             return Err(Unreadable::Malformed("block"));
         }
     }
@@ -87,12 +89,12 @@ impl Writer {
     pub(crate) fn new(schema: &str, metadata: &[(&str, &str)]) -> Self {
         let own = [("avro.schema", schema), ("avro.codec", "deflate")];
         let mut file = MAGIC.to_vec();
-        put_long(&mut file, (own.len() + metadata.len()) as i64);
+        write_long((own.len() + metadata.len()) as i64, &mut file);
         for (key, value) in own.iter().chain(metadata) {
-            put_bytes(&mut file, key.as_bytes());
-            put_bytes(&mut file, value.as_bytes());
+            write_bytes(key.as_bytes(), &mut file);
+            write_bytes(value.as_bytes(), &mut file);
         }
-        put_long(&mut file, 0);
+        write_long(0, &mut file);
         file.extend(MARKER);
         Self { file, block: Vec::new(), count: 0 }
     }
@@ -116,8 +118,8 @@ impl Writer {
     fn end_block(&mut self) {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
         let compressed = encoder.write_all(&self.block).and_then(|()| encoder.finish()).expect("a Vec takes any write");
-        put_long(&mut self.file, self.count);
-        put_bytes(&mut self.file, &compressed);
+        write_long(self.count, &mut self.file);
+        write_bytes(&compressed, &mut self.file);
         self.file.extend(MARKER);
         self.block.clear();
         self.count = 0;

@@ -1,4 +1,6 @@
-//! Values in Avro's binary encoding.
+//! The values of a file, by the ids of their fields.
+
+use weir_schema::avro::{Cursor, write_bytes, write_long};
 
 use super::{Shape, Unreadable};
 
@@ -18,6 +20,43 @@ pub(crate) enum Datum<'a> {
 }
 
 impl<'a> Datum<'a> {
+    /// Reads one record of a file.
+    pub(crate) fn read(from: &mut Cursor<'a>, shape: &Shape) -> Result<Self, Unreadable> {
+        let before = from.bytes_left();
+        let mut values = 0;
+        let record = Self::value(from, shape, 0, &mut values)?;
+        if values > (before - from.bytes_left()) * MAX_VALUES_PER_BYTE {
+            return Err(Unreadable::TooLarge);
+        }
+        Ok(record)
+    }
+
+    fn value(from: &mut Cursor<'a>, shape: &Shape, depth: usize, values: &mut usize) -> Result<Self, Unreadable> {
+        *values += 1;
+        if depth > MAX_DEPTH || *values > MAX_VALUES {
+            return Err(Unreadable::TooLarge);
+        }
+        Ok(match shape {
+            Shape::Null => Self::Null,
+            Shape::Number => Self::Number(from.long()?),
+            Shape::Bytes => Self::Bytes(from.bytes()?),
+            Shape::Fixed(length) => Self::Bytes(from.take(*length)?),
+            Shape::Union(branches) => {
+                let branch = branches.get(from.length()?).ok_or(Unreadable::Malformed("union"))?;
+                Self::value(from, branch, depth + 1, values)?
+            }
+            Shape::Array(shape) => {
+                let mut items = Vec::new();
+                from.items(|from| Self::value(from, shape, depth + 1, values).map(|item| items.push(item)))?;
+                Self::Array(items)
+            }
+            Shape::Record(fields) => {
+                let fields = fields.iter().map(|(id, shape)| Ok((*id, Self::value(from, shape, depth + 1, values)?)));
+                Self::Record(fields.collect::<Result<_, Unreadable>>()?)
+            }
+        })
+    }
+
     /// The field with this id, or null.
     pub(crate) fn field(&self, id: i32) -> &Self {
         let Self::Record(fields) = self else { return &Self::Null };
@@ -50,20 +89,20 @@ impl<'a> Datum<'a> {
 
     fn put(&self, shape: &Shape, id: i32, out: &mut Vec<u8>) -> Result<(), Unreadable> {
         match (shape, self) {
-            (Shape::Union(_), Self::Null) => put_long(out, 0),
+            (Shape::Union(_), Self::Null) => write_long(0, out),
             (Shape::Union(branches), _) => {
-                put_long(out, 1);
+                write_long(1, out);
                 self.put(&branches[1], id, out)?;
             }
-            (Shape::Number, Self::Number(number)) => put_long(out, *number),
-            (Shape::Bytes, Self::Bytes(bytes)) => put_bytes(out, bytes),
+            (Shape::Number, Self::Number(number)) => write_long(*number, out),
+            (Shape::Bytes, Self::Bytes(bytes)) => write_bytes(bytes, out),
             (Shape::Fixed(length), Self::Bytes(bytes)) if bytes.len() == *length => out.extend_from_slice(bytes),
             (Shape::Array(shape), Self::Array(items)) => {
                 if !items.is_empty() {
-                    put_long(out, items.len() as i64);
+                    write_long(items.len() as i64, out);
                 }
                 items.iter().try_for_each(|item| item.put(shape, id, out))?;
-                put_long(out, 0);
+                write_long(0, out);
             }
             (Shape::Record(fields), Self::Record(_)) => {
                 fields.iter().try_for_each(|(id, shape)| self.field(*id).put(shape, *id, out))?;
@@ -74,119 +113,10 @@ impl<'a> Datum<'a> {
     }
 }
 
-pub(crate) fn put_long(out: &mut Vec<u8>, number: i64) {
-    let mut rest = ((number << 1) ^ (number >> 63)) as u64;
-    while rest >= 0x80 {
-        out.push(rest as u8 | 0x80);
-        rest >>= 7;
-    }
-    out.push(rest as u8);
-}
-
 /// Writes a union of null and a number.
 pub(crate) fn put_optional(out: &mut Vec<u8>, number: Option<i64>) {
-    put_long(out, number.is_some().into());
+    write_long(number.is_some().into(), out);
     if let Some(number) = number {
-        put_long(out, number);
-    }
-}
-
-pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    put_long(out, bytes.len() as i64);
-    out.extend_from_slice(bytes);
-}
-
-pub(crate) struct Decoder<'a> {
-    rest: &'a [u8],
-    /// The values of the current record so far.
-    values: usize,
-}
-
-impl<'a> Decoder<'a> {
-    pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Self { rest: bytes, values: 0 }
-    }
-
-    pub(super) fn is_at_end(&self) -> bool {
-        self.rest.is_empty()
-    }
-
-    pub(super) fn take(&mut self, length: usize) -> Result<&'a [u8], Unreadable> {
-        self.rest.split_off(..length).ok_or(Unreadable::Malformed("end"))
-    }
-
-    fn long(&mut self) -> Result<i64, Unreadable> {
-        let mut value = 0;
-        for shift in (0..u64::BITS).step_by(7) {
-            let byte = self.take(1)?[0];
-            value |= u64::from(byte & 0x7f) << shift;
-            if byte < 0x80 {
-                return Ok((value >> 1) as i64 ^ -((value & 1) as i64));
-            }
-        }
-        Err(Unreadable::Malformed("number"))
-    }
-
-    pub(super) fn length(&mut self) -> Result<usize, Unreadable> {
-        self.long()?.try_into().map_err(|_| Unreadable::Malformed("length"))
-    }
-
-    pub(super) fn bytes(&mut self) -> Result<&'a [u8], Unreadable> {
-        let length = self.length()?;
-        self.take(length)
-    }
-
-    /// Calls `item` for each item of an array or a map. A negative count is followed by the size of its block.
-    pub(super) fn items(
-        &mut self,
-        mut item: impl FnMut(&mut Self) -> Result<(), Unreadable>,
-    ) -> Result<(), Unreadable> {
-        loop {
-            let count = self.long()?;
-            if count == 0 {
-                return Ok(());
-            }
-            if count < 0 {
-                self.length()?;
-            }
-            (0..count.unsigned_abs()).try_for_each(|_| item(self))?;
-        }
-    }
-
-    /// Reads one record of a file.
-    pub(crate) fn record(&mut self, shape: &Shape) -> Result<Datum<'a>, Unreadable> {
-        let before = self.rest.len();
-        self.values = 0;
-        let record = self.value(shape, 0)?;
-        if self.values > (before - self.rest.len()) * MAX_VALUES_PER_BYTE {
-            return Err(Unreadable::TooLarge);
-        }
-        Ok(record)
-    }
-
-    fn value(&mut self, shape: &Shape, depth: usize) -> Result<Datum<'a>, Unreadable> {
-        self.values += 1;
-        if depth > MAX_DEPTH || self.values > MAX_VALUES {
-            return Err(Unreadable::TooLarge);
-        }
-        Ok(match shape {
-            Shape::Null => Datum::Null,
-            Shape::Number => Datum::Number(self.long()?),
-            Shape::Bytes => Datum::Bytes(self.bytes()?),
-            Shape::Fixed(length) => Datum::Bytes(self.take(*length)?),
-            Shape::Union(branches) => {
-                let branch = branches.get(self.length()?).ok_or(Unreadable::Malformed("union"))?;
-                self.value(branch, depth + 1)?
-            }
-            Shape::Array(shape) => {
-                let mut items = Vec::new();
-                self.items(|from| from.value(shape, depth + 1).map(|item| items.push(item)))?;
-                Datum::Array(items)
-            }
-            Shape::Record(fields) => {
-                let values = fields.iter().map(|(id, shape)| Ok((*id, self.value(shape, depth + 1)?)));
-                Datum::Record(values.collect::<Result<_, _>>()?)
-            }
-        })
+        write_long(number, out);
     }
 }

@@ -3,18 +3,19 @@
 //! | file | owns |
 //! |---|---|
 //! | `shape` | the schema in a file's header |
-//! | `datum` | the binary encoding |
+//! | `datum` | values, and the limits on their number and depth |
 //! | `container` | header, blocks and codecs |
 //!
-//! `weir_schema` reads single payloads by name, and a registry's limits do not fit these files.
+//! The binary encoding is that of `weir_schema`. Its schemas are not used: a registry's rules and limits do not fit these files.
 
 mod container;
 mod datum;
 mod shape;
 
 pub(super) use container::{Writer, read};
-pub(super) use datum::{Datum, Decoder, put_bytes, put_long, put_optional};
+pub(super) use datum::{Datum, put_optional};
 pub(super) use shape::Shape;
+use weir_schema::avro::Fault;
 
 /// The flaw of a manifest or a manifest list.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -31,4 +32,10 @@ pub enum Unreadable {
     /// It exceeds a limit of the reader.
     #[error("it is too large or too deeply nested")]
     TooLarge,
+}
+
+impl From<Fault<'_>> for Unreadable {
+    fn from(fault: Fault<'_>) -> Self {
+        fault.malformed_part().map_or(Self::TooLarge, Self::Malformed)
+    }
 }

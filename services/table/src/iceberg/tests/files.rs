@@ -1,9 +1,9 @@
 //! Manifests as Avro: for a second reader, from other writers, and damaged.
 
 use apache_avro::types::Value;
+use weir_schema::avro::{write_bytes, write_long};
 
 use super::super::Unreadable;
-use super::super::avro::{put_bytes, put_long};
 use super::*;
 
 /// Other names, another order, an unknown field, and null as the second branch.
@@ -18,10 +18,10 @@ const FOREIGN_ENTRY: &[u8] = b"\x01\x0c\x02k1234\x00\x12\x06\x00\x01\x02a\x06ORC
 
 fn container(schema: &str, codec: &str, count: i64, block: &[u8]) -> Vec<u8> {
     let mut file = b"Obj\x01\x04".to_vec();
-    ["avro.codec", codec, "avro.schema", schema].iter().for_each(|text| put_bytes(&mut file, text.as_bytes()));
+    ["avro.codec", codec, "avro.schema", schema].iter().for_each(|text| write_bytes(text.as_bytes(), &mut file));
     file.extend([0; 17]);
-    put_long(&mut file, count);
-    put_bytes(&mut file, block);
+    write_long(count, &mut file);
+    write_bytes(block, &mut file);
     file.extend([0; 16]);
     file
 }
@@ -83,7 +83,7 @@ fn a_file_that_is_cut_anywhere_is_refused() {
 #[test]
 fn a_few_bytes_cannot_stand_for_endless_work() {
     let mut endless = Vec::new();
-    put_long(&mut endless, i64::MAX);
+    write_long(i64::MAX, &mut endless);
     for file in [
         container(r#""null""#, "null", i64::MAX, b""),
         container(r#"{"type":"array","items":"null"}"#, "null", 1, &endless),
