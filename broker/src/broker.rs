@@ -10,7 +10,7 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{SetOnce, oneshot};
 use tokio::time::Instant;
-use weir_controller::decide::{ControllerRequest, ControllerResponse, CreateTopicsRequest, NewTopic};
+use weir_controller::decide::{CreateTopicsRequest, CreateTopicsResponse, NewTopic, Request};
 use weir_controller::image::MetadataImage;
 use weir_private::cost::BucketRequests;
 use weir_protocol::error_code::ErrorCode;
@@ -162,7 +162,7 @@ impl Broker {
     }
 
     /// Sends a change to the active controller.
-    pub async fn submit(&self, request: impl Into<ControllerRequest>) -> Result<ControllerResponse, ErrorCode> {
+    pub async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, ErrorCode> {
         self.administration.submit(request).await
     }
 
@@ -243,8 +243,8 @@ impl Broker {
     }
 
     /// Logs the outcome of that request, and reports an internal topic that was rejected to `weir health`.
-    pub(crate) fn note_automatic_creation(&self, outcome: Result<ControllerResponse, ErrorCode>) {
-        let Ok(ControllerResponse::CreateTopics(response)) = outcome else { return };
+    pub(crate) fn note_automatic_creation(&self, outcome: Result<CreateTopicsResponse, ErrorCode>) {
+        let Ok(response) = outcome else { return };
         for topic in response.topics {
             match topic.outcome {
                 Ok(_) => self.administration.warn_of_zones([&*topic.name]),

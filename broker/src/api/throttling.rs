@@ -10,9 +10,10 @@
 //! | `request_percentage` | after each turn of the connection on its thread | the request is handled, and the next one waits |
 //! | `controller_mutation_rate` | by the active controller | topics are refused, or as above at old versions |
 
+use std::marker::PhantomData;
 use std::time::{Duration, Instant};
 
-use weir_controller::decide::{ControllerRequest, ControllerResponse, MeteredRequest};
+use weir_controller::decide::{ControllerRequest, ControllerResponse, MeteredRequest, Request};
 use weir_protocol::answer::Answer;
 use weir_protocol::api::ApiKey;
 use weir_protocol::error_code::ErrorCode;
@@ -28,7 +29,14 @@ use crate::cluster::administration::Administration;
 use crate::metering::limits::Tenancy;
 use crate::metering::quota::{ClientAccounts, Quotas};
 use crate::net::Response;
+use crate::peers::controller_client::answer_to;
 use crate::security::{Operation, Resource};
+
+/// A request of type `R`, by itself or inside a [`MeteredRequest`].
+pub(super) struct MeteredChange<R> {
+    request: ControllerRequest,
+    kind: PhantomData<R>,
+}
 
 /// First version of AddPartitionsToTxn that only brokers send (KIP-890).
 const FIRST_ADD_PARTITIONS_OF_BROKERS: i16 = 4;
@@ -164,23 +172,32 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     /// A change of topics as it is submitted: with its client, if a quota or a limit applies to it.
-    pub(super) fn metered(&self, request: impl Into<ControllerRequest>, is_strict: bool) -> ControllerRequest {
+    pub(super) fn metered<R: Request>(&self, request: R, is_strict: bool) -> MeteredChange<R> {
+        MeteredChange { request: self.with_payer(request.into(), is_strict), kind: PhantomData }
+    }
+
+    fn with_payer(&self, request: ControllerRequest, is_strict: bool) -> ControllerRequest {
         let accounts = self.connection.state.accounts.get();
         let limits = self.cluster_limits();
         let Some(payer) =
             accounts.filter(|it| limits.is_some() || it.account(QuotaKey::ControllerMutationRate).is_some())
         else {
-            return request.into();
+            return request;
         };
         let (user, client_id) = ((*payer.user).into(), (*payer.client_id).into());
-        MeteredRequest { user, client_id, is_strict, request: Box::new(request.into()), allowance: None, limits }.into()
+        MeteredRequest { user, client_id, is_strict, request: Box::new(request), allowance: None, limits }.into()
     }
 
     /// Submits a change that [`Call::metered`] has made. Returns its outcome, and the time for which the client must wait.
-    pub(super) async fn submit_metered(
+    pub(super) async fn submit_metered<R: Request>(
         &self,
-        request: ControllerRequest,
-    ) -> (Result<ControllerResponse, ErrorCode>, i32) {
+        change: MeteredChange<R>,
+    ) -> (Result<R::Answer, ErrorCode>, i32) {
+        let (outcome, wait_ms) = self.submit_with_payer(change.request).await;
+        (outcome.and_then(|response| answer_to::<R>(response).map_err(|error| error.error_code())), wait_ms)
+    }
+
+    async fn submit_with_payer(&self, request: ControllerRequest) -> (Result<ControllerResponse, ErrorCode>, i32) {
         match (*self.node).as_ref().submit(request).await {
             Ok(ControllerResponse::Metered(metered)) => {
                 let (key, accounts) = (QuotaKey::ControllerMutationRate, self.connection.state.accounts.get());

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use weir_controller::decide::{ControllerRequest, ControllerResponse};
+use weir_controller::decide::Request;
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
 use weir_controller::zones::Zones;
@@ -82,7 +82,7 @@ impl Administration {
     }
 
     /// Sends a change to the active controller.
-    pub async fn submit(&self, request: impl Into<ControllerRequest>) -> Result<ControllerResponse, ErrorCode> {
+    pub async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, ErrorCode> {
         self.controller_client.change(request).await
     }
 

@@ -1,13 +1,12 @@
 //! The features of the cluster that this binary supports (KIP-584).
 
-use weir_controller::decide::{ControllerResponse, FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest, is_held};
+use weir_controller::decide::{FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest, is_held};
 use weir_controller::image::{
     BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, DELIVERY_VERSION_FEATURE, ELIGIBLE_LEADER_REPLICAS_FEATURE,
     GROUP_VERSION_FEATURE, LINK_VERSION_FEATURE, METADATA_VERSION_FEATURE, RELAY_VERSION_FEATURE,
     SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES, SHARE_VERSION_FEATURE, STORAGE_VERSION_FEATURE,
     STREAMS_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE, WEIR_METADATA_VERSION_FEATURE,
 };
-use weir_protocol::error_code::ErrorCode;
 
 use super::administration::Administration;
 use crate::config::key;
@@ -61,10 +60,8 @@ impl Administration {
             ));
         }
         let update = FeatureUpdate { name: feature.into(), level: 1, update_type: FeatureUpdateType::Upgrade };
-        let outcome = match self.submit(UpdateFeaturesRequest { updates: vec![update], ..Default::default() }).await {
-            Ok(ControllerResponse::UpdateFeatures(outcome)) => outcome,
-            other => Err(other.err().unwrap_or(ErrorCode::UnknownServerError).into()),
-        };
+        let request = UpdateFeaturesRequest { updates: vec![update], ..Default::default() };
+        let outcome = self.submit(request).await.unwrap_or_else(|code| Err(code.into()));
         outcome.map_err(|error| {
             format!("the first use of {things} needs every node upgraded and every controller up: {error}")
         })

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use weir_controller::decide::{AllocateProducerIdsRequest, ControllerResponse, FIRST_ID_AFTER_LINK};
+use weir_controller::decide::{AllocateProducerIdsRequest, FIRST_ID_AFTER_LINK};
 use weir_coordinator::transaction::ProducerIdSource;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, ProducerId};
@@ -50,18 +50,14 @@ impl ProducerIdSource for ProducerIds {
         let epoch = image.broker(self.broker).ok_or(ErrorCode::CoordinatorLoadInProgress)?.epoch;
         let request = AllocateProducerIdsRequest { broker: self.broker, broker_epoch: epoch };
         match self.client.change(request).await? {
-            ControllerResponse::AllocateProducerIds(Ok(block)) => {
+            Ok(block) => {
                 let start = block.start.get();
                 *self.block.lock() = start..start + i64::from(block.len);
                 self.take().ok_or(ErrorCode::CoordinatorLoadInProgress)
             }
-            ControllerResponse::AllocateProducerIds(Err(error)) => {
+            Err(error) => {
                 tracing::warn!(%error, "the controller gave no producer ids");
                 Err(ErrorCode::CoordinatorLoadInProgress)
-            }
-            other => {
-                tracing::error!(?other, "the controller's answer is of the wrong type");
-                Err(ErrorCode::UnknownServerError)
             }
         }
     }

@@ -15,7 +15,7 @@ use weir_protocol::sasl::Secret;
 
 use super::driver::{self, Selection};
 use super::source::{Source, read_access};
-use super::{LinkName, Links, driving_broker, of_controller, refused, steps};
+use super::{LinkName, Links, of_controller, refused, steps};
 
 /// The time that the driver has for a request.
 pub(super) const PATIENCE: Duration = Duration::from_secs(25);
@@ -55,7 +55,7 @@ pub(super) async fn answer(links: Arc<Links>, request: LinkRequest) -> Result<Li
 }
 
 async fn ask_driver(links: &Arc<Links>, request: LinkRequest) -> Result<LinkAnswer, Refused> {
-    let driver = driving_broker(&links.image()).ok_or_else(|| refused("no broker is in service: see `weir health`"))?;
+    let driver = links.image().driving_broker().ok_or_else(|| refused("no broker is in service: see `weir health`"))?;
     steps::pass_on(links, driver, request).await
 }
 

@@ -44,14 +44,13 @@ use parking_lot::Mutex;
 use tokio::sync::SetOnce;
 use uuid::Uuid;
 use weir_client::{Client, ClientConfig, NodeCredentials};
-use weir_controller::decide::{ApiError, ControllerResponse, LinkChange, LinkChangeRequest};
+use weir_controller::decide::{ApiError, LinkChange, LinkChangeRequest};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::Link;
 use weir_private::Refused;
 use weir_private::links::{LinkAnswer, LinkDescription, LinkRequest};
 use weir_private::troubles::Trouble;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::BrokerId;
 
 use crate::cluster::administration::Administration;
 use crate::cluster::stored_secrets::StoredSecrets;
@@ -122,7 +121,8 @@ impl Links {
             for (name, link) in image.links().iter() {
                 let name = LinkName { name: name.clone(), id: link.id };
                 self.copiers.lock().entry(link.id).or_insert_with(|| Copier::start(self.clone(), name.clone()));
-                if driving_broker(&image) == Some(self.parts.node.id) {
+                // Two drivers at once do no harm: the controller and the coordinators judge each change.
+                if image.driving_broker() == Some(self.parts.node.id) {
                     self.driver(&name);
                 }
             }
@@ -188,19 +188,12 @@ impl Links {
     async fn change(&self, link: &LinkName, change: LinkChange) -> Result<Vec<(String, ApiError)>, Refused> {
         let request = LinkChangeRequest { name: link.name.clone(), id: link.id, change };
         match self.parts.node.submit(request).await {
-            Ok(ControllerResponse::LinkChange(outcome)) => outcome.map_err(of_controller),
-            Ok(_) => Err(ErrorCode::UnknownServerError.into()),
+            Ok(outcome) => outcome.map_err(of_controller),
             Err(code) => {
                 Err(Refused { code, message: format!("the controller gave no answer ({code}): see `weir health`") })
             }
         }
     }
-}
-
-/// The broker that drives all links. Two that believe so for a moment do no harm: the controller and the coordinators
-/// judge each change.
-fn driving_broker(image: &MetadataImage) -> Option<BrokerId> {
-    image.brokers().find(|broker| broker.is_active()).map(|broker| broker.id)
 }
 
 fn refused(message: impl ToString) -> Refused {

@@ -17,7 +17,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset};
 use weir_protocol::ordered::Ordered;
 
 use super::copy::Standing;
-use super::{LinkName, Links, commands, driving_broker, refused};
+use super::{LinkName, Links, commands, refused};
 use crate::durability::tiering::{WholeLog, on_disk};
 use crate::partition::{Isolation, Partition, PartitionKey, Reader};
 use crate::peers::Purpose;
@@ -125,7 +125,7 @@ pub(super) async fn spread_metadata(links: &Arc<Links>, link: &LinkName) {
 
 /// Waits until the driver acts only on the link's present settings, or has had the time for that.
 pub(super) async fn settle_driver(links: &Arc<Links>, link: &LinkName) {
-    if let Some(driver) = driving_broker(&links.image()) {
+    if let Some(driver) = links.image().driving_broker() {
         let _ = ask(links, driver, Step::Settle(link.name.to_string()), SETTLE_PATIENCE).await;
     }
 }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use tokio::time::{Instant, sleep, timeout_at};
 use weir_controller::autoscale::Status;
-use weir_controller::decide::{ControllerRequest, ControllerResponse};
+use weir_controller::decide::{ControllerRequest, ControllerResponse, Request};
 use weir_private::balancer;
 use weir_private::numbers::PrivateApi;
 use weir_private::troubles::Trouble;
@@ -78,19 +78,13 @@ impl ControllerClient {
     /// Asks for a change. The answer comes after the change is durable, applied and published.
     ///
     /// Dropping the future does not withdraw the request.
-    pub(crate) async fn submit(
-        &self,
-        request: impl Into<ControllerRequest>,
-    ) -> Result<ControllerResponse, SubmitError> {
-        self.submit_by(request.into(), Instant::now() + DEFAULT_TIMEOUT).await
+    pub(crate) async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, SubmitError> {
+        self.submit_by(request.into(), Instant::now() + DEFAULT_TIMEOUT).await.and_then(answer_to::<R>)
     }
 
     /// Like [`Self::submit`], but logs a failure and returns its code for a client.
-    pub(crate) async fn change(&self, request: impl Into<ControllerRequest>) -> Result<ControllerResponse, ErrorCode> {
-        self.submit(request).await.map_err(|error| {
-            tracing::warn!(%error, "the controller did not make a change");
-            error.error_code()
-        })
+    pub(crate) async fn change<R: Request>(&self, request: R) -> Result<R::Answer, ErrorCode> {
+        self.submit(request).await.map_err(log_failure)
     }
 
     /// [`ControllerClient::submit`], tried until `deadline`.
@@ -107,12 +101,12 @@ impl ControllerClient {
 
     /// [`ControllerClient::submit`] for a broker's own requests. With `is_seen`, it is answered once this node has
     /// applied the metadata on which the active controller based its answer.
-    pub(crate) async fn submit_for_itself(
+    pub(crate) async fn submit_for_itself<R: Request>(
         &self,
-        request: ControllerRequest,
+        request: R,
         is_seen: bool,
-    ) -> Result<ControllerResponse, SubmitError> {
-        self.submit_until(request, Instant::now() + DEFAULT_TIMEOUT, is_seen).await
+    ) -> Result<R::Answer, SubmitError> {
+        self.submit_until(request.into(), Instant::now() + DEFAULT_TIMEOUT, is_seen).await.and_then(answer_to::<R>)
     }
 
     async fn submit_until(
@@ -327,6 +321,21 @@ impl ControllerClient {
             NO_ACTIVE_CONTROLLER
         })
     }
+}
+
+/// The answer to a request of type `R`. The answer to another request is a bug, which clients see as UNKNOWN_SERVER_ERROR.
+pub(crate) fn answer_to<R: Request>(response: ControllerResponse) -> Result<R::Answer, SubmitError> {
+    R::answer(response).ok_or_else(wrong_answer)
+}
+
+fn wrong_answer() -> SubmitError {
+    tracing::error!("the controller answered another request");
+    SubmitError::Undecidable("the active controller answered another request".to_owned())
+}
+
+fn log_failure(error: SubmitError) -> ErrorCode {
+    tracing::warn!(%error, "the controller did not make a change");
+    error.error_code()
 }
 
 fn undecodable_answer(error: &ForwardDecodeError) -> SubmitError {

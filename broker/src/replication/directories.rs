@@ -10,9 +10,7 @@ use std::time::Duration;
 use ahash::AHashMap;
 use tokio::sync::mpsc::UnboundedReceiver;
 use uuid::Uuid;
-use weir_controller::decide::{
-    AssignReplicasToDirsRequest, ControllerResponse, MAX_ASSIGNMENTS_PER_REQUEST, ReplicaDirectory,
-};
+use weir_controller::decide::{AssignReplicasToDirsRequest, MAX_ASSIGNMENTS_PER_REQUEST, ReplicaDirectory};
 use weir_protocol::backoff::Backoff;
 use weir_protocol::error_code::ErrorCode;
 
@@ -78,12 +76,5 @@ async fn submit(
     controller: &ControllerClient,
     request: AssignReplicasToDirsRequest,
 ) -> Result<Vec<Result<(), ErrorCode>>, ErrorCode> {
-    match controller.submit(request).await {
-        Ok(ControllerResponse::AssignReplicasToDirs(answer)) => answer.map_err(|error| error.code),
-        Ok(other) => {
-            tracing::error!(answer = ?other, "the controller answered something else to an assignment of directories");
-            Err(ErrorCode::UnknownServerError)
-        }
-        Err(error) => Err(error.error_code()),
-    }
+    controller.submit(request).await.map_err(|error| error.error_code())?.map_err(|error| error.code)
 }

@@ -7,8 +7,7 @@ use std::time::Duration;
 use ahash::AHashMap;
 use tokio::sync::mpsc::UnboundedReceiver;
 use weir_controller::decide::{
-    AlterPartitionRequest, AlterPartitionResponse, AlteredPartition, ControllerResponse, PartitionIsrChange,
-    TopicIsrChanges,
+    AlterPartitionRequest, AlterPartitionResponse, AlteredPartition, PartitionIsrChange, TopicIsrChanges,
 };
 use weir_controller::record::LeaderRecoveryState;
 use weir_protocol::backoff::Backoff;
@@ -57,11 +56,7 @@ pub(super) async fn propose(
         let batch = keys.iter().filter_map(|key| waiting.remove(key));
         let Some((request, sent)) = request(batch) else { continue };
         let answer = match controller.submit(request).await {
-            Ok(ControllerResponse::AlterPartition(answer)) => answer.map_err(|error| error.code),
-            Ok(other) => {
-                tracing::error!(answer = ?other, "the controller answered something else to a proposal of ISRs");
-                Err(ErrorCode::UnknownServerError)
-            }
+            Ok(answer) => answer.map_err(|error| error.code),
             Err(error) => {
                 tracing::debug!(%error, "a proposal of ISRs was not answered");
                 Err(error.error_code())

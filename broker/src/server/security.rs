@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use weir_controller::decide::{ControllerResponse, StoreFirstCredentialsRequest};
+use weir_controller::decide::StoreFirstCredentialsRequest;
 use weir_controller::image::SECURITY_VERSION_FEATURE;
 
 use crate::cluster::administration::Administration;
@@ -42,7 +42,7 @@ async fn store_first_credentials(node: Weak<Administration>) {
         if image.feature_level(SECURITY_VERSION_FEATURE) >= 1 {
             let stored =
                 node.controller_client.submit(StoreFirstCredentialsRequest { credentials: credentials.clone() });
-            if let Ok(ControllerResponse::StoreFirstCredentials(Ok(true))) = stored.await {
+            if let Ok(Ok(true)) = stored.await {
                 tracing::info!(
                     credentials = credentials.len(),
                     "the users of {FIRST_CREDENTIALS_KEY} are stored; the setting may be removed"

@@ -262,6 +262,23 @@ impl<R> Decision<R> {
     }
 }
 
+/// A request, tied to the type of its answer.
+pub trait Request: Into<ControllerRequest> {
+    /// The controller's answer to this request.
+    type Answer;
+
+    /// The answer in `response`; `None` if `response` answers another kind of request.
+    fn answer(response: ControllerResponse) -> Option<Self::Answer>;
+}
+
+impl Request for ControllerRequest {
+    type Answer = ControllerResponse;
+
+    fn answer(response: ControllerResponse) -> Option<ControllerResponse> {
+        Some(response)
+    }
+}
+
 macro_rules! requests {
     ($($(#[$doc:meta])* $variant:ident($request:ty) -> $response:ty = $decide:path;)*) => {
         /// A change that a client, a broker or the controller itself requests.
@@ -297,6 +314,14 @@ macro_rules! requests {
         $(impl From<$request> for ControllerRequest {
             fn from(request: $request) -> Self {
                 Self::$variant(request)
+            }
+        })*
+
+        $(impl Request for $request {
+            type Answer = $response;
+
+            fn answer(response: ControllerResponse) -> Option<$response> {
+                if let ControllerResponse::$variant(answer) = response { Some(answer) } else { None }
             }
         })*
     };

@@ -170,6 +170,11 @@ impl MetadataImage {
         self.brokers.get(&id).is_some_and(|broker| broker.is_active())
     }
 
+    /// The broker that makes the backups and drives all links: the first active one. Two brokers may believe so for a moment.
+    pub fn driving_broker(&self) -> Option<BrokerId> {
+        self.brokers().find(|broker| broker.is_active()).map(|broker| broker.id)
+    }
+
     /// Whether a broker may get new replicas: it is active, not cordoned, and not being removed.
     pub fn takes_replicas(&self, id: BrokerId) -> bool {
         self.broker(id).is_some_and(|it| it.is_active() && !it.is_cordoned()) && !Fleet::of(self).is_departing(id)

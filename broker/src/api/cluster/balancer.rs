@@ -1,6 +1,6 @@
 //! Weir's own APIs about the balancer, for `weir cluster balancer` and `weir partition unpin`.
 
-use weir_controller::decide::{ApiError, ControllerResponse, former_replicas};
+use weir_controller::decide::{ApiError, former_replicas};
 use weir_private::balancer::{DescribeBalancer, MAX_LISTED_PINS, Moving, Status, Unpin};
 use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
@@ -54,8 +54,6 @@ async fn status(call: &PrivateCall) -> Outcome<DescribeBalancer> {
 
 async fn remove_pins(call: &PrivateCall, request: Unpin) -> Outcome<Unpin> {
     call.authorise(Operation::Alter)?;
-    let ControllerResponse::Unpin(outcome) = call.node.submit(request).await? else {
-        return Err(ErrorCode::UnknownServerError.into());
-    };
+    let outcome = call.node.submit(request).await?;
     outcome.map_err(|ApiError { code, message }| Refused::new(code, message.unwrap_or_default()))
 }

@@ -3,7 +3,7 @@
 //! A broker that still runs registers again by itself, as in Kafka. A node that is a cluster by itself registers only
 //! when it starts, and no other broker could serve its partitions, so it cannot be unregistered while it runs.
 
-use weir_controller::decide::{ControllerResponse, UnregisterBrokerRequest as Decide};
+use weir_controller::decide::UnregisterBrokerRequest as Decide;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::{StrBytes, UnregisterBrokerRequest, UnregisterBrokerResponse};
@@ -26,11 +26,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: UnregisterBrok
             let response = UnregisterBrokerResponse::default().with_error_code(ErrorCode::InvalidRequest.code());
             return response.with_error_message(Some(message));
         }
-        let outcome = match call.node.submit(decide).await {
-            Ok(ControllerResponse::UnregisterBroker(outcome)) => outcome,
-            Ok(_) => Err(ErrorCode::UnknownServerError.into()),
-            Err(code) => Err(code.into()),
-        };
+        let outcome = call.node.submit(decide).await.unwrap_or_else(|code| Err(code.into()));
         let (code, message) = error_fields(&outcome);
         UnregisterBrokerResponse::default().with_error_code(code).with_error_message(message)
     })

@@ -1,8 +1,6 @@
 //! UpdateFeatures (57): finalizes the levels of features (KIP-584, KIP-1022).
 
-use weir_controller::decide::{
-    ApiError, ControllerResponse, FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest as Decide,
-};
+use weir_controller::decide::{ApiError, FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest as Decide};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::update_features_request::FeatureUpdateKey;
 use weir_protocol::messages::update_features_response::UpdatableFeatureResult;
@@ -30,11 +28,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: UpdateFeatures
         Err(error) => return call.ready(&answer(version, &request, &Err(error))),
     };
     call.later(async move |call| {
-        let outcome = match call.node.submit(decide).await {
-            Ok(ControllerResponse::UpdateFeatures(outcome)) => outcome,
-            Ok(_) => Err(ErrorCode::UnknownServerError.into()),
-            Err(code) => Err(code.into()),
-        };
+        let outcome = call.node.submit(decide).await.unwrap_or_else(|code| Err(code.into()));
         answer(version, &request, &outcome)
     })
 }

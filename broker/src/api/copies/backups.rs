@@ -2,7 +2,7 @@
 //!
 //! A question names topics, so it needs DescribeConfigs on the cluster. Every other request needs Alter.
 
-use weir_controller::decide::{ControllerResponse, HoldDeletionsRequest};
+use weir_controller::decide::HoldDeletionsRequest;
 use weir_private::backups::{BackupAnswer, BackupRequest};
 use weir_private::{Outcome, Refused};
 use weir_protocol::clock::now_ms;
@@ -40,10 +40,7 @@ async fn resume_deletions(call: &PrivateCall, dry_run: bool) -> Outcome<BackupRe
     let hold = if dry_run {
         call.node.image().deletion_hold(now_ms())
     } else {
-        match call.node.submit(HoldDeletionsRequest::End { now_ms: now_ms() }).await? {
-            ControllerResponse::HoldDeletions(ended) => ended,
-            _ => return Err(ErrorCode::UnknownServerError.into()),
-        }
+        call.node.submit(HoldDeletionsRequest::End { now_ms: now_ms() }).await?
     };
     Ok(BackupAnswer::Hold(hold.map(|hold| hold.until_ms)))
 }

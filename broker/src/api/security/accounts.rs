@@ -1,7 +1,7 @@
 //! Weir's own API about users, for `weir`: the principal of a connection, the topics that are closed to it, and access keys.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use weir_controller::decide::{AccessKeyRequest, ApiError, ControllerResponse};
+use weir_controller::decide::{AccessKeyRequest, ApiError};
 use weir_controller::record::AccessKeyRecord;
 use weir_private::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
 use weir_protocol::clock::now_ms;
@@ -40,13 +40,13 @@ async fn answer(call: &PrivateCall, request: AccountsRequest) -> Result<Accounts
         AccountsRequest::CreateAccessKey { user } => {
             call.authorise(Operation::Alter)?;
             let (key, secret) = new_key(node, &user)?;
-            submit(node, AccessKeyRequest::Create(key.clone())).await?;
+            node.submit(AccessKeyRequest::Create(key.clone())).await??;
             call.access().note_change(|| format!("created the access key {} of User:{user}", key.id));
             Ok(AccountsResponse::Created(listing(&key), secret))
         }
         AccountsRequest::DeleteAccessKey { id } => {
             call.authorise(Operation::Alter)?;
-            submit(node, AccessKeyRequest::Delete(id.as_str().into())).await?;
+            node.submit(AccessKeyRequest::Delete(id.as_str().into())).await??;
             call.access().note_change(|| format!("deleted the access key {id}"));
             Ok(AccountsResponse::Deleted)
         }
@@ -63,13 +63,6 @@ fn new_key(node: &Administration, user: &str) -> Result<(AccessKeyRecord, Secret
     let message = "Access keys need secrets.key.file on every node. `weir security init` makes the file.";
     let sealed_secret = sealed_secret.ok_or_else(|| ApiError::new(ErrorCode::SecurityDisabled, message))?;
     Ok((AccessKeyRecord { id: id.into(), user: user.into(), sealed_secret, created_ms: now_ms() }, secret))
-}
-
-async fn submit(node: &Administration, request: AccessKeyRequest) -> Result<(), ApiError> {
-    match node.submit(request).await? {
-        ControllerResponse::AccessKey(outcome) => outcome,
-        _ => Err(ErrorCode::UnknownServerError.into()),
-    }
 }
 
 fn listing(key: &AccessKeyRecord) -> AccessKeyListing {

@@ -3,7 +3,7 @@
 //! A node without an authoriser refuses all three, as in Kafka. A number that names nothing is INVALID_REQUEST.
 
 use bytes::Bytes;
-use weir_controller::decide::{self, ApiError, ControllerResponse};
+use weir_controller::decide::{self, ApiError};
 use weir_controller::image::MetadataImage;
 use weir_private::numbers::ACL_ID_TAG;
 use weir_protocol::acl::{ANY, Acl, AclFilter, CLUSTER_NAME, PatternFilter, PatternType, Permission};
@@ -72,11 +72,7 @@ pub(in crate::api) fn create(call: Call<Administration>, request: CreateAclsRequ
     let asked: Vec<_> = request.creations.iter().map(checked).collect();
     let wants_ids = request.unknown_tagged_fields.contains_key(&ACL_ID_TAG);
     call.later(async move |call| {
-        let outcomes =
-            submit_valid(&asked, async |acls| match call.node.submit(decide::CreateAclsRequest { acls }).await? {
-                ControllerResponse::CreateAcls(outcomes) => outcomes,
-                _ => Err(ErrorCode::UnknownServerError.into()),
-            });
+        let outcomes = submit_valid(&asked, async |acls| call.node.submit(decide::CreateAclsRequest { acls }).await?);
         let results = asked.iter().zip(outcomes.await).map(|(acl, outcome)| {
             let outcome = outcome.flatten();
             if let (Ok(acl), Ok(())) = (acl, &outcome) {
@@ -99,12 +95,8 @@ pub(in crate::api) fn delete(call: Call<Administration>, request: DeleteAclsRequ
     let admitted = admit(&call, Operation::Alter, "No Authorizer is configured.");
     let asked: Vec<_> = request.filters.iter().map(|asked| admitted.clone().and_then(|()| filter(asked))).collect();
     call.later(async move |call| {
-        let outcomes = submit_valid(&asked, async |filters| {
-            match call.node.submit(decide::DeleteAclsRequest { filters }).await? {
-                ControllerResponse::DeleteAcls(outcomes) => outcomes,
-                _ => Err(ErrorCode::UnknownServerError.into()),
-            }
-        });
+        let outcomes =
+            submit_valid(&asked, async |filters| call.node.submit(decide::DeleteAclsRequest { filters }).await?);
         let results = outcomes.await.into_iter().map(|outcome| {
             let (code, message) = error_fields(&outcome);
             let deleted = outcome.iter().flatten().map(|acl| {

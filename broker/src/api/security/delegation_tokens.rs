@@ -10,7 +10,7 @@ use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use uuid::Uuid;
-use weir_controller::decide::{ControllerResponse, DelegationTokenRequest};
+use weir_controller::decide::DelegationTokenRequest;
 use weir_controller::record::DelegationTokenRecord;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::describe_delegation_token_response::{
@@ -192,10 +192,7 @@ fn enabled(call: &Call<Administration>) -> Result<&DelegationTokens, ErrorCode> 
 }
 
 async fn submit(call: &Call<Administration>, request: DelegationTokenRequest) -> Result<i64, ErrorCode> {
-    match call.node.submit(request).await? {
-        ControllerResponse::DelegationToken(outcome) => outcome.map_err(|error| error.code),
-        _ => Err(ErrorCode::UnknownServerError),
-    }
+    call.node.submit(request).await?.map_err(|error| error.code)
 }
 
 /// The period that a client asks for, or the longest if it names none.

@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, ControllerResponse, CredentialChange};
+use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, CredentialChange};
 use weir_controller::image::Accounts;
 use weir_controller::record::UserScramCredentialRecord;
 use weir_private::numbers::CREDENTIALS_TAG;
@@ -147,9 +147,9 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramC
             Err(code) => Err(code),
         };
         let mut outcomes = match submitted {
-            Ok(ControllerResponse::AlterScramCredentials(outcomes)) => outcomes.into_iter().into_map(),
-            failed => {
-                let error = ApiError::from(failed.err().unwrap_or(ErrorCode::UnknownServerError));
+            Ok(outcomes) => outcomes.into_iter().into_map(),
+            Err(code) => {
+                let error = ApiError::from(code);
                 let users = changes.iter().map(|change| change.user.clone()).into_set();
                 users.into_iter().map(|user| (user, Err(error.clone()))).into_map()
             }

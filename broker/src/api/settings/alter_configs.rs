@@ -7,8 +7,9 @@
 use std::sync::Arc;
 
 use weir_controller::decide::{
-    AlterConfigsRequest as DecideReplace, ApiError, ConfigOperation, ConfigOperationType, ControllerRequest,
-    ControllerResponse, IncrementalAlterConfigsRequest as DecideChange, ResourceConfigOperations, ResourceConfigValues,
+    AlterConfigsRequest as DecideReplace, AlterConfigsResponse as Decided, ApiError, ConfigOperation,
+    ConfigOperationType, IncrementalAlterConfigsRequest as DecideChange, Request, ResourceConfigOperations,
+    ResourceConfigValues,
 };
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::moves::RATE_CONFIGS;
@@ -58,8 +59,9 @@ pub(in crate::api) fn replace(call: Call<Administration>, request: AlterConfigsR
             configs.iter_mut().for_each(|(key, value)| seal(&call, resource, key, value));
         }
         let outcomes = work
-            .submit(&call, (!validate_only).then_some(replacement_detail), |resources| {
-                DecideReplace { resources, validate_only }.into()
+            .submit(&call, (!validate_only).then_some(replacement_detail), |resources| DecideReplace {
+                resources,
+                validate_only,
             })
             .await;
         let responses = outcomes.into_iter().map(|((kind, name), outcome)| {
@@ -97,8 +99,9 @@ pub(in crate::api) fn change(call: Call<Administration>, request: IncrementalAlt
             sets.for_each(|set| seal(&call, resource, &set.key, &mut set.value));
         }
         let outcomes = work
-            .submit(&call, (!validate_only).then_some(change_detail), |resources| {
-                DecideChange { resources, validate_only }.into()
+            .submit(&call, (!validate_only).then_some(change_detail), |resources| DecideChange {
+                resources,
+                validate_only,
             })
             .await;
         let responses = outcomes.into_iter().map(|((kind, name), outcome)| {
@@ -281,22 +284,18 @@ impl<T> Work<T> {
     }
 
     /// Submits the items. The audit log gets the `detail` of each change that is made.
-    async fn submit(
+    async fn submit<R: Request<Answer = Decided>>(
         self,
         call: &Call<Administration>,
         detail: Option<fn(&T) -> String>,
-        request: impl FnOnce(Vec<T>) -> ControllerRequest,
+        request: impl FnOnce(Vec<T>) -> R,
     ) -> Vec<Outcome> {
         let details: Vec<String> = detail.into_iter().flat_map(|detail| self.items.iter().map(detail)).collect();
         let mut decided: Vec<Result<(), ApiError>> = Vec::new();
         let mut failure = ErrorCode::UnknownServerError;
         if !self.items.is_empty() {
             match call.node.submit(request(self.items)).await {
-                Ok(ControllerResponse::AlterConfigs(response))
-                | Ok(ControllerResponse::IncrementalAlterConfigs(response)) => {
-                    decided = response.resources.into_iter().map(|result| result.outcome).collect();
-                }
-                Ok(_) => {}
+                Ok(response) => decided = response.resources.into_iter().map(|result| result.outcome).collect(),
                 Err(code) => failure = code,
             }
         }

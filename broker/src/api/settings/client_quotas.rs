@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use weir_controller::decide::{AlterClientQuotasRequest as Decide, ApiError, ControllerResponse, QuotaAlteration};
+use weir_controller::decide::{AlterClientQuotasRequest as Decide, ApiError, QuotaAlteration};
 use weir_controller::image::EntityQuotas;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::link::Extra;
@@ -126,14 +126,13 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterClientQuot
     let mut details = made.map(|it| (it.entity.clone(), audit_detail(it))).into_map();
     let decide = Decide { alterations, validate_only: request.validate_only };
     call.later(async move |call| match call.node.submit(decide).await {
-        Ok(ControllerResponse::AlterClientQuotas(results)) => {
+        Ok(results) => {
             let changed = results.iter().filter(|(_, outcome)| outcome.is_ok());
             for detail in changed.filter_map(|(entity, _)| details.remove(entity)) {
                 call.access().note_change(|| detail);
             }
             answer(results)
         }
-        Ok(_) => all_refused(ErrorCode::UnknownServerError),
         Err(code) => all_refused(code),
     })
 }

@@ -2,8 +2,7 @@
 //! KIP-860).
 
 use weir_controller::decide::{
-    AlterPartitionReassignmentsRequest as Decide, ControllerResponse, PartitionReassignment,
-    PartitionReassignmentResult,
+    AlterPartitionReassignmentsRequest as Decide, PartitionReassignment, PartitionReassignmentResult,
 };
 use weir_private::numbers::PLANNED_TAG;
 use weir_protocol::error_code::ErrorCode;
@@ -39,8 +38,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: AlterPartition
     let decide = Decide { partitions: partitions.collect(), allow_replication_factor_change, is_planned };
     call.later(async move |call| {
         let response = match call.node.submit(decide).await {
-            Ok(ControllerResponse::AlterPartitionReassignments(response)) => answer(response.partitions),
-            Ok(_) => failed(ErrorCode::UnknownServerError),
+            Ok(response) => answer(response.partitions),
             Err(code) => failed(code),
         };
         response.with_allow_replication_factor_change(allow_replication_factor_change)

@@ -1,6 +1,6 @@
 //! CreatePartitions (37): adds partitions to topics (KIP-195).
 
-use weir_controller::decide::{ControllerResponse, CreatePartitionsRequest as Decide, NewPartitions};
+use weir_controller::decide::{CreatePartitionsRequest as Decide, NewPartitions};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use weir_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -32,7 +32,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, mut request: CreatePart
         };
         let all_refused = |code| names.iter().map(|name| refused(name, code)).collect();
         let mut results: Vec<_> = match outcome {
-            Ok(ControllerResponse::CreatePartitions(response)) => {
+            Ok(response) => {
                 let results = response.topics.into_iter().map(|result| {
                     let (code, message) = error_fields(&result.outcome);
                     CreatePartitionsTopicResult::default()
@@ -42,7 +42,6 @@ pub(in crate::api) fn handle(call: Call<Administration>, mut request: CreatePart
                 });
                 results.collect()
             }
-            Ok(_) => all_refused(ErrorCode::UnknownServerError),
             Err(code) => all_refused(code),
         };
         results.extend(denied.iter().map(|topic| refused(&topic.name, ErrorCode::TopicAuthorizationFailed)));

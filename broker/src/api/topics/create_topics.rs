@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use weir_client::host::{REGISTRY_FORMAT_KEY, SCHEMAS_TOPIC};
 use weir_controller::decide::{
-    ApiError, ControllerResponse, CreateTopicResult, CreateTopicsRequest as Decide, CreatedTopic, NewTopic,
-    ReplicaAssignment, awaited_brokers,
+    ApiError, CreateTopicResult, CreateTopicsRequest as Decide, CreatedTopic, NewTopic, ReplicaAssignment,
+    awaited_brokers,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
@@ -59,7 +59,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, mut request: CreateTopi
         }
         let (outcome, mut throttle_time_ms) = call.submit_metered(decide).await;
         let mut topics: Vec<_> = match outcome {
-            Ok(ControllerResponse::CreateTopics(mut response)) => {
+            Ok(mut response) => {
                 let wait_ms = create_after_growth(&call, short, validate_only, timeout_ms, &mut response.topics).await;
                 throttle_time_ms = throttle_time_ms.max(wait_ms);
                 if !validate_only {
@@ -70,7 +70,6 @@ pub(in crate::api) fn handle(call: Call<Administration>, mut request: CreateTopi
                 }
                 response.topics.into_iter().map(|result| answer(&call, result)).collect()
             }
-            Ok(_) => names.iter().map(|name| refused(name, ErrorCode::UnknownServerError)).collect(),
             Err(code) => names.iter().map(|name| refused(name, code)).collect(),
         };
         topics.extend(denied.iter().map(|topic| {
@@ -107,7 +106,7 @@ async fn create_after_growth(
         call.node.wait_for_brokers(most, patience(timeout_ms)).await;
     }
     let decide = call.metered(Decide { topics, validate_only }, call.version() >= FIRST_STRICT_VERSION);
-    let (Ok(ControllerResponse::CreateTopics(again)), wait_ms) = call.submit_metered(decide).await else { return 0 };
+    let (Ok(again), wait_ms) = call.submit_metered(decide).await else { return 0 };
     for ((replicas, outcome), result) in waiting.into_iter().zip(again.topics) {
         match result.outcome {
             Ok(created) if validate_only => {

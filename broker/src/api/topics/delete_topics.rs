@@ -1,6 +1,6 @@
 //! DeleteTopics (20): deletes topics by name, or by id (KIP-516).
 
-use weir_controller::decide::{ControllerResponse, DeleteTopicResult, DeleteTopicsRequest as Decide, TopicRef};
+use weir_controller::decide::{DeleteTopicResult, DeleteTopicsRequest as Decide, TopicRef};
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::delete_topics_response::DeletableTopicResult;
@@ -42,8 +42,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: DeleteTopicsRe
     call.later(async move |call| {
         let (outcome, throttle_time_ms) = call.submit_metered(decide).await;
         let mut responses: Vec<_> = match outcome {
-            Ok(ControllerResponse::DeleteTopics(response)) => response.topics.into_iter().map(answer).collect(),
-            Ok(_) => topics.iter().map(|topic| refused(topic, ErrorCode::UnknownServerError)).collect(),
+            Ok(response) => response.topics.into_iter().map(answer).collect(),
             Err(code) => topics.iter().map(|topic| refused(topic, code)).collect(),
         };
         for name in responses.iter().filter(|topic| topic.error_code == 0).filter_map(|topic| topic.name.as_ref()) {

@@ -1,8 +1,6 @@
 //! ElectLeaders (43): elects the preferred replicas of partitions, or any replica, as leaders (KIP-183, KIP-460).
 
-use weir_controller::decide::{
-    ApiError, ControllerResponse, ElectLeadersRequest as Decide, ElectionType, PartitionElectionResult,
-};
+use weir_controller::decide::{ApiError, ElectLeadersRequest as Decide, ElectionType, PartitionElectionResult};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
@@ -39,8 +37,7 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: ElectLeadersRe
     let is_for_all = partitions.is_none();
     let decide = Decide::new(election_type, partitions);
     call.later(async move |call| match call.node.submit(decide).await {
-        Ok(ControllerResponse::ElectLeaders(response)) => answer(response.partitions, is_for_all),
-        Ok(_) => failed(&call, &request, &ApiError::bare(ErrorCode::UnknownServerError)),
+        Ok(response) => answer(response.partitions, is_for_all),
         Err(code) => failed(&call, &request, &ApiError::bare(code)),
     })
 }

@@ -5,7 +5,6 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 use weir_client::host::{DELIVERIES_TOPIC, SCHEMAS_TOPIC};
-use weir_controller::decide::ControllerResponse;
 use weir_controller::decide::awaited_brokers;
 use weir_controller::image::{MetadataImage, PartitionRegistration, Topic};
 use weir_coordinator::TRANSACTION_STATE;
@@ -71,7 +70,7 @@ pub(in crate::api) fn handle(call: Call, request: MetadataRequest) -> Dispatch {
         if let Some(creation) = creation {
             // A topic that the client's quota refuses stays unknown, and the client asks again.
             let (outcome, _) = call.submit_metered(creation).await;
-            if let Ok(ControllerResponse::CreateTopics(response)) = &outcome {
+            if let Ok(response) = &outcome {
                 for topic in response.topics.iter().filter(|topic| topic.outcome.is_ok()) {
                     call.access().note_created_topic(&topic.name);
                 }

@@ -39,7 +39,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
 use weir_client::one_thread_runtime;
-use weir_controller::decide::{ControllerResponse, RegisterBrokerRequest};
+use weir_controller::decide::RegisterBrokerRequest;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
 use weir_quorum::{Controller, MetadataPublisher};
@@ -277,9 +277,7 @@ fn register_alone(client: &ControllerClient, request: RegisterBrokerRequest) -> 
     let request = RegisterBrokerRequest { fenced: false, ..request };
     let runtime = tokio::runtime::Builder::new_current_thread().build().map_err(StartError::Thread)?;
     match runtime.block_on(client.submit(request)) {
-        Ok(ControllerResponse::RegisterBroker(Ok(epoch))) => Ok(epoch),
-        Ok(ControllerResponse::RegisterBroker(Err(error))) => Err(StartError::Registration(error.to_string())),
-        Ok(other) => Err(StartError::Registration(format!("it answered {other:?}"))),
+        Ok(answer) => answer.map_err(|error| StartError::Registration(error.to_string())),
         Err(error) => Err(StartError::Registration(error.to_string())),
     }
 }

@@ -10,10 +10,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use uuid::Uuid;
-use weir_controller::decide::{
-    ApiError, BrokerHeartbeatRequest, BrokerState, ControllerRequest, ControllerResponse, LogState,
-    RegisterBrokerRequest,
-};
+use weir_controller::decide::{ApiError, BrokerHeartbeatRequest, BrokerState, LogState, RegisterBrokerRequest};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerEpoch, Offset};
 use weir_quorum::Controller;
@@ -136,11 +133,8 @@ impl Runner {
         self.registration.log_dirs = self.logs.online_directories();
         let answer = self.client.submit(self.registration.clone());
         let answer = tokio::time::timeout(REGISTRATION_ATTEMPT_TIMEOUT, answer);
-        match self.while_looking(answer).await.map_err(|_| Refusal::unanswered("no answer in time"))? {
-            Ok(ControllerResponse::RegisterBroker(answer)) => answer.map_err(Refusal::from),
-            Ok(other) => Err(Refusal::unanswered(format!("it answered {other:?}"))),
-            Err(error) => Err(Refusal::unanswered(error)),
-        }
+        let answer = self.while_looking(answer).await.map_err(|_| Refusal::unanswered("no answer in time"))?;
+        answer.map_err(Refusal::unanswered)?.map_err(Refusal::from)
     }
 
     fn on_registered(&mut self, epoch: BrokerEpoch) {
@@ -174,13 +168,13 @@ impl Runner {
         // A process that was away or not heard must first apply the metadata about its leaderships.
         let presence = &self.shared.presence;
         let (was_away, sent_ms) = (presence.was_away() || !presence.is_heard(), presence.now_ms());
-        let answer = self.client.submit_for_itself(ControllerRequest::from(request), was_away);
+        let answer = self.client.submit_for_itself(request, was_away);
         // Half a session, so that one lost heartbeat does not cost the session.
         let answer = tokio::time::timeout(self.shared.session_timeout / 2, answer);
         let answer = self.while_looking(answer).await;
         let now = Instant::now();
         match answer {
-            Ok(Ok(ControllerResponse::BrokerHeartbeat(answer))) => {
+            Ok(Ok(answer)) => {
                 self.on_heard(now, answer.as_ref());
                 let presence = &self.shared.presence;
                 if was_away && answer.is_ok() {
@@ -197,7 +191,6 @@ impl Runner {
                 // heartbeat asks for that.
                 self.life.on_heartbeat(now, answer.map_err(|error| error.code));
             }
-            Ok(Ok(other)) => self.on_unanswered(now, &format!("it answered {other:?}")),
             Ok(Err(error)) => self.on_unanswered(now, &error.to_string()),
             Err(_) => self.on_unanswered(now, "no answer in time"),
         }

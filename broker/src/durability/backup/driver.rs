@@ -26,7 +26,7 @@ use super::ownership::Look;
 use super::repack::{Copies, repack};
 use super::requests::Purpose;
 use super::steps::{Done, Report, Step};
-use super::{Backups, cut, driving_broker, history, inherited, pins};
+use super::{Backups, cut, history, inherited, pins};
 use crate::config::in_metadata::{layers, topic_config};
 use crate::config::key;
 use crate::durability::tiering::{is_lost, on_disk};
@@ -49,7 +49,7 @@ pub(super) async fn run(backups: Arc<Backups>) {
     let mut backoff = Backoff::new(look_interval, period);
     let mut was_driver = false;
     loop {
-        let is_driver = driving_broker(&backups.node.image()) == Some(backups.node.id());
+        let is_driver = backups.node.image().driving_broker() == Some(backups.node.id());
         if was_driver && !is_driver {
             driver = Driver::default();
             keeper::report(&backups, &[]);

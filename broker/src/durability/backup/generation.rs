@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use weir_bucket::{Bucket, BucketError, Listed};
-use weir_controller::decide::ControllerResponse;
+use weir_controller::decide::ApiError;
 use weir_controller::record::BucketStateRecord;
 use weir_quorum::SubmitError;
 
@@ -62,13 +62,10 @@ pub(super) fn silence_ms(upload_interval: Duration) -> i64 {
     upload_interval.max(MIN_SILENCE).as_millis() as i64
 }
 
-/// The cluster's generation in the controller's answer.
-pub(super) fn in_answer(answer: Result<ControllerResponse, SubmitError>) -> Result<u64, String> {
+/// The value in the controller's answer about the bucket, or the reason why there is none.
+pub(super) fn in_answer<T>(answer: Result<Result<T, ApiError>, SubmitError>) -> Result<T, String> {
     match answer {
-        Ok(ControllerResponse::Restore(answer)) => {
-            answer.map_err(|error| error.message.unwrap_or_default().to_string())
-        }
-        Ok(_) => Err("the controller answered another request".to_owned()),
+        Ok(answer) => answer.map_err(|error| error.message.unwrap_or_default().to_string()),
         Err(error) => Err(format!("the controller does not answer: {error}")),
     }
 }

@@ -80,9 +80,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
 use weir_bucket::BucketError;
 use weir_client::timestamp::format as time;
-use weir_controller::image::MetadataImage;
 use weir_private::troubles::{Facts, Severity, Trouble};
-use weir_protocol::ids::{BrokerId, Offset};
+use weir_protocol::ids::Offset;
 
 use crate::cluster::administration::Administration;
 use crate::cluster::deletion_hold::backup_retention_ms;
@@ -177,7 +176,7 @@ impl Backups {
     }
 
     fn is_driver(&self) -> bool {
-        driving_broker(&self.node.image()) == Some(self.node.id())
+        self.node.image().driving_broker() == Some(self.node.id())
     }
 
     /// `bucket.backup.retention.ms`.
@@ -237,9 +236,4 @@ impl Backups {
             next: "remove that cause; backups then continue by themselves".to_owned(),
         })
     }
-}
-
-/// The broker that makes the backups.
-fn driving_broker(image: &MetadataImage) -> Option<BrokerId> {
-    image.brokers().find(|broker| broker.is_active()).map(|broker| broker.id)
 }

@@ -12,7 +12,7 @@ use weir_controller::decide::BackupsRequest;
 use weir_protocol::clock::now_ms;
 
 use super::steps::{Done, Step, Terms};
-use super::{Backups, driving_broker, time};
+use super::{Backups, time};
 
 /// The longest time for which the driver keeps a request waiting for its answer.
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
@@ -80,7 +80,7 @@ pub(super) type Attempted = Option<Result<i64, String>>;
 impl Backups {
     /// Asks the driver for a backup, and waits a moment for it.
     pub(super) async fn request(&self, purpose: Purpose, ticket: Option<i64>) -> Result<Progress, String> {
-        let driver = driving_broker(&self.node.image()).ok_or("no broker is in service")?;
+        let driver = self.node.image().driving_broker().ok_or("no broker is in service")?;
         match self.call(driver, Terms::default(), Step::Request { purpose, ticket }).await? {
             Done::Requested(progress) => Ok(progress),
             _ => Err("the driver answered another step".to_owned()),

@@ -86,9 +86,7 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use weir_bucket::{Bucket, BucketError};
-use weir_controller::decide::{
-    ApiError, ControllerResponse, MAX_POINTER_MOVES, MovePointersRequest, PointerChange, PointerMove,
-};
+use weir_controller::decide::{ApiError, MAX_POINTER_MOVES, MovePointersRequest, PointerChange, PointerMove};
 use weir_controller::image::{BucketImage, MetadataDelta, MetadataImage};
 use weir_controller::record::{BucketPointer, PointerStart};
 use weir_protocol::error_code::ErrorCode;
@@ -298,7 +296,7 @@ impl Tiering {
         for moves in moves.chunks(MAX_POINTER_MOVES) {
             let request = MovePointersRequest { broker: self.node.id(), moves: moves.to_vec() };
             let reason = match self.node.controller_client.submit(request).await {
-                Ok(ControllerResponse::MovePointers(moved)) if moved.len() == moves.len() => {
+                Ok(moved) if moved.len() == moves.len() => {
                     outcomes.extend(moved);
                     continue;
                 }

@@ -51,7 +51,7 @@ use weir_private::links::LinkDescription;
 use weir_private::troubles::Trouble;
 
 use super::source::Source;
-use super::{LinkName, Links, driving_broker, refused, steps};
+use super::{LinkName, Links, refused, steps};
 use gate::Gate;
 use round::Rounds;
 use view::View;
@@ -91,7 +91,7 @@ impl Driver {
         let mut rounds = Rounds::new(self.links.clone(), self.name.clone(), self.gate.clone());
         loop {
             let image = self.links.image();
-            let is_driver = driving_broker(&image) == Some(self.links.parts.node.id);
+            let is_driver = image.driving_broker() == Some(self.links.parts.node.id);
             let Some(link) = self.name.find(&image).filter(|_| is_driver) else { return };
             // A promotion goes on without its command, and without the source.
             if let Ok(_promoting) = self.promoting.try_lock() {

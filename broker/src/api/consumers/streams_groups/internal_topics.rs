@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use weir_controller::decide::{ControllerResponse, CreateTopicsRequest, NewTopic};
+use weir_controller::decide::{CreateTopicsRequest, NewTopic};
 use weir_coordinator::group::StreamsStatus;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::StreamsGroupHeartbeatResponse;
@@ -69,8 +69,8 @@ async fn submit(call: &Call, topics: &[TopicInfo]) -> (Vec<String>, i32) {
     let (outcome, wait_ms) =
         call.submit_metered(call.metered(CreateTopicsRequest { topics, validate_only: false }, true)).await;
     let results = match outcome {
-        Ok(ControllerResponse::CreateTopics(response)) => response.topics,
-        other => return (vec![other.err().unwrap_or(ErrorCode::UnknownServerError).message().to_owned()], wait_ms),
+        Ok(response) => response.topics,
+        Err(code) => return (vec![code.message().to_owned()], wait_ms),
     };
     let created = results.iter().filter(|topic| topic.outcome.is_ok()).map(|topic| &*topic.name);
     created.clone().for_each(|name| call.access().note_created_topic(name));

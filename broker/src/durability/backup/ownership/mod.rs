@@ -20,7 +20,7 @@ mod verdict;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use weir_controller::decide::{BackupsRequest, ControllerResponse, Lineage};
+use weir_controller::decide::{BackupsRequest, Lineage};
 use weir_controller::image::{BUCKET_VERSION_FEATURE, MetadataImage, StepBack};
 use weir_protocol::clock::now_ms;
 
@@ -140,12 +140,7 @@ impl Backups {
                 "the feature {BUCKET_VERSION_FEATURE} is not finalized; `kafka-features.sh describe` shows it"
             ));
         }
-        match self.node.controller_client.submit(request).await {
-            Ok(ControllerResponse::Backups(answer)) => {
-                answer.map_err(|error| error.message.unwrap_or_default().to_string())
-            }
-            other => generation::in_answer(other).and(Err("the controller answered another request".to_owned())),
-        }
+        generation::in_answer(self.node.controller_client.submit(request).await)
     }
 
     /// Makes an empty bucket the cluster's. The generation is new, so the marker in another broker's bucket no longer counts.

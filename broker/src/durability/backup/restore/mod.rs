@@ -23,7 +23,7 @@ use tokio::runtime::Runtime;
 use tokio::time::sleep;
 use weir_bucket::BucketError;
 use weir_client::one_thread_runtime;
-use weir_controller::decide::{ControllerResponse, RestoreRequest};
+use weir_controller::decide::RestoreRequest;
 use weir_controller::image::{MetadataImage, StepBack};
 use weir_controller::record::RestoreStage;
 use weir_coordinator::is_internal;
@@ -35,6 +35,7 @@ use super::{generation, time};
 use crate::cluster::deletion_hold;
 use crate::config::BrokerConfig;
 use crate::config::in_metadata::layers;
+use crate::peers::controller_client::answer_to;
 use crate::process::{StartError, StartInterrupt};
 use source::{Backup, Source};
 
@@ -309,9 +310,9 @@ impl Steps<'_> {
     /// A step that another active controller or another set of brokers has overtaken is simply taken again.
     async fn submit(&self, request: RestoreRequest) -> Result<(), RestoreError> {
         const FOR_NOW: [ErrorCode; 2] = [ErrorCode::BrokerNotAvailable, ErrorCode::InvalidReplicationFactor];
-        match self.controller.submit(request.into()).await {
+        match self.controller.submit(request.into()).await.and_then(answer_to::<RestoreRequest>) {
             Err(SubmitError::NotController { .. } | SubmitError::TimedOut) => Ok(()),
-            Ok(ControllerResponse::Restore(Err(error))) if FOR_NOW.contains(&error.code) => Ok(()),
+            Ok(Err(error)) if FOR_NOW.contains(&error.code) => Ok(()),
             answer => generation::in_answer(answer).map(drop).map_err(RestoreError::Controller),
         }
     }

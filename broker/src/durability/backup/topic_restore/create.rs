@@ -33,6 +33,7 @@ use crate::config::in_metadata::layers;
 use crate::durability::backup::head::Saved;
 use crate::durability::backup::inherited;
 use crate::durability::tiering::is_lost;
+use crate::peers::controller_client::answer_to;
 
 impl Restorer {
     pub(super) async fn create(&self, asked: &RestoreTopic, chosen: &Chosen) -> Result<Restored, RestoreError> {
@@ -81,9 +82,12 @@ impl Restorer {
     }
 
     async fn decide(&self, request: ControllerRequest) -> Result<CreatedTopic, RestoreError> {
-        let ControllerResponse::RestoreTopic(result) = self.submit(request).await? else {
-            return Err(RestoreError::NoController(ErrorCode::UnknownServerError));
+        let response = match self.submit(request).await? {
+            ControllerResponse::Metered(metered) => *metered.response,
+            response => response,
         };
+        let result = answer_to::<RestoreTopicRequest>(response)
+            .map_err(|error| RestoreError::NoController(error.error_code()))?;
         result.outcome.map_err(|error| match error.code {
             ErrorCode::TopicAlreadyExists => RestoreError::NameInUse(result.name.to_string()),
             _ => RestoreError::Rejected(error),

@@ -13,12 +13,11 @@ use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt};
 use weir_bucket::layout::{DataObject, Entry, Folder, Manifest};
-use weir_controller::decide::{ControllerResponse, EarlierStart, UndoTrimRequest};
+use weir_controller::decide::{EarlierStart, UndoTrimRequest};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BucketPointer, BucketStateRecord, PointerEnd, PointerStart};
 use weir_private::topic_restore::{Change, Offsets, RestoreTopic, Restored};
 use weir_protocol::clock::now_ms;
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 
 use super::error::{Obstacle, RestoreError};
@@ -201,10 +200,7 @@ impl Restorer {
         }
         let request =
             UndoTrimRequest { topic_id: chosen.held.topic_id, backup: chosen.backup, moves, now_ms: now_ms() };
-        match self.submit(request).await? {
-            ControllerResponse::UndoTrim(moved) => moved.map_err(RestoreError::Rejected),
-            _ => Err(RestoreError::NoController(ErrorCode::UnknownServerError)),
-        }
+        self.submit(request).await?.map_err(RestoreError::Rejected)
     }
 }
 

@@ -28,7 +28,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use weir_bucket::layout::Manifest;
-use weir_controller::decide::{ClusterLimits, ControllerRequest, ControllerResponse};
+use weir_controller::decide::{ClusterLimits, Request};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BackupId;
 use weir_coordinator::is_internal;
@@ -216,11 +216,8 @@ impl Restorer {
         }
     }
 
-    async fn submit(&self, request: impl Into<ControllerRequest>) -> Result<ControllerResponse, RestoreError> {
-        match self.node.submit(request).await.map_err(RestoreError::NoController)? {
-            ControllerResponse::Metered(metered) => Ok(*metered.response),
-            response => Ok(response),
-        }
+    async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, RestoreError> {
+        self.node.submit(request).await.map_err(RestoreError::NoController)
     }
 }
 

@@ -3,7 +3,7 @@
 //! The feature `weir.delivery.version` comes first. The controller refuses it while a topic of that name exists, so no
 //! user has ever written to the state.
 
-use weir_controller::decide::{ApiError, ControllerResponse, CreateTopicsRequest};
+use weir_controller::decide::{ApiError, CreateTopicsRequest};
 use weir_controller::image::DELIVERY_VERSION_FEATURE;
 use weir_protocol::error_code::ErrorCode;
 
@@ -24,7 +24,6 @@ pub(super) async fn create(node: &Administration) -> Result<(), String> {
 async fn create_topic(node: &Administration) -> Result<(), ApiError> {
     let topics = vec![deliveries_topic(&node.settings, &node.image())];
     let answer = node.submit(CreateTopicsRequest { topics, validate_only: false }).await?;
-    let ControllerResponse::CreateTopics(answer) = answer else { return Err(ErrorCode::UnknownServerError.into()) };
     let mut errors = answer.topics.into_iter().filter_map(|topic| topic.outcome.err());
     errors.find(|error| error.code != ErrorCode::TopicAlreadyExists).map_or(Ok(()), Err)
 }
