@@ -106,6 +106,14 @@ suite clients-serverless:confluent-rust run_clients_at "java rust"
 suite clients-secured run_clients_at java "python node go iam"
 run_clients_at() { counted "$1" target/debug/suites clients "--${1#clients-}" "${@:2}"; }
 
+suite clients-record run_clients_record "java python quix node go rust"
+# run_clients_record NAME [KIND_OR_DRIVER,...]
+run_clients_record() {
+  local words
+  IFS=, read -ra words <<<"${2:-}"
+  run_rust "$1" "${words[@]}"
+}
+
 suite frameworks run_frameworks "applications flink spark"
 suite frameworks:flink run_frameworks "applications flink"
 suite frameworks:spark run_frameworks "applications spark"

@@ -44,6 +44,7 @@ fn main() -> Result<ExitCode, AnyError> {
         "bucket" => bucket::main(arguments),
         "chaos" => chaos::main(arguments),
         "clients" => clients::main(arguments),
+        "clients-record" => clients::recording::main(arguments),
         "cluster" => cluster::main(arguments, storage),
         "container" => container::main(arguments),
         "crossings" => crossings::main(arguments),

@@ -19,6 +19,7 @@ use crate::drivers;
 const NODES: usize = 3;
 
 /// Settings of both brokers, besides their listeners. Weir accepts all of them, and acts on those that it implements.
+/// After a change, record Apache Kafka's outcomes again.
 pub(crate) const SETTINGS: [&str; 27] = [
     // With the default of three seconds, every driver with a group would mostly wait.
     "group.initial.rebalance.delay.ms=0",
@@ -111,17 +112,14 @@ impl Running {
 }
 
 /// Apache Kafka.
-pub(crate) fn start_reference(
-    name: &str,
-    work: &Path,
-    certificates: &Certificates,
-) -> Result<(Endpoint, Running), AnyError> {
+pub(crate) fn start_reference(work: &Path, certificates: &Certificates) -> Result<(Endpoint, Running), AnyError> {
+    let name = "reference";
     let dir = work.join(name);
     let mut options = ApacheKafkaOptions::new(&dir)?;
     let [ssl_port] = ports::free_ports()?;
     options.settings = SETTINGS.iter().map(|setting| (*setting).to_owned()).collect();
     let kafka = ApacheKafka::start(options.with_setting(TELEMETRY).with_ssl(ssl_port, certificates))?;
-    println!("Apache Kafka ({name}) answered after {} ms", kafka.ready_after().as_millis());
+    println!("Apache Kafka answered after {} ms", kafka.ready_after().as_millis());
     let endpoint = Endpoint {
         name: name.to_owned(),
         bootstrap: kafka.bootstrap(),

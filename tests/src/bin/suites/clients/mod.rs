@@ -1,189 +1,156 @@
-//! The clients suite: starts Apache Kafka and Weir once, runs every driver against both, compares, and ends with a totals line.
+//! The clients suite: runs every driver at Weir, and compares its outcomes with those recorded at Apache Kafka.
 //!
-//! `clients [--reference-only | --cluster | --secured | --serverless] [DRIVER...]`: with `--reference-only` the reference is compared with a second one of its own kind,
-//! which proves that the drivers' outcomes are deterministic; with `--cluster` both are three nodes with three replicas of everything, and
-//! Weir's are restarted one after the other while the drivers run; with `--secured` both have logins and ACLs, and other drivers run;
-//! with `--serverless` Weir is in that mode, with its default limits and a ceiling of one broker.
+//! `clients [--cluster | --secured | --serverless] [DRIVER...]`: with `--cluster` Weir is three nodes with three replicas
+//! of everything, which are restarted one after the other while the drivers run; with `--secured` it has logins and ACLs,
+//! and other drivers run; with `--serverless` it is in that mode, with its default limits and a ceiling of one broker.
 
 mod brokers;
+mod recorded;
+pub(crate) mod recording;
 mod restarts;
 mod secured;
 mod zones;
 
-use std::collections::VecDeque;
+use std::collections::HashMap;
 use std::env;
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
-use std::time::Duration;
 
 use weir_tests::certificates::Certificates;
 use weir_tests::clients::{
-    Brokers, DRIVERS, Driver, Endpoint, KnownDifferences, Outcomes, SECURED_DRIVERS, Verdict, compare, run_driver,
+    Brokers, DRIVERS, Driver, Endpoint, KnownDifferences, OLD_RECORD_READERS, Outcomes, SECRET_SCAN, SECURED_DRIVERS,
+    SECURED_USERS, Verdict, compare, run_driver,
 };
 use weir_tests::load::AnyError;
 use weir_tests::paths;
 
-use brokers::{Running, start_cluster, start_reference, start_reference_cluster, start_weir};
+use brokers::{Running, start_cluster, start_weir};
+use recorded::Kind;
 
 /// Drivers that run at once: they wait more than they work.
 const WORKERS: usize = 3;
+/// The drivers that start clients of other languages, and would have fewer cases without them.
+const OF_ALL_LANGUAGES: [&str; 2] = ["bucket", "compaction"];
 
-/// The subject that is compared with the reference.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Subject {
-    /// One broker.
-    Weir,
-    /// Three brokers, with three replicas of everything.
-    Cluster,
-    /// One broker with logins and ACLs.
-    Secured,
-    /// One broker in serverless mode.
-    Serverless,
-    /// A second reference.
-    Reference,
-}
-
-/// The reference and the subject, still running, and each driver with its outcomes at the one and at the other.
+/// A broker or cluster that still runs, and each driver with its outcomes there.
 struct Run {
-    brokers: [(Endpoint, Running); 2],
-    results: Vec<(Driver, Outcomes, Outcomes)>,
+    broker: Running,
+    results: Vec<(Driver, Outcomes)>,
 }
 
 pub(crate) fn main(arguments: env::Args) -> Result<ExitCode, AnyError> {
     let (flags, names): (Vec<String>, Vec<String>) = arguments.partition(|argument| argument.starts_with("--"));
-    let subject = match flags.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-        [] => Subject::Weir,
-        ["--cluster"] => Subject::Cluster,
-        ["--secured"] => Subject::Secured,
-        ["--serverless"] => Subject::Serverless,
-        ["--reference-only"] => Subject::Reference,
+    let kind = match flags.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        [] | ["--serverless"] => Kind::Single,
+        ["--cluster"] => Kind::Cluster,
+        ["--secured"] => Kind::Secured,
         _ => return Err(format!("no such options: {}", flags.join(" ")).into()),
     };
-    let drivers = chosen(&names, subject)?;
-    let known = known_differences(subject)?;
+    let is_serverless = flags == ["--serverless"];
+    let drivers = chosen(&names, kind)?;
+    let expected = expected(&drivers, kind)?;
+    let mut known = known_differences(kind)?;
+    if is_serverless {
+        known = differences_in("known-differences-serverless.txt")?.on_top_of(known);
+    } else if kind == Kind::Cluster && weir_tests::relay::is_on() {
+        known = differences_in("known-differences-relay.txt")?
+            .on_top_of(differences_in("known-differences-cluster.txt")?)
+            .on_top_of(differences_in("known-differences.txt")?);
+    }
 
     let work = work_dir()?;
     let mut of_relay = weir_tests::verdict::Verdict::new("clients");
-    let Run { mut brokers, mut results } = match subject {
-        Subject::Secured => secured::run(&drivers, &work)?,
-        _ => run(&drivers, subject, &work, &mut of_relay)?,
+    let Run { mut broker, results } = match kind {
+        Kind::Single => {
+            let (weir, broker) = start_weir(&work, &Certificates::make(&work.join("certificates"))?, is_serverless)?;
+            Run { broker, results: run_all(&drivers, &weir)? }
+        }
+        Kind::Cluster => run_at_cluster(&drivers, &work, &mut of_relay)?,
+        Kind::Secured => secured::run(&drivers, &work)?,
     };
-    ask_the_reference_again(&mut results, subject, &known, &work)?;
 
     let mut passed = 0;
-    let mut failed = 0;
-    for (driver, reference_said, subject_said) in results {
-        let (reference_said, subject_said) = if subject == Subject::Cluster {
-            (reference_said.without_broker_numbers(), subject_said.without_broker_numbers())
-        } else {
-            (reference_said, subject_said)
-        };
-        let (good, bad) = report(&driver, &reference_said, &subject_said, &known);
+    let mut failed = usize::from(of_relay.is_broken());
+    for (driver, said) in results {
+        let said = if kind == Kind::Cluster { said.without_broker_numbers() } else { said };
+        let (good, bad) = report(&driver, &expected[driver.name], &said, &known);
         passed += good;
         failed += bad;
     }
-    if of_relay.is_broken() {
-        failed += 1;
-    }
     if failed > 0 {
-        println!("\noutputs are in {}", work.display());
-        for (endpoint, broker) in &mut brokers {
-            println!("{} said last:\n{}", endpoint.name, broker.log_tail());
-        }
+        println!("\nAfter a change of a driver, record it again: tests/run clients-record:DRIVER");
+        println!("outputs are in {}\nWeir said last:\n{}", work.display(), broker.log_tail());
     }
-    for (_, broker) in brokers {
-        broker.end()?;
-    }
+    broker.end()?;
     println!("clients: {passed} passed, {failed} failed");
     Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Starts two brokers or clusters without logins, and runs the drivers at both.
-fn run(
+/// Starts three nodes, and restarts them while the drivers that allow it run.
+fn run_at_cluster(
     drivers: &[Driver],
-    subject: Subject,
     work: &Path,
     of_relay: &mut weir_tests::verdict::Verdict,
 ) -> Result<Run, AnyError> {
-    let certificates = Certificates::make(&work.join("certificates"))?;
-    let (reference, reference_broker) = match subject {
-        Subject::Cluster => start_reference_cluster(work, &certificates)?,
-        _ => start_reference("reference", work, &certificates)?,
-    };
-    let mut zones = None;
-    let (subject, mut subject_broker) = match subject {
-        Subject::Cluster => {
-            let (endpoint, running, its_zones) = start_cluster(work, &certificates)?;
-            zones = its_zones;
-            (endpoint, running)
-        }
-        Subject::Reference => start_reference("reference-again", work, &certificates)?,
-        _ => start_weir(work, &certificates, subject == Subject::Serverless)?,
-    };
+    let (weir, mut broker, zones) = start_cluster(work, &Certificates::make(&work.join("certificates"))?)?;
     let (calm, others): (Vec<Driver>, Vec<Driver>) = drivers.iter().partition(|driver| driver.at == Brokers::Several);
-    let mut results = run_all(&calm, &reference, &subject)?;
+    let mut results = run_all(&calm, &weir)?;
     if !others.is_empty() {
-        subject_broker.restart_nodes();
+        broker.restart_nodes();
     }
     let (zoned, others): (Vec<Driver>, Vec<Driver>) =
         others.iter().partition(|driver| zones.is_some() && zones::ZONED_DRIVERS.contains(&driver.name));
-    results.extend(run_all(&others, &reference, &subject)?);
+    results.extend(run_all(&others, &weir)?);
     if let Some(zones::Zones { bootstrap, switcher }) = zones {
-        results.extend(run_all(&zoned, &reference, &Endpoint { bootstrap, ..subject.clone() })?);
+        results.extend(run_all(&zoned, &Endpoint { bootstrap, ..weir })?);
         switcher.end(of_relay);
     }
-    Ok(Run { brokers: [(reference, reference_broker), (subject, subject_broker)], results })
+    Ok(Run { broker, results })
 }
 
-/// Apache Kafka fails a driver now and then on a busy machine. So a driver with differences runs once more at a new
-/// reference, whose outcomes count if they leave none. No driver runs at Weir again.
-fn ask_the_reference_again(
-    results: &mut [(Driver, Outcomes, Outcomes)],
-    subject: Subject,
-    known: &KnownDifferences,
-    work: &Path,
-) -> Result<(), AnyError> {
-    const NAME: &str = "second-reference";
-    let doubtful = results.iter_mut().filter(|(driver, reference_said, subject_said)| {
-        !driver.is_of_weir_alone() && !judge(driver, reference_said, subject_said, known).failures.is_empty()
-    });
-    let doubtful: Vec<_> = doubtful.collect();
-    let (reference, _running) = match subject {
-        _ if doubtful.is_empty() => return Ok(()),
-        Subject::Weir | Subject::Serverless => start_reference(NAME, work, &Certificates::make(&work.join(NAME))?)?,
-        Subject::Secured => secured::start_reference_with_users(&work.join(NAME), work)?,
-        Subject::Cluster | Subject::Reference => return Ok(()),
-    };
-    for (driver, reference_said, subject_said) in doubtful {
-        let (said_again, _) = run_driver(driver, &reference)?;
-        if judge(driver, &said_again, subject_said, known).failures.is_empty() {
-            println!("{}: the reference had other outcomes in a second run, and those are Weir's", driver.name);
-            *reference_said = said_again;
+/// Every driver that runs at this kind of broker.
+fn drivers_at(kind: Kind) -> Vec<Driver> {
+    match kind {
+        Kind::Single => DRIVERS.into_iter().filter(|driver| driver.at != Brokers::Several).collect(),
+        Kind::Cluster => {
+            DRIVERS.into_iter().filter(|driver| matches!(driver.at, Brokers::Any | Brokers::Several)).collect()
         }
+        Kind::Secured => [SECURED_USERS].into_iter().chain(SECURED_DRIVERS).chain([SECRET_SCAN]).collect(),
     }
-    Ok(())
 }
 
-fn chosen(names: &[String], subject: Subject) -> Result<Vec<Driver>, AnyError> {
-    let drivers: &[Driver] = if subject == Subject::Secured { &SECURED_DRIVERS } else { &DRIVERS };
-    if let Some(unknown) = names.iter().find(|name| !drivers.iter().any(|driver| driver.name == name.as_str())) {
-        let all: Vec<&str> = drivers.iter().map(|driver| driver.name).collect();
-        return Err(format!("no driver is called {unknown}; there are {}", all.join(", ")).into());
+fn chosen(names: &[String], kind: Kind) -> Result<Vec<Driver>, AnyError> {
+    let mut drivers = drivers_at(kind);
+    check_names(names, &drivers)?;
+    drivers.retain(|driver| {
+        let is_named = names.iter().any(|name| name == driver.name);
+        is_named || secured::runs_always(driver) || names.is_empty() && driver.runs_unnamed()
+    });
+    installed(drivers)
+}
+
+fn check_names(names: &[String], drivers: &[Driver]) -> Result<(), AnyError> {
+    let mut all: Vec<&str> = drivers.iter().map(|driver| driver.name).collect();
+    all.sort_unstable();
+    all.dedup();
+    match names.iter().find(|name| !all.contains(&name.as_str())) {
+        Some(unknown) => Err(format!("no driver here is called {unknown}; there are {}", all.join(", ")).into()),
+        None => Ok(()),
     }
-    let fits = |driver: &Driver| match subject {
-        Subject::Secured => true,
-        Subject::Cluster => matches!(driver.at, Brokers::Any | Brokers::Several),
-        Subject::Weir | Subject::Serverless => driver.at != Brokers::Several,
-        Subject::Reference => matches!(driver.at, Brokers::Any | Brokers::One),
-    };
-    let is_named = |driver: &Driver| names.iter().any(|name| name == driver.name);
-    let asked = |driver: &&Driver| fits(driver) && (is_named(driver) || names.is_empty() && driver.runs_unnamed());
-    let (ready, missing): (Vec<Driver>, Vec<Driver>) = drivers.iter().filter(asked).partition(|d| d.is_installed());
+}
+
+/// The drivers that can run on this machine. Names the others.
+fn installed(drivers: Vec<Driver>) -> Result<Vec<Driver>, AnyError> {
+    let has_all_languages = OLD_RECORD_READERS.iter().all(Driver::is_installed);
+    let (ready, missing): (Vec<Driver>, Vec<Driver>) = drivers
+        .into_iter()
+        .partition(|driver| driver.is_installed() && (has_all_languages || !OF_ALL_LANGUAGES.contains(&driver.name)));
     for driver in &missing {
-        println!("skipped: {} needs its {:?} part installed by tests/run", driver.name, driver.toolchain);
+        println!("skipped: {} needs a client that tests/run has not installed", driver.name);
     }
     if env::var_os("CI").is_some() && !missing.is_empty() {
         return Err("drivers are missing, and CI skips none".into());
@@ -191,22 +158,41 @@ fn chosen(names: &[String], subject: Subject) -> Result<Vec<Driver>, AnyError> {
     Ok(ready)
 }
 
+/// The outcomes that each driver must have: Apache Kafka's, or those in `expected` where Kafka lacks what it tests.
+fn expected(drivers: &[Driver], kind: Kind) -> Result<HashMap<&'static str, Outcomes>, AnyError> {
+    let mut expected = HashMap::new();
+    let mut stale = Vec::new();
+    for driver in drivers {
+        if driver.is_of_weir_alone() {
+            let path = paths::tests_dir().join(format!("clients/expected/{}.txt", driver.name));
+            expected.insert(driver.name, Outcomes::parse(&(fs::read_to_string(path)? + "driver.exit = ok\n")));
+        } else if let Some(recorded) = recorded::read(kind, driver)?.filter(|recorded| recorded.is_current) {
+            expected.insert(driver.name, recorded.outcomes);
+        } else {
+            stale.push(driver.name);
+        }
+    }
+    if !stale.is_empty() {
+        let problem = "are missing, or were recorded with other versions of Kafka or the clients";
+        let remedy = format!("run `tests/run clients-record:{}`", kind.name());
+        return Err(format!("Apache Kafka's outcomes of {} {problem}: {remedy}", stale.join(", ")).into());
+    }
+    Ok(expected)
+}
+
 /// A cluster has the differences of one broker, and some of its own.
-fn known_differences(subject: Subject) -> Result<KnownDifferences, AnyError> {
-    let read = |name: &str| -> Result<KnownDifferences, AnyError> {
-        let text = fs::read_to_string(paths::tests_dir().join("clients").join(name))?;
-        Ok(KnownDifferences::parse(&text)?)
-    };
-    Ok(match subject {
-        Subject::Reference => KnownDifferences::default(),
-        Subject::Weir => read("known-differences.txt")?,
-        Subject::Serverless => read("known-differences-serverless.txt")?.on_top_of(read("known-differences.txt")?),
-        Subject::Secured => read("known-differences-secured.txt")?,
-        Subject::Cluster if weir_tests::relay::is_on() => read("known-differences-relay.txt")?
-            .on_top_of(read("known-differences-cluster.txt")?)
-            .on_top_of(read("known-differences.txt")?),
-        Subject::Cluster => read("known-differences-cluster.txt")?.on_top_of(read("known-differences.txt")?),
+fn known_differences(kind: Kind) -> Result<KnownDifferences, AnyError> {
+    Ok(match kind {
+        Kind::Single => differences_in("known-differences.txt")?,
+        Kind::Cluster => {
+            differences_in("known-differences-cluster.txt")?.on_top_of(differences_in("known-differences.txt")?)
+        }
+        Kind::Secured => differences_in("known-differences-secured.txt")?,
     })
+}
+
+fn differences_in(file: &str) -> Result<KnownDifferences, AnyError> {
+    Ok(KnownDifferences::parse(&fs::read_to_string(paths::tests_dir().join("clients").join(file))?)?)
 }
 
 /// A new directory for this run below the cache. Directories of earlier runs are removed, since large messages fill
@@ -225,96 +211,51 @@ fn work_dir() -> Result<PathBuf, AnyError> {
     Ok(mine)
 }
 
-/// Runs every driver against both brokers, a few at a time.
-fn run_all(
-    drivers: &[Driver],
-    reference: &Endpoint,
-    subject: &Endpoint,
-) -> Result<Vec<(Driver, Outcomes, Outcomes)>, AnyError> {
-    let jobs: VecDeque<(usize, &Endpoint)> =
-        (0..drivers.len()).flat_map(|index| [(index, reference), (index, subject)]).collect();
-    let jobs = Mutex::new(jobs);
-    let done = Mutex::new(vec![(Outcomes::default(), Outcomes::default()); drivers.len()]);
-    let work = || -> Result<(), AnyError> {
-        loop {
-            let Some((index, endpoint)) = jobs.lock().map_err(|_| "a worker died")?.pop_front() else {
-                return Ok(());
-            };
-            let driver = &drivers[index];
-            let outcomes = if driver.is_of_weir_alone() && std::ptr::eq(endpoint, reference) {
-                expected(driver)?
-            } else {
-                let (outcomes, took) = run_driver(driver, endpoint)?;
-                println!("ran {} at {}: {} cases in {}", driver.name, endpoint.name, outcomes.len(), seconds(took));
-                outcomes
-            };
-            let mut done = done.lock().map_err(|_| "a worker died")?;
-            let slot = if std::ptr::eq(endpoint, reference) { &mut done[index].0 } else { &mut done[index].1 };
-            *slot = outcomes;
+/// Runs the drivers, a few at a time, and returns each with its outcomes.
+fn run_all(drivers: &[Driver], endpoint: &Endpoint) -> Result<Vec<(Driver, Outcomes)>, AnyError> {
+    let next = AtomicUsize::new(0);
+    let work = || -> io::Result<Vec<(Driver, Outcomes)>> {
+        let mut results = Vec::new();
+        while let Some(driver) = drivers.get(next.fetch_add(1, Ordering::Relaxed)) {
+            let (outcomes, took) = run_driver(driver, endpoint)?;
+            println!("ran {} at {}: {} cases in {took:.1?}", driver.name, endpoint.name, outcomes.len());
+            results.push((*driver, outcomes));
         }
+        Ok(results)
     };
-    thread::scope(|scope| -> Result<(), AnyError> {
+    thread::scope(|scope| {
         let workers: Vec<_> = (0..WORKERS).map(|_| scope.spawn(work)).collect();
+        let mut results = Vec::new();
         for worker in workers {
-            worker.join().map_err(|_| "a worker died")??;
+            results.extend(worker.join().map_err(|_| "a worker died")??);
         }
-        Ok(())
-    })?;
-    let done = done.into_inner().map_err(|_| "a worker died")?;
-    Ok(drivers
-        .iter()
-        .copied()
-        .zip(done)
-        .map(|(driver, (at_reference, at_subject))| (driver, at_reference, at_subject))
-        .collect())
+        results.sort_by_key(|(driver, _)| driver.name);
+        Ok(results)
+    })
 }
 
-/// The outcomes that a driver must have at Weir, where Apache Kafka lacks what it tests.
-fn expected(driver: &Driver) -> Result<Outcomes, AnyError> {
-    let path = paths::tests_dir().join(format!("clients/expected/{}.txt", driver.name));
-    Ok(Outcomes::parse(&(fs::read_to_string(path)? + "driver.exit = ok\n")))
-}
-
-fn seconds(took: Duration) -> String {
-    format!("{:.1} s", took.as_secs_f64())
-}
-
-/// The comparison of one driver's outcomes.
-struct Judged {
-    cases: usize,
-    known_differences: usize,
-    failures: Vec<String>,
-}
-
-fn judge(driver: &Driver, reference: &Outcomes, subject: &Outcomes, known: &KnownDifferences) -> Judged {
-    let (name, verdicts) = (driver.name, compare(driver.name, reference, subject, known));
-    let (mut failures, mut known_differences) = (Vec::new(), 0);
+/// Prints the differences of one driver. Returns the numbers of cases that passed and that failed.
+fn report(driver: &Driver, expected: &Outcomes, said: &Outcomes, known: &KnownDifferences) -> (usize, usize) {
+    let name = driver.name;
+    let verdicts = compare(name, expected, said, known);
+    let mut known_differences = 0;
+    let mut failed = 0;
     for (case, verdict) in &verdicts {
         match verdict {
             Verdict::Same => {}
             Verdict::Known { .. } => known_differences += 1,
             Verdict::Different { reference, subject } => {
                 let [reference, subject] = [reference, subject].map(|said| said.as_deref().unwrap_or("(absent)"));
-                failures.push(format!("DIFFERENT {name} | {case}\n  - {reference}\n  + {subject}"));
+                println!("\nDIFFERENT {name} | {case}\n  - {reference}\n  + {subject}");
+                failed += 1;
             }
         }
     }
-    // A driver that failed at the reference has given no outcomes worth comparing.
-    if reference.outcome("driver.exit").as_deref() != Some("ok") {
-        failures.push(format!("FAILED {name} did not finish at the reference: {:?}", reference.outcome("driver.exit")));
-    }
     let differing = verdicts.iter().filter(|(_, verdict)| *verdict != Verdict::Same).map(|(case, _)| case.clone());
     for line in known.unused(name, &differing.collect::<Vec<_>>()) {
-        failures.push(format!("STALE {name} | {}: no difference any more", line.case));
+        println!("\nSTALE {name} | {}: no difference any more", line.case);
+        failed += 1;
     }
-    Judged { cases: verdicts.len(), known_differences, failures }
-}
-
-/// Prints the differences of one driver, and counts.
-fn report(driver: &Driver, reference: &Outcomes, subject: &Outcomes, known: &KnownDifferences) -> (usize, usize) {
-    let Judged { cases, known_differences, failures } = judge(driver, reference, subject, known);
-    failures.iter().for_each(|failure| println!("\n{failure}"));
-    let failed = failures.len();
-    println!("{}: {cases} cases, {known_differences} known differences, {failed} failed", driver.name);
-    (cases.saturating_sub(failed), failed)
+    println!("{name}: {} cases, {known_differences} known differences, {failed} failed", verdicts.len());
+    (verdicts.len().saturating_sub(failed), failed)
 }

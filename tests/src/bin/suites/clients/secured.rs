@@ -3,11 +3,11 @@
 //! `tests/clients/secured/server.properties` has the settings and tells what each listener is for.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use weir_tests::apache_kafka::{ApacheKafka, ApacheKafkaOptions};
-use weir_tests::clients::{Driver, Endpoint, SECRET_SCAN, SECURED_USERS, run_driver};
+use weir_tests::clients::{Driver, Endpoint, SECRET_SCAN, SECURED_USERS};
 use weir_tests::process::{Process, output_of};
 use weir_tests::weir::{Weir, WeirOptions, serve};
 use weir_tests::{paths, ports};
@@ -37,35 +37,41 @@ const CLOUD: [(&str, &str); 7] = [
     ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
 ];
 
-/// Makes the secrets of this run, starts both brokers, and runs `drivers` between the first and the last driver.
-pub(crate) fn run(drivers: &[Driver], work: &Path) -> Result<Run, AnyError> {
-    let files = work.join("files");
-    let script = paths::tests_dir().join("clients/python/secured_files.py");
-    output_of(Command::new("python3").arg(script).arg(&files))?;
-    let files = files.canonicalize()?;
-    let (reference, reference_broker) = start_reference(&work.join("reference"), &files)?;
-    let (mut weir, weir_broker) = start_weir(&work.join("weir"), &files)?;
+/// Whether the driver is the first or the last one, which run with any other.
+pub(super) fn runs_always(driver: &Driver) -> bool {
+    [SECURED_USERS.name, SECRET_SCAN.name].contains(&driver.name)
+}
+
+/// Starts Weir, and runs `drivers` between the first and the last driver.
+pub(super) fn run(drivers: &[Driver], work: &Path) -> Result<Run, AnyError> {
+    let files = make_files(work)?;
+    let (mut weir, broker) = start_weir(&work.join("weir"), &files)?;
     let _initialised = start_initialised(&files.with_file_name("initialised"), &mut weir)?;
 
-    let mut results = run_all(&[SECURED_USERS], &reference, &weir)?;
+    let mut results = run_all(&[SECURED_USERS], &weir)?;
     // Without a key the first driver has failed, and the report says so.
     if let Ok(key) = lines_of(&files.join("access-key.properties")) {
         let variables = key.iter().filter_map(|line| line.split_once('='));
         weir.environment.extend(variables.map(|(name, value)| (name.to_owned(), value.to_owned())));
-        results.extend(run_all(drivers, &reference, &weir)?);
-        results.extend(run_all(&[SECRET_SCAN], &reference, &weir)?);
+        let others: Vec<Driver> = drivers.iter().copied().filter(|driver| !runs_always(driver)).collect();
+        results.extend(run_all(&others, &weir)?);
+        results.extend(run_all(&[SECRET_SCAN], &weir)?);
     }
-    Ok(Run { brokers: [(reference, reference_broker), (weir, weir_broker)], results })
+    Ok(Run { broker, results })
 }
 
-/// A further reference in `dir`, with the secrets and the users of the run in `work`.
-pub(crate) fn start_reference_with_users(dir: &Path, work: &Path) -> Result<(Endpoint, Running), AnyError> {
-    let (reference, broker) = start_reference(dir, &work.join("files").canonicalize()?)?;
-    run_driver(&SECURED_USERS, &reference)?;
-    Ok((reference, broker))
+/// Makes the secrets and the settings of this run, and returns their folder.
+fn make_files(work: &Path) -> Result<PathBuf, AnyError> {
+    let files = work.join("files");
+    let script = paths::tests_dir().join("clients/python/secured_files.py");
+    output_of(Command::new("python3").arg(script).arg(&files))?;
+    Ok(files.canonicalize()?)
 }
 
-fn start_reference(dir: &Path, files: &Path) -> Result<(Endpoint, Running), AnyError> {
+/// Apache Kafka, without users yet.
+pub(super) fn start_reference(work: &Path) -> Result<(Endpoint, Running), AnyError> {
+    let files = &make_files(work)?;
+    let dir = &work.join("reference");
     let mut options = ApacheKafkaOptions::new(dir)?;
     let listeners = Listeners::with(("CONTROLLER", "PLAINTEXT"))?;
     (options.port, options.controller_port) = (listeners.first_port(), listeners.last_port());
