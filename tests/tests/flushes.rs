@@ -1,18 +1,19 @@
 //! `acks=all` means two brokers or a disk, and appends wait for a disk that is behind. The tests hold the node's flushes.
 
-use std::io;
+use std::{io, thread};
 
 use bytes::Bytes;
-use kafka_protocol::messages::ListOffsetsRequest;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::{ListOffsetsRequest, ProduceRequest};
 use tempfile::TempDir;
+use weir_broker::net::SHUTDOWN_BOUND;
 use weir_protocol::compression::Codec;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::BatchBuilder;
 use weir_storage::manager::MAX_UNFLUSHED_BYTES;
 use weir_tests::cluster::{Cluster, NodeOptions};
 use weir_tests::hold_points::{Hold, HoldPoints};
-use weir_tests::wire::{NewTopic, PRODUCE, Wire, produce_request, topic_name};
+use weir_tests::wire::{NewTopic, PRODUCE, Wire, decode, produce_request, topic_name};
 use weir_wait::{PATIENCE, matching, until};
 
 const TOPIC: &str = "orders";
@@ -102,6 +103,28 @@ fn the_end_that_consumers_have_seen_does_not_go_back_after_a_kill() {
     assert!(error == ErrorCode::OffsetNotAvailable || end == 1, "the log ends at {end}");
     hold.release();
     until("the end is known", || matching(node.latest_offset()?, |answer| *answer == (ErrorCode::None, 1)));
+}
+
+#[test]
+fn a_stop_waits_for_the_flush_of_a_write_and_acknowledges_it() {
+    let mut node = Lone::start(&[]);
+    let mut reader = Wire::connect(&node.cluster.bootstrap()).expect("connected");
+    reader.api_versions().expect("an answer");
+    let hold = node.hold_flushes();
+    node.wire.send(&produce_request(TOPIC, 0, batch(10)), PRODUCE).expect("sent");
+    hold.wait_until_reached(PATIENCE).expect("a flush");
+    thread::scope(|scope| {
+        scope.spawn(|| node.cluster.node(0).stop().expect("a clean stop"));
+        assert!(reader.read_answer().is_err(), "the stop closes an idle connection");
+        node.wire.stream().set_read_timeout(Some(2 * SHUTDOWN_BOUND)).expect("a timeout");
+        let early = node.wire.read_answer().expect_err("no answer before the flush");
+        assert_eq!(early.kind(), io::ErrorKind::WouldBlock, "the producer's connection stays");
+        hold.release();
+        node.wire.stream().set_read_timeout(Some(PATIENCE)).expect("a timeout");
+        let answer = node.wire.read_answer().expect("an answer");
+        let (_, response) = decode::<ProduceRequest>(answer, PRODUCE).expect("a response");
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+    });
 }
 
 #[test]

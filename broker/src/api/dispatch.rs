@@ -107,6 +107,10 @@ impl Handler for Apis {
         }
     }
 
+    fn is_producer(&self, state: &ConnectionState) -> bool {
+        state.activity.borrow().acks.is_some_and(|acks| acks != 0)
+    }
+
     fn shutting_down(&self) {
         self.broker.partitions.local().close();
     }

@@ -63,8 +63,10 @@ const MAX_DISCARDED_BYTES: usize = 64 * 1024 * 1024;
 const HANG_UP_LOOK: Duration = Duration::from_secs(1);
 /// Time without traffic after which such a connection ends although it is to be read to its end.
 const MAX_READ_PAUSE: Duration = Duration::from_secs(60);
-/// Time in which the requests in flight are answered after a login is revoked.
-const REVOCATION_GRACE: Duration = Duration::from_secs(10);
+/// Time in which the requests in flight are answered after a login is revoked, and those of a producer when the broker stops.
+pub(super) const GRACE: Duration = Duration::from_secs(10);
+/// Time after its last traffic in which a producer may have further requests under way.
+const PRODUCER_AT_WORK: Duration = Duration::from_millis(100);
 /// Interval of the timer of a connection without time limits.
 const NO_LIMIT: Duration = Duration::from_secs(24 * 3600);
 
@@ -119,7 +121,7 @@ pub(super) struct ConnectionTask<H: Handler> {
     login: Option<PendingLogin>,
     /// Exists from then on, if the login can be revoked.
     revocation: Option<RevocationWatch>,
-    /// The end of [`REVOCATION_GRACE`], once it has begun.
+    /// The end of [`GRACE`], once it has begun.
     grace_ends: Option<Instant>,
     answers: Answers,
     outbox: Outbox,
@@ -184,7 +186,14 @@ impl<H: Handler> ConnectionTask<H> {
         if !matches!(reason, CloseReason::Io(_)) {
             self.transport.close();
         }
-        if matches!(reason, CloseReason::WornOut | CloseReason::Revoked) {
+        let must_read_answers = match reason {
+            CloseReason::WornOut | CloseReason::Revoked => true,
+            CloseReason::Shutdown => {
+                self.handler.is_producer(&self.connection.state) && self.usage.last_used().elapsed() < PRODUCER_AT_WORK
+            }
+            _ => false,
+        };
+        if must_read_answers {
             self.transport.linger(MAX_DISCARDED_BYTES).await;
         }
         reason
@@ -241,16 +250,21 @@ impl<H: Handler> ConnectionTask<H> {
         if self.usage.is_displaced() {
             return Poll::Ready(CloseReason::Displaced);
         }
-        if !self.handler.answers_after_revocation(&self.connection.state) {
-            return Poll::Ready(CloseReason::Revoked);
+        let (reason, is_answered) = if self.usage.is_revoked() {
+            (CloseReason::Revoked, self.handler.answers_after_revocation(&self.connection.state))
+        } else {
+            (CloseReason::Shutdown, self.handler.is_producer(&self.connection.state))
+        };
+        if !is_answered {
+            return Poll::Ready(reason);
         }
         self.poll_answers(context);
         match self.send(context, now) {
             Err(error) => Poll::Ready(error.into()),
-            Ok(true) if self.answers.is_empty() || self.answers.ended() => Poll::Ready(CloseReason::Revoked),
+            Ok(true) if self.answers.is_empty() || self.answers.ended() => Poll::Ready(reason),
             Ok(_) => {
-                self.timer.as_mut().reset(*self.grace_ends.get_or_insert(now + REVOCATION_GRACE));
-                self.timer.as_mut().poll(context).map(|()| CloseReason::Revoked)
+                self.timer.as_mut().reset(*self.grace_ends.get_or_insert(now + GRACE));
+                self.timer.as_mut().poll(context).map(|()| reason)
             }
         }
     }

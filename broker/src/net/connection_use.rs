@@ -1,4 +1,5 @@
-//! The last use of a connection, and whether it must end: to make room for others, or because its login is revoked.
+//! The last use of a connection, and whether it must end: to make room for others, because its login is revoked, or
+//! because the broker stops.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering, fence};
@@ -7,9 +8,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// The bits of `ConnectionUse::dismissal`. They share a byte, so that a connection's turn checks both with one load.
+/// The bits of `ConnectionUse::dismissal`. They share a byte, so that a connection's turn checks all with one load.
 const DISPLACED: u8 = 1;
 const REVOKED: u8 = 2;
+const STOPPED: u8 = 4;
 
 /// State that a connection's task shares with the quota and with its thread.
 #[derive(Debug)]
@@ -67,7 +69,7 @@ impl ConnectionUse {
         self.makes_way.load(Ordering::Acquire)
     }
 
-    /// Whether the connection is displaced, or its login is revoked.
+    /// Whether the connection is displaced or stopped, or its login is revoked.
     pub(super) fn is_dismissed(&self) -> bool {
         self.dismissal.load(Ordering::Acquire) != 0
     }
@@ -85,6 +87,16 @@ impl ConnectionUse {
     /// Ends the connection because its login or its certificate is revoked.
     pub(super) fn revoke(&self) {
         self.dismiss(REVOKED);
+    }
+
+    /// Whether its login or its certificate is revoked.
+    pub(super) fn is_revoked(&self) -> bool {
+        self.dismissal.load(Ordering::Acquire) & REVOKED != 0
+    }
+
+    /// Ends the connection because the broker stops, and the time for answers is over.
+    pub(super) fn stop(&self) {
+        self.dismiss(STOPPED);
     }
 
     fn dismiss(&self, cause: u8) {

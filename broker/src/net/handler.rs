@@ -70,6 +70,11 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
+    /// Whether the client has sent records. It would send them again if a stop dropped their acknowledgements.
+    fn is_producer(&self, _state: &Self::State) -> bool {
+        false
+    }
+
     /// Runs the ordered stage of one request: called in arrival order for each connection, on the connection's thread.
     ///
     /// `frame` is the request without its four length bytes. This must not block, and may run for as long as an append

@@ -23,7 +23,7 @@ use weir_os::budget;
 use super::admitted::Admitted;
 use super::cold_read::BLOCKING_THREADS;
 use super::config::{ListenerSecurity, NetworkConfig};
-use super::connection::{CloseReason, ConnectionTask};
+use super::connection::{CloseReason, ConnectionTask, GRACE};
 use super::connection_quota::ConnectionSlot;
 use super::connection_use::ConnectionUse;
 use super::context::{Connection, ConnectionContext};
@@ -193,14 +193,19 @@ async fn serve<H: Handler>(mut setup: ThreadSetup<H>) {
     };
     shared.draining.set(true);
     shared.connections.borrow().iter().for_each(|(_, connection)| connection.wake());
-    let gone = async {
+    let gone = async || {
         while !shared.connections.borrow().is_empty() {
             shared.left.notified().await;
         }
     };
-    if timeout(deadline - Instant::now(), gone).await.is_err() {
+    if timeout(deadline - Instant::now(), gone()).await.is_ok() {
+        return;
+    }
+    // Only producers stay: their writes may wait for a flush.
+    shared.connections.borrow().iter().for_each(|(_, connection)| connection.stop());
+    if timeout(GRACE, gone()).await.is_err() {
         let left = shared.connections.borrow().len();
-        tracing::info!(connections = left, "connections were closed by the shutdown");
+        tracing::warn!(connections = left, "the stop has closed connections with unanswered writes");
     }
 }
 

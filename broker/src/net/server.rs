@@ -16,7 +16,7 @@ use super::memory_budget::MemoryBudget;
 use super::metrics::{NetworkMetrics, NetworkThreadMetrics};
 use super::threads::{NetworkThreads, Parts, SuperviseThreads};
 
-/// Time limit for sending the last answers when the broker stops.
+/// Time limit for sending the last answers when the broker stops. A producer gets longer: it would repeat an unanswered write.
 pub const SHUTDOWN_BOUND: Duration = Duration::from_millis(200);
 
 /// Bound listeners that are not served yet: clients connect and wait.
@@ -103,7 +103,7 @@ impl<H: Handler> Network<H> {
         &self.handler
     }
 
-    /// Stops accepting and receiving, asks the handler to answer waiting requests, sends answers for at most
+    /// Stops accepting and receiving, asks the handler to answer waiting requests, sends answers until
     /// [`SHUTDOWN_BOUND`], closes every connection and joins the threads. Blocks, so it must not be called on a thread
     /// that runs futures.
     pub fn shutdown(self) {

@@ -87,6 +87,10 @@ impl<H: Gated> Handler for Gate<H> {
         !state.session().has_fetched.get()
     }
 
+    fn is_producer(&self, state: &H::State) -> bool {
+        self.inner.is_producer(state)
+    }
+
     fn dispatch(&self, connection: &Rc<Connection<H::State>>, mut frame: Frame) -> Dispatch {
         let progress = &connection.state.session().progress;
         if matches!(*progress.borrow(), Progress::LoggedIn(None)) {
