@@ -146,6 +146,11 @@ impl Backups {
     /// Makes an empty bucket the cluster's. The generation is new, so the marker in another broker's bucket no longer counts.
     async fn begin_bucket(&self, before: &Lineage) -> Result<Lineage, String> {
         let from = before.generation;
+        if from != 0 && !self.node.image().has_backup_history() {
+            // The metadata know no backup at this level. With a new generation, the right bucket would seem to be behind.
+            self.put_marker(from).await?;
+            return Ok(before.clone());
+        }
         let generation = generation::beside(from);
         let request = BackupsRequest::Reclaim { from, generation, newest: None, sweep: 0, hold: None };
         let lineage = self.ask_controller(request).await?;
