@@ -262,7 +262,7 @@ impl StopQuery {
 }
 
 /// Whether the request is from the chart's restarter, whose rollout would never end unless it allowed an outage. The
-/// restarter does not say so in the query.
+/// restarter does not say so in the query, because the nodes that it upgrades may reject that parameter.
 fn is_from_restarter(headers: &HeaderMap) -> bool {
     headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"weir/"))
 }

@@ -90,7 +90,8 @@ impl Backlog {
             what: format!("audit events cannot be written to {}: {cause}", self.setting),
             effect: format!(
                 "They wait in memory, and a stop loses them. From {MAX_QUEUED_EVENTS} on, only changes are kept. From \
-                 {MAX_QUEUED_CHANGES} on, the node rejects changes."
+                 {} on, the node rejects changes, and from {MAX_QUEUED_CHANGES} on also those of super users.",
+                MAX_QUEUED_CHANGES / 2
             ),
             next: "remove the cause; the node keeps trying".to_owned(),
         };

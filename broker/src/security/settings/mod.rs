@@ -9,7 +9,7 @@
 //! | `jaas_file` | the part of a JAAS file for one listener and mechanism |
 //! | `unused_jaas` | JAAS lines and users that no listener takes |
 //! | `first_credentials` | `sasl.scram.first.credentials` |
-//! | `in_metadata` | the checks against the metadata: a missing master key, a password in clear |
+//! | `in_metadata` | the check against the metadata, for a missing master key |
 //!
 //! All of them are read once, at the start.
 
