@@ -1,6 +1,8 @@
 """The planned changes. Each returns when it has had its effect, and every replica is in sync again."""
 
 import json
+import os
+import shutil
 import subprocess
 import time
 
@@ -11,6 +13,10 @@ from links.apache import JAVA
 from writer import JARS, PARTITIONS
 
 REPLICAS = 3
+# The broker that is no controller.
+SPARE = 4
+# The share of a full disk that stays free: less than a node's reserve of 2 %.
+LEFT_FREE = 0.019
 # A request to a node that has stopped is repeated after this time.
 REQUEST_TIMEOUT_S = 5
 
@@ -157,6 +163,37 @@ class Operator:
         self.cluster.weir("config", "set", "brokers", "balancer.enable=false")
         eventually(lambda: not self.cluster.json("partition", "moves"))
 
+    def scale(self):
+        """Removes the broker that has no vote, and adds it again."""
+        node = self.cluster.nodes[SPARE]
+        self.begin("scale-in")
+        self.cluster.weir("cluster", "drain", SPARE, "--at-a-time", 100)
+        self.until(lambda _, it: SPARE not in it.replicas)
+        node.stop()
+        self.cluster.weir("cluster", "unregister", SPARE)
+        self.until_written()
+        self.begin("scale-out")
+        node.start()
+        self.cluster.weir("cluster", "balance", "--sample", 0, "--at-a-time", 100)
+
+    def fill_disk(self):
+        """Lets the broker with the small disk lead a partition of each topic, and leaves it less room than its reserve."""
+        self.begin(f"move of leaders to node {SPARE}")
+        firsts = {key: it for key, it in eventually(self.partitions).items() if key[1] == 0}
+        self.reassign({key: [SPARE, *[id for id in it.replicas if id != SPARE][: REPLICAS - 1]] for key, it in firsts.items()}, by_kafka=False)
+        self.cluster.weir("partition", "elect")
+        self.until(lambda key, it: key not in firsts or it.leader == SPARE)
+        self.until_written()
+        self.begin("full disk")
+        filler = self.cluster.nodes[SPARE].folder / "data/filler"
+        disk = shutil.disk_usage(filler.parent)
+        with open(filler, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, disk.free - int(disk.total * LEFT_FREE))
+        self.until(lambda _, it: it.leader != SPARE)
+        self.until_written()
+        filler.unlink()
+        eventually(lambda: self.cluster.weir("health", check=False).returncode == 0)
+
 
 KINDS = {
     "restart": Operator.restart,
@@ -166,6 +203,8 @@ KINDS = {
     "drain": Operator.drain,
     "balance": Operator.balance,
     "balancer": Operator.balancer,
+    "scale": Operator.scale,
+    "full-disk": Operator.fill_disk,
     "kafka-elect": lambda operator: operator.elect(by_kafka=True),
     "kafka-move": lambda operator: operator.move(leaders=1, followers=1, by_kafka=True),
 }

@@ -4,13 +4,14 @@ import math
 import os
 import random
 import shutil
+import subprocess
 import sys
 import tempfile
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from changes import KINDS, REPLICAS, Operator
+from changes import KINDS, REPLICAS, SPARE, Operator
 from drills.store import Store
 from harness import Cluster
 from verdict import judge, read
@@ -37,6 +38,8 @@ class Plan:
         self.clients, self.topics, self.kinds = ([it for it in names if it in words] or list(names) for names in (CLIENTS, PATHS, KINDS))
         if not any(word.isdigit() or word in KINDS for word in words):
             self.kinds = SLICE
+        elif "full-disk" not in words and os.geteuid() != 0:
+            self.kinds = [kind for kind in self.kinds if kind != "full-disk"]
         self.changes = len(self.kinds)
         self.rate = 10_000
         self.seed = int(os.environ.get("WEIR_TESTS_SEED") or random.randrange(1 << 16))
@@ -64,6 +67,16 @@ def four_nodes(folder, store):
     return cluster
 
 
+@contextmanager
+def small_disk(folder):
+    folder.mkdir(parents=True)
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3g", "tmpfs", folder], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["umount", folder], check=True)
+
+
 def report(cluster, writer, history):
     """Prints the verdict on one topic, and returns whether it is unharmed."""
     sent, failed = writer.outcome()
@@ -79,6 +92,8 @@ def run(plan, folder):
     generator = random.Random(plan.seed)
     with ExitStack() as stack:
         store = stack.enter_context(Store(lambda _: time.sleep(STORE_LATENCY_S)))
+        if "full-disk" in plan.kinds:
+            stack.enter_context(small_disk(folder / f"nodes/node-{SPARE}/data"))
         cluster = stack.enter_context(four_nodes(folder, store))
         count = len(plan.clients) * len(plan.topics)
         writers = [Writer(cluster, client, kind, math.ceil(plan.rate / count), count * TICK_MS) for client in plan.clients for kind in plan.topics]
