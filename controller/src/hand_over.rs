@@ -112,7 +112,8 @@ impl Plan {
             ControllerRequest::ElectLeaders(_)
             | ControllerRequest::AlterPartition(_)
             | ControllerRequest::AlterPartitionReassignments(_)
-            | ControllerRequest::Rebalance(_) => true,
+            | ControllerRequest::Rebalance(_)
+            | ControllerRequest::UnregisterBroker(_) => true,
             _ => false,
         };
         for record in records {

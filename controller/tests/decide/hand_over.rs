@@ -2,7 +2,7 @@
 
 use weir_controller::decide::{
     AlterPartitionReassignmentsRequest, BrokerHeartbeatRequest, ControllerRequest, ElectLeadersRequest, ElectionType,
-    FenceBrokerRequest, PartitionReassignment,
+    FenceBrokerRequest, PartitionReassignment, UnregisterBrokerRequest,
 };
 use weir_controller::hand_over::{Plan, Round, Step};
 use weir_controller::image::ConfigResource;
@@ -58,7 +58,8 @@ fn every_planned_change_of_leader_needs_a_hand_over() {
     let mut cluster = direct();
     cluster.decide(heartbeat(1));
     let full = BrokerHeartbeatRequest { full_log_dirs: vec![directory(2)], ..heartbeat(2) };
-    for request in [elect().into(), stop(2).into(), move_to(&[1, 3]).into(), ControllerRequest::from(full)] {
+    let unregister = ControllerRequest::from(UnregisterBrokerRequest { broker: BrokerId(2) });
+    for request in [elect().into(), stop(2).into(), move_to(&[1, 3]).into(), full.into(), unregister] {
         let expected =
             [(Step::Finish, vec![(1, 1), (2, 1), (3, 1)]), (Step::Drain, vec![(1, 1), (2, 1), (3, 1), (4, 0)])];
         assert_eq!(calls(&plan(&cluster, request.clone()).before_election()), expected, "{request:?}");
