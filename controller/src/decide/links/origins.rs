@@ -73,19 +73,19 @@ impl Offered<'_> {
     }
 
     /// Takes the detoured ACLs out of `acls`. Those that the link has created here stay, or it would delete them.
-    pub fn take_detoured_acls(self, acls: &mut Vec<Acl>) -> Vec<Acl> {
+    pub fn take_detoured_acls(self, acls: &mut Vec<Acl>) {
         let detoured = self.new_and_detoured();
-        acls.extract_if(.., |acl| !detoured.is_empty() && detoured.contains(&right_id(acl))).collect()
+        acls.retain(|acl| detoured.is_empty() || !detoured.contains(&right_id(acl)));
     }
 
     /// Takes the detoured quotas out of `quotas`. Those that follow the source here stay, whatever their value is.
-    pub fn take_detoured_quotas(self, quotas: &mut Vec<CopiedQuota>) -> Vec<CopiedQuota> {
+    pub fn take_detoured_quotas(self, quotas: &mut Vec<CopiedQuota>) {
         let detoured = self.detoured();
         let present =
             self.link.quotas.iter().filter(|it| self.image.client_quotas().get(&it.entity, &it.key).is_some());
         let following = present.map(|it| (it.entity.clone(), it.key.clone())).into_set();
         let is_following = |it: &CopiedQuota| following.contains(&(it.entity.clone(), it.key.clone()));
-        quotas.extract_if(.., |it| detoured.contains(&right_id(it)) && !is_following(it)).collect()
+        quotas.retain(|it| !detoured.contains(&right_id(it)) || is_following(it));
     }
 
     /// The origins that the link must store before it copies the `wanted` rights; `None` if it has them.

@@ -44,7 +44,9 @@ pub(super) enum TraceError {
     SeriesCount(usize),
     #[error("sample {number}, with the value {value:?}, is not a time in seconds and a rate of bytes")]
     Sample { number: usize, value: String },
-    #[error("the series seems to be a counter, not a rate: its name ends in _total, or it keeps rising")]
+    #[error(
+        "the series seems to be a counter, not a rate: its name ends in _total, or it keeps rising (a rate that does can be given as CSV)"
+    )]
     Counter,
     #[error("the series of --in and --out have different times, from sample {number} on")]
     DifferentTimes { number: usize },
