@@ -22,12 +22,13 @@ use weir_tests::wire::{PRODUCE, Wire, decode, produce_request};
 
 use super::Bench;
 use super::cluster::start;
-use crate::load::VALUE_BYTES;
 use crate::report::{Measured, Sheet};
 
 const TOPIC: &str = "hand-over";
 const PARTITIONS: i32 = 1_000;
 const QUICK_PARTITIONS: i32 = 30;
+/// Small, so that no round waits for the disk that the nodes share.
+const VALUE_BYTES: usize = 100;
 /// Time for which rounds are watched at rest, and after a change.
 const WATCH: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(60);
