@@ -43,7 +43,7 @@ def test_the_letters_of_a_killed_redrive_wait_for_a_decision(cluster, decision, 
     topic, redrive = with_letters(cluster, "abc")
     with killed(cluster, [PRODUCE, ALTER_SHARE_OFFSETS], " ".join(redrive) + " --max 2"):
         told = cluster.weir(*redrive, check=False).stderr
-        assert sent(cluster, topic) == ["a", "b"] and "at 0 to 1: Kafka" in told
+        assert sent(cluster, topic) == ["a", "b"] and "at 0 to 1: these brokers can neither stop" in told
         cluster.weir(*redrive, "--in-doubt", decision)
         assert cluster.json(*redrive)["sent"] == 0 and sent(cluster, topic) == list(expected)
 
