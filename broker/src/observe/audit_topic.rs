@@ -13,8 +13,8 @@ use weir_protocol::ids::{BrokerId, PartitionIndex};
 
 use crate::security::audit::Backlog;
 
-/// The most events in a batch. Even the longest fit the default of `max.message.bytes`.
-const MAX_BATCH_EVENTS: usize = 32;
+/// Size at which a batch takes no more events: half the default of `max.message.bytes`. Each batch may wait for a flush.
+const BATCH_BYTES: usize = 512 << 10;
 /// Pause before a batch is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 /// Failed attempts in a row after which the log and `weir health` say so.
@@ -39,7 +39,15 @@ impl AuditTopic {
             ..ProducerConfig::default()
         };
         let (mut producer, mut lines) = (Producer::new(self.client.clone(), config), Vec::new());
-        while events.lines.recv_many(&mut lines, MAX_BATCH_EVENTS).await > 0 {
+        while let Some(first) = events.lines.recv().await {
+            let mut bytes = first.len();
+            lines.push(first);
+            while bytes < BATCH_BYTES
+                && let Ok(line) = events.lines.try_recv()
+            {
+                bytes += line.len();
+                lines.push(line);
+            }
             for attempt in 1_u64.. {
                 let Err(error) = self.send(&mut producer, &lines).await else { break };
                 if attempt == ATTEMPTS_BEFORE_WARNING {
