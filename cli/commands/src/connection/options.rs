@@ -92,23 +92,30 @@ impl ConnectionOptions {
     }
 
     fn registry_with(&self, for_others: &Connection) -> Result<RegistryChoice, CommandError> {
-        let mut chosen = self.typed.registry.clone();
         let (address, context) = self.address_and_context()?;
-        // The brokers that were named together with the registry.
-        let mut companions = None;
-        if chosen == RegistryOptions::default() && self.context.is_none() {
+        let brokers_of_context = context.bootstrap();
+        let mut cluster = Box::new(self.over(address, context));
+        // A registry that was named together with other brokers is not used. Its id would not tell: a restore keeps the cluster's.
+        if brokers_of_context != cluster.bootstrap() {
+            cluster.registry = RegistryOptions::default();
+        }
+        let mut chosen = self.typed.registry.clone();
+        let mut is_doubtful = false;
+        if chosen == RegistryOptions::default()
+            && self.context.is_none()
+            && let Some(text) = variable(REGISTRY_VARIABLE)
+        {
             let wrong = |error| CommandError::Usage(format!("{REGISTRY_VARIABLE} is wrong: {error}"));
-            chosen.registry = variable(REGISTRY_VARIABLE).map(|text| text.parse()).transpose().map_err(wrong)?;
-            if chosen.registry.is_some() {
-                let bootstrap = bootstrap_variable().ok().flatten();
-                companions = Some(Connection { bootstrap, ..Connection::default() }.bootstrap());
+            let url = text.parse().map_err(wrong)?;
+            match bootstrap_variable().ok().flatten() {
+                Some(brokers) if brokers != cluster.bootstrap() => {}
+                Some(_) => chosen.registry = Some(url),
+                None => {
+                    chosen.registry = Some(url);
+                    is_doubtful = cluster.bootstrap() != Connection::default().bootstrap();
+                }
             }
         }
-        if chosen == RegistryOptions::default() && context.registry != chosen {
-            companions = Some(context.bootstrap());
-        }
-        let cluster = Box::new(self.over(address, context));
-        let is_doubtful = companions.is_some_and(|brokers| brokers != cluster.bootstrap());
         Ok(match cluster.registry_access(chosen, for_others)? {
             Some(access) if is_doubtful => RegistryChoice::Doubtful(access, cluster),
             Some(access) => RegistryChoice::Named(access),

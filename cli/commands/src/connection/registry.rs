@@ -41,7 +41,7 @@ pub(crate) struct RegistryOptions {
 pub(crate) enum RegistryChoice {
     /// The user has named it for this cluster.
     Named(RegistryAccess),
-    /// The user has named it beside another address of brokers, so it may be another cluster's.
+    /// The environment names it without any brokers, so it may be another cluster's.
     Doubtful(RegistryAccess, Box<Connection>),
     /// The cluster has to name it.
     Own(Box<Connection>),

@@ -98,11 +98,11 @@ fn the_registry_in_the_environment_is_not_used_for_another_cluster() {
     let shell = Shell::with(&[("WEIR_BOOTSTRAP", first.address()), ("WEIR_REGISTRY", first.web_url())]);
     shell.prepare(&["schema register t-value 1.avsc"]);
     let other = format!("--bootstrap {}", second.address());
-    assert_every_use_fails(&shell, &other, &["is the registry of cluster", "--registry"]);
+    assert_eq!(shell.weir(&format!("schema list -o json {other}")).json(), json!([]));
     let alone = Shell::with(&[("WEIR_REGISTRY", first.web_url())]);
     assert_every_use_fails(&alone, &other, &["is the registry of cluster", "--registry"]);
     shell.prepare(&[&format!("context set a --bootstrap {} --registry {}", first.address(), first.web_url())]);
-    assert_every_use_fails(&shell, &format!("--context a {other}"), &["is the registry of cluster", "--registry"]);
+    assert_eq!(shell.weir(&format!("schema list -o json --context a {other}")).json(), json!([]));
     let by_another_name = first.address().replace("127.0.0.1", "localhost");
     let listed = shell.weir(&format!("schema list -o json --bootstrap {by_another_name}")).json();
     assert!(listed.to_string().contains("t-value") && listed.as_array().unwrap().len() == 1, "{listed}");
