@@ -36,7 +36,8 @@ const LAST: &str = "last";
 const FIRST_TIME_MS: i64 = 1_600_000_000_000;
 const ROUND_MS: i64 = 10_000;
 const PATIENCE: Duration = Duration::from_secs(60);
-const JVM_FLAGS: [&str; 3] = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+const JVM_FLAGS: [&str; 4] =
+    ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "--enable-native-access=ALL-UNNAMED"];
 /// Beginnings of lines in which the dump tool has nothing to complain of. Gaps between offsets are what cleaning leaves.
 const HARMLESS: [&str; 3] = ["Dumping ", "Log starting offset: ", "Non-consecutive offsets in "];
 
