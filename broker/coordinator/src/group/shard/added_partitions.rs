@@ -37,14 +37,29 @@ impl GroupCoordinatorShard {
             return;
         }
         let image = self.cluster.image();
-        for topic in self.topics_read_by(&image, group_id) {
-            match self.known_partitions(group_id, topic) {
-                Some(known) if known < count(topic) && self.has_offsets_in(group_id, topic) => {
-                    self.begin_from(now, group_id, topic, known, effects)
-                }
-                Some(_) => {}
-                None => self.note_known(group_id, topic, count(topic)),
+        let topics = self.topics_read_by(&image, group_id);
+        self.note_new_topics(&image, group_id, &topics);
+        for topic in topics {
+            if let Some(known) = self.known_partitions(group_id, topic)
+                && known < count(topic)
+                && self.has_offsets_in(group_id, topic)
+            {
+                self.begin_from(now, group_id, topic, known, effects);
             }
+        }
+    }
+
+    /// Notes the known partitions of the topics that have no number yet. Members may have assigned the partitions from metadata
+    /// that lack an increase, so their assignment counts instead of this broker's metadata.
+    fn note_new_topics(&mut self, image: &MetadataImage, group_id: &str, topics: &[&Topic]) {
+        let new: Vec<_> = topics.iter().filter(|topic| self.known_partitions(group_id, topic).is_none()).collect();
+        if new.is_empty() {
+            return;
+        }
+        let assigned = self.last_assigned(image, group_id);
+        for topic in new {
+            let known = assigned.get(topic.name.as_bytes()).map_or(count(topic), |last| last.saturating_add(1));
+            self.soft.known_partitions.entry(GroupId::from(group_id)).or_default().insert(topic.id, known);
         }
     }
 
@@ -145,19 +160,13 @@ impl GroupCoordinatorShard {
         }
     }
 
-    /// Notes the known partitions of the groups that were loaded. Their members may not have noticed an
-    /// increase yet, so their assignments count instead of the metadata.
+    /// Notes the known partitions of the groups that were loaded.
     pub(super) fn restore_known_partitions(&mut self) {
         let image = self.cluster.image();
         let groups: Vec<_> = self.durable.groups().map(|(group_id, _)| group_id.clone()).collect();
         for group_id in groups {
-            let mut topics = self.topics_read_by(&image, &group_id);
-            topics.retain(|topic| self.known_partitions(&group_id, topic).is_none());
-            let assigned = if topics.is_empty() { AHashMap::new() } else { self.last_assigned(&image, &group_id) };
-            for topic in topics {
-                let last = assigned.get(topic.name.as_bytes());
-                self.note_known(&group_id, topic, last.map_or(count(topic), |last| last.saturating_add(1)));
-            }
+            let topics = self.topics_read_by(&image, &group_id);
+            self.note_new_topics(&image, &group_id, &topics);
         }
     }
 
@@ -174,10 +183,6 @@ impl GroupCoordinatorShard {
     fn known_partitions(&self, group_id: &str, topic: &Topic) -> Option<i32> {
         let stored = self.offsets_in(group_id, topic).next_back().and_then(|(_, last)| last.known_partitions);
         stored.or_else(|| self.soft.known_partitions.get(group_id)?.get(&topic.id).copied())
-    }
-
-    fn note_known(&mut self, group_id: &str, topic: &Topic, known: i32) {
-        self.soft.known_partitions.entry(GroupId::from(group_id)).or_default().insert(topic.id, known);
     }
 
     fn has_offsets_in(&self, group_id: &str, topic: &Topic) -> bool {

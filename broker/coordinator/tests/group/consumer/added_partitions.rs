@@ -147,6 +147,14 @@ fn classic_members_that_have_not_committed_do_so_after_a_failover() {
 }
 
 #[test]
+fn a_partition_that_the_first_assignment_lacks_begins_at_0() {
+    let mut bench = bench();
+    bench.cluster.grow(TOPIC, 7);
+    bench.classic_group([(None, assignment(&[0, 5], None)), (None, assignment(&[1, 2, 3, 4], None))]);
+    assert_eq!(bench.fetched(GROUP, TOPIC, 8)[5..], [-1, 0, -1]);
+}
+
+#[test]
 fn an_assigned_partition_begins_at_0_before_the_coordinator_has_it() {
     let mut bench = bench();
     bench.classic_group([(None, assignment(&[0, 5, 6], None)), (None, assignment(&[1, 2, 3, 4], None))]);
