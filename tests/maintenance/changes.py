@@ -17,6 +17,7 @@ REPLICAS = 3
 SPARE = 4
 # The share of a full disk that stays free: less than a node's reserve of 2 %.
 LEFT_FREE = 0.019
+FULL_DISK = "full disk"
 # A request to a node that has stopped is repeated after this time.
 REQUEST_TIMEOUT_S = 5
 
@@ -184,7 +185,7 @@ class Operator:
         self.cluster.weir("partition", "elect")
         self.until(lambda key, it: key not in firsts or it.leader == SPARE)
         self.until_written()
-        self.begin("full disk")
+        self.begin(FULL_DISK)
         filler = self.cluster.nodes[SPARE].folder / "data/filler"
         disk = shutil.disk_usage(filler.parent)
         with open(filler, "wb") as file:
