@@ -5,8 +5,7 @@ use weir_admin::records::import::{self, Imported};
 use weir_admin::records::payload::Part;
 use weir_client::NewRecord;
 
-/// A field of a line that is used only on request. The topic may have other partitions, and retention deletes a record
-/// with an old timestamp at once.
+/// A field of a line that is used only on request: the topic may have other partitions, and the record is a new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Kept {
     /// The partition, instead of that of the key.
