@@ -63,7 +63,7 @@ def test_tables_and_topics_are_read_up_to_now(cluster):
     assert rows(cluster, f'select a.id from {feed.name} a join "{feed.topic}" b using (id) order by 1') == [("0",), ("1",), ("2",)]
     assert SECRET not in str(rows(cluster, f"from {feed.name}"))
     assert {(feed.name,), (feed.topic,)} <= set(rows(cluster, "show tables"))
-    assert rows(cluster, "select list_transform([1], x -> x + 1), 'a\n.print b', null -- end") == [("[2]", "a\n.print b", "")]
+    assert rows(cluster, "select list_transform([1], lambda x: x + 1), 'a\n.print b', null -- end") == [("[2]", "a\n.print b", "")]
 
 
 def test_the_node_downloads_a_mirror_from_s3(cluster, s3):

@@ -92,6 +92,8 @@ def prepare():
     succeed("Produce", 9, acks=-1, timeoutMs=20_000, topicData=[{"name": THERE, "partitionData": [{"index": 0, "records": RECORDS}]}])
     commit(THERE)
     commit(DOOMED)
+    # Uses up the id 0, which an answer could not tell from an empty field.
+    succeed("InitProducerId", 4, transactionalId=None, producerId=-1, producerEpoch=-1)
     started = succeed("InitProducerId", 4, transactionalId=THERE, transactionTimeoutMs=900_000)
     succeed("AddPartitionsToTxn", 3, v3AndBelowTransactionalId=THERE, v3AndBelowProducerId=started["producerId"], v3AndBelowProducerEpoch=started["producerEpoch"],
             v3AndBelowTopics=[{"name": THERE, "partitions": [0]}])
