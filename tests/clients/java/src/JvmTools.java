@@ -59,9 +59,9 @@ public final class JvmTools extends ToolCalls {
         tool("kafka-topics.list", line -> line.startsWith("tools") ? line : null, main, with("--list"));
         tool("kafka-topics.alter", main, with("--alter", "--topic", "tools-topic", "--partitions", "4"));
         tool("kafka-topics.alter-fewer", main, with("--alter", "--topic", "tools-topic", "--partitions", "2"));
-        tool("kafka-topics.unavailable", line -> line.contains("tools-") ? id(line) : null, main, with("--describe", "--unavailable-partitions"));
-        tool("kafka-topics.under-replicated", line -> line.contains("tools-") ? id(line) : null, main, with("--describe", "--under-replicated-partitions"));
-        sortedTool("kafka-topics.with-overrides", line -> line.contains("tools-") ? id(line) : null, main, with("--describe", "--topics-with-overrides"));
+        tool("kafka-topics.unavailable", line -> line.contains("Topic: tools-") ? id(line) : null, main, with("--describe", "--unavailable-partitions"));
+        tool("kafka-topics.under-replicated", line -> line.contains("Topic: tools-") ? id(line) : null, main, with("--describe", "--under-replicated-partitions"));
+        sortedTool("kafka-topics.with-overrides", line -> line.contains("Topic: tools-") ? id(line) : null, main, with("--describe", "--topics-with-overrides"));
         tool("kafka-topics.delete", main, with("--delete", "--topic", "tools.dotted"));
         tool("kafka-topics.delete-unknown", main, with("--delete", "--topic", "tools-no-such-topic"));
     }
