@@ -175,6 +175,7 @@ class Operator:
         self.until_written()
         self.begin("scale-out")
         node.start()
+        self.cluster.weir("cluster", "undrain", SPARE)
         self.cluster.weir("cluster", "balance", "--sample", 0, "--at-a-time", 100)
 
     def fill_disk(self):
