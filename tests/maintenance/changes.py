@@ -17,7 +17,6 @@ REPLICAS = 3
 SPARE = 4
 # The share of a full disk that stays free: less than a node's reserve of 2 %.
 LEFT_FREE = 0.019
-FULL_DISK = "full disk"
 # A request to a node that has stopped is repeated after this time.
 REQUEST_TIMEOUT_S = 5
 
@@ -186,7 +185,7 @@ class Operator:
         self.cluster.weir("partition", "elect")
         self.until(lambda key, it: key not in firsts or it.leader == SPARE)
         self.until_written()
-        self.begin(FULL_DISK)
+        self.begin("full disk")
         filler = self.cluster.nodes[SPARE].folder / "data/filler"
         disk = shutil.disk_usage(filler.parent)
         with open(filler, "wb") as file:

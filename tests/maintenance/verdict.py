@@ -5,7 +5,6 @@ from bisect import bisect_right
 from collections import Counter, defaultdict
 from contextlib import closing
 
-from changes import FULL_DISK
 from confluent_kafka import OFFSET_BEGINNING, TopicPartition
 from harness import PATIENCE_S
 from writer import PARTITIONS
@@ -53,9 +52,4 @@ def judge(records, sent, failed, history):
     def step(number):
         return history[max(bisect_right(history, (sent_at[number],)) - 1, 0)][1]
 
-    def is_promised(harm, step):
-        # A full disk rejects writes until its hand-over begins, and clients retry or report those.
-        return harm in ("lost", "doubled") or FULL_DISK not in step
-
-    counts = {harm: Counter(it for it in map(step, sorted(numbers)) if is_promised(harm, it)) for harm, numbers in harmed.items()}
-    return {harm: steps for harm, steps in counts.items() if steps}
+    return {harm: Counter(map(step, sorted(numbers))) for harm, numbers in harmed.items()}
