@@ -10,6 +10,9 @@ use std::sync::{Arc, OnceLock};
 
 use tokio::sync::{SetOnce, oneshot};
 use tokio::time::Instant;
+use weir_config::in_metadata::topic_config;
+use weir_config::internal_topics::{coordinator_topic, usage_topic};
+use weir_config::{Settings, TopicConfig};
 use weir_controller::decide::{CreateTopicsRequest, CreateTopicsResponse, NewTopic, Request};
 use weir_controller::image::MetadataImage;
 use weir_private::cost::BucketRequests;
@@ -29,15 +32,11 @@ use crate::cluster::retention_holds::RetentionHolds;
 use crate::cluster::stored_secrets::StoredSecrets;
 use crate::cluster::survey::Surveys;
 use crate::cluster::uncreated_topics::UncreatedTopics;
-use crate::config::in_metadata::topic_config;
-use crate::config::internal_topics::{coordinator_topic, usage_topic};
-use crate::config::{Settings, TopicConfig};
 use crate::console::Console;
 use crate::coordinators::Coordinators;
 use crate::coordinators::transactions::Transactions;
 use crate::deliveries::Deliveries;
 use crate::durability::Durability;
-use crate::link::Links;
 use crate::metering::clients::Clients;
 use crate::metering::telemetry::Telemetry;
 use crate::metering::usage::Stored;
@@ -55,54 +54,52 @@ use crate::validation::Validation;
 pub struct Broker {
     // The node.
     /// The part that administration APIs use, with the broker's id, settings and controller.
-    pub(crate) administration: Arc<Administration>,
-    pub(crate) lifecycle: Lifecycle,
-    pub(crate) loaded: AtomicBool,
-    pub(crate) auto_create_topics: bool,
-    pub(crate) fetch_max_bytes: usize,
+    pub administration: Arc<Administration>,
+    pub lifecycle: Lifecycle,
+    pub loaded: AtomicBool,
+    pub auto_create_topics: bool,
+    pub fetch_max_bytes: usize,
 
     // Partitions and their replication.
-    pub(crate) logs: Arc<LogManager>,
-    pub(crate) partitions: Arc<PartitionTable>,
-    pub(crate) sessions: FetchSessionCache,
+    pub logs: Arc<LogManager>,
+    pub partitions: Arc<PartitionTable>,
+    pub sessions: FetchSessionCache,
     /// The fetch sessions of followers, which consumers cannot crowd out.
-    pub(crate) follower_sessions: FetchSessionCache,
-    pub(crate) replicas: Arc<Replicas>,
+    pub follower_sessions: FetchSessionCache,
+    pub replicas: Arc<Replicas>,
     /// Replicas that move between log directories.
-    pub(crate) moves: Arc<LogDirMoves>,
+    pub moves: Arc<LogDirMoves>,
 
     // Work that follows the leadership of a partition.
-    pub(crate) coordinators: Arc<Coordinators>,
-    pub(crate) groups: Arc<GroupCoordinator>,
-    pub(crate) transactions: Arc<Transactions>,
-    pub(crate) queues: Arc<Queues>,
+    pub coordinators: Arc<Coordinators>,
+    pub groups: Arc<GroupCoordinator>,
+    pub transactions: Arc<Transactions>,
+    pub queues: Arc<Queues>,
     /// Owned here: the threads that call them hold weak references, so that they end with the broker.
-    pub(crate) leader_workers: Arc<LeaderWorkers>,
+    pub leader_workers: Arc<LeaderWorkers>,
 
     // Metering.
-    pub(crate) telemetry: Telemetry,
-    pub(crate) clients: Clients,
-    pub(crate) zones: ZoneMeter,
+    pub telemetry: Telemetry,
+    pub clients: Clients,
+    pub zones: ZoneMeter,
 
     // The cluster.
-    pub(crate) departures: Arc<Departures>,
-    pub(crate) retention_holds: Arc<RetentionHolds>,
-    pub(crate) surveys: Surveys,
-    pub(crate) uncreated_topics: UncreatedTopics,
-    pub(crate) secrets: Arc<StoredSecrets>,
+    pub departures: Arc<Departures>,
+    pub retention_holds: Arc<RetentionHolds>,
+    pub surveys: Surveys,
+    pub uncreated_topics: UncreatedTopics,
+    pub secrets: Arc<StoredSecrets>,
 
     // Features with a module of their own.
-    pub(crate) durability: Durability,
+    pub durability: Durability,
     /// Set once the cluster has had a relayed topic.
-    pub(crate) relay: OnceLock<Arc<Relay>>,
-    pub(crate) validation: Validation,
-    pub(crate) console: Console,
+    pub relay: OnceLock<Arc<Relay>>,
+    pub validation: Validation,
+    pub console: Console,
 
-    // Clients of this broker, which can therefore only be made after it.
-    /// Set before the first request.
-    pub(crate) links: OnceLock<Arc<Links>>,
+    // A client of this broker, which can therefore only be made after it.
     /// Set when the services start. An earlier request waits for it.
-    pub(crate) deliveries: Arc<SetOnce<Deliveries>>,
+    pub deliveries: Arc<SetOnce<Deliveries>>,
 }
 
 impl std::fmt::Debug for Broker {
@@ -124,11 +121,11 @@ impl Broker {
     }
 
     /// The settings of the configuration file.
-    pub(crate) fn settings(&self) -> &Settings {
+    pub fn settings(&self) -> &Settings {
         &self.administration.settings
     }
 
-    pub(crate) fn controller(&self) -> &Controller {
+    pub fn controller(&self) -> &Controller {
         &self.administration.controller
     }
 
@@ -157,7 +154,7 @@ impl Broker {
         (!self.loaded.load(Ordering::Acquire)).then(|| "logs are being recovered".to_owned())
     }
 
-    pub(crate) fn set_loaded(&self) {
+    pub fn set_loaded(&self) {
         self.loaded.store(true, Ordering::Release);
     }
 
@@ -172,7 +169,7 @@ impl Broker {
     }
 
     /// The logs that this broker leads, by topic. Waits for no disk.
-    pub(crate) fn stored(&self) -> BTreeMap<Arc<str>, Stored> {
+    pub fn stored(&self) -> BTreeMap<Arc<str>, Stored> {
         let mut topics = BTreeMap::<_, Stored>::new();
         for (partition, registration) in self.partitions.registered(&self.image()) {
             if registration.leader == self.id() && !is_internal(&partition.topic().name) {
@@ -185,7 +182,7 @@ impl Broker {
     }
 
     /// The requests to the bucket since the start, without deletions, which stores do not charge.
-    pub(crate) fn bucket_requests(&self) -> BucketRequests {
+    pub fn bucket_requests(&self) -> BucketRequests {
         let Some(figures) = self.durability.tiering().map(|it| &it.figures) else { return BucketRequests::default() };
         let [puts, lists, gets] =
             [&figures.puts, &figures.lists, &figures.gets].map(|requests| requests.count.load(Ordering::Relaxed));
@@ -194,7 +191,7 @@ impl Broker {
 
     /// Whether this broker leads the partition as far as it knows, but has been unheard for so long that another may
     /// lead.
-    pub(crate) fn is_cut_off(&self, topic: TopicId, index: PartitionIndex) -> bool {
+    pub fn is_cut_off(&self, topic: TopicId, index: PartitionIndex) -> bool {
         self.partitions.is_cut_off(topic, index)
     }
 

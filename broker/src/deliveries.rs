@@ -7,10 +7,10 @@ use weir_client::host::{Caller, DeliveryService};
 use crate::net::{ConnectionContext, User};
 
 /// Makes the caller for a user on a connection. Unlike the connection, it may leave the network thread.
-pub(crate) type CallerSource = Box<dyn Fn(&ConnectionContext, User) -> Arc<dyn Caller> + Send + Sync>;
+pub type CallerSource = Box<dyn Fn(&ConnectionContext, User) -> Arc<dyn Caller> + Send + Sync>;
 
 /// The service, once it is installed.
-pub(crate) struct Deliveries {
-    pub(crate) service: Arc<dyn DeliveryService>,
-    pub(crate) caller: CallerSource,
+pub struct Deliveries {
+    pub service: Arc<dyn DeliveryService>,
+    pub caller: CallerSource,
 }

@@ -1,28 +1,29 @@
-//! The server: listeners, one file per API, partitions, replication, metrics.
+//! The path of a record: listeners, the APIs of clients and brokers, partitions, replication.
 //!
-//! A room imports only rooms before it in this list: `net`, `config`, `process`, `security`, `metering`, `partition`,
-//! `peers`, `coordinators`, `replication`, `cluster`, `durability`, `relay`, `queues`, `validation`, `console`,
-//! `deliveries`, `link`, `broker`, `api`, `observe`, `serverless`, `server`.
+//! A room imports only rooms before it in this list: `net`, `process`, `security`, `metering`, `partition`, `peers`,
+//! `coordinators`, `replication`, `cluster`, `durability`, `relay`, `queues`, `validation`, `console`, `deliveries`,
+//! `broker`, `api`.
+//!
+//! The crate `weir_node` assembles these parts, and is not optimised in a release build. A generic function or an `async fn`
+//! is compiled in the crate that calls it. So if records pass a function that `weir_node` calls, that function has no type
+//! parameter, and boxes its future.
+
+#![expect(missing_docs, reason = "`weir_node` needs fields and constructors whose names and types say all")]
 
 pub mod api;
 pub mod broker;
 pub mod cluster;
-pub mod config;
-mod console;
-mod coordinators;
-mod deliveries;
+pub mod console;
+pub mod coordinators;
+pub mod deliveries;
 pub mod durability;
-mod link;
-mod metering;
+pub mod metering;
 pub mod net;
-pub mod observe;
 pub mod partition;
 pub mod peers;
 pub mod process;
-mod queues;
+pub mod queues;
 pub mod relay;
-mod replication;
+pub mod replication;
 pub mod security;
-pub mod server;
-pub mod serverless;
-mod validation;
+pub mod validation;

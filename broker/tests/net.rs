@@ -5,7 +5,8 @@ use std::net::TcpStream;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use weir_broker::net::{ConnectionLimits, ListenerConfig, ListenerSecurity, NetworkConfig, SHUTDOWN_BOUND};
+use weir_broker::net::{ListenerConfig, ListenerSecurity, NetworkConfig, SHUTDOWN_BOUND};
+use weir_config::connection_limits::ConnectionLimits;
 use weir_wait::until;
 
 use crate::net_support::{

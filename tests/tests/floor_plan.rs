@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use weir_tests::paths::repository;
 
 /// The folders of the product's crates. Each depends only on those before it.
-const CRATES: [&str; 20] = [
+const CRATES: [&str; 23] = [
     "protocol",
     "protocol/json",
     "protocol/private",
@@ -21,7 +21,10 @@ const CRATES: [&str; 20] = [
     "controller",
     "controller/quorum",
     "broker/coordinator",
+    "broker/config",
     "broker",
+    "broker/copies",
+    "broker/node",
     "services/schema",
     "services/table",
     "services/admin",
@@ -34,9 +37,8 @@ const CRATES: [&str; 20] = [
 ];
 
 /// The broker's rooms. Each imports only those before it.
-const BROKER_ROOMS: [&str; 22] = [
+const BROKER_ROOMS: [&str; 17] = [
     "net",
-    "config",
     "process",
     "security",
     "metering",
@@ -51,13 +53,12 @@ const BROKER_ROOMS: [&str; 22] = [
     "validation",
     "console",
     "deliveries",
-    "link",
     "broker",
     "api",
-    "observe",
-    "serverless",
-    "server",
 ];
+
+/// The rooms of the crate `node`, likewise.
+const NODE_ROOMS: [&str; 4] = ["api", "observe", "serverless", "server"];
 
 /// For each room, the rooms that it imports, each with a file that does so.
 type Imports = BTreeMap<String, BTreeMap<String, PathBuf>>;
@@ -273,32 +274,38 @@ fn only_the_binary_depends_on_the_console() {
 
 #[test]
 fn no_import_runs_in_a_circle_between_the_rooms_of_a_crate() {
-    // The quorum counts as one room: its stores, its network and openraft's types refer to each other.
-    let with_rooms = CRATES.into_iter().filter(|name| *name != "controller/quorum");
+    // The quorum counts as one room: its stores, its network and openraft's types refer to each other. So do the settings
+    // and the checks of their values.
+    let with_rooms = CRATES.into_iter().filter(|name| !matches!(*name, "controller/quorum" | "broker/config"));
     let circles: Vec<_> = with_rooms.flat_map(|name| circles(&imports(name))).collect();
     assert!(circles.is_empty(), "{circles:#?}");
 }
 
-#[test]
-fn a_room_of_the_broker_imports_only_rooms_before_it() {
-    let imports = imports("broker");
-    assert_eq!(imports.keys().map(String::as_str).collect::<BTreeSet<_>>(), BTreeSet::from(BROKER_ROOMS));
-    for (place, room) in BROKER_ROOMS.iter().enumerate() {
-        let later = imports[*room].iter().filter(|(other, _)| !BROKER_ROOMS[..place].contains(&other.as_str()));
+fn assert_order_of_rooms(name: &str, rooms: &[&str]) {
+    let imports = imports(name);
+    assert_eq!(imports.keys().map(String::as_str).collect::<BTreeSet<_>>(), rooms.iter().copied().collect());
+    for (place, room) in rooms.iter().enumerate() {
+        let later = imports[*room].iter().filter(|(other, _)| !rooms[..place].contains(&other.as_str()));
         assert_eq!(later.collect::<Vec<_>>(), [], "{room} imports a later room");
     }
 }
 
 #[test]
+fn a_room_of_the_broker_or_the_node_imports_only_rooms_before_it() {
+    assert_order_of_rooms("broker", &BROKER_ROOMS);
+    assert_order_of_rooms("broker/node", &NODE_ROOMS);
+}
+
+#[test]
 fn readers_reach_a_log_only_over_disk_and_bucket_together() {
     const READERS: [&str; 7] = [
-        "link",
-        "queues",
-        "console/search",
-        "api/records/fetch",
-        "api/records/fetch.rs",
-        "api/records/list_offsets.rs",
-        "api/records/offset_for_leader_epoch.rs",
+        "copies/src/link",
+        "src/queues",
+        "src/console/search",
+        "src/api/records/fetch",
+        "src/api/records/fetch.rs",
+        "src/api/records/list_offsets.rs",
+        "src/api/records/offset_for_leader_epoch.rs",
     ];
     /// The methods of a partition that give its log on disk, or tell of only one part of its log.
     const OF_ONE_PART: [&str; 8] = [
@@ -311,7 +318,7 @@ fn readers_reach_a_log_only_over_disk_and_bucket_together() {
         "pointer",
         "tiered_pointer",
     ];
-    let places = READERS.map(|place| repository().join("broker/src").join(place));
+    let places = READERS.map(|place| repository().join("broker").join(place));
     for file in places.into_iter().flat_map(|place| if place.is_dir() { sources(&place) } else { vec![place] }) {
         let source = fs::read_to_string(&file).unwrap();
         let tokens = tokens(&source);
@@ -334,7 +341,7 @@ fn only_one_crate_depends_on_the_kind_of_unix() {
                          memfd_create prlimit setpriority_process set_child_subreaper lower_thread_priority \
                          set_parent_process_death_signal set_tcp_quickack Boottime NOSIGNAL RDHUP";
     /// The first is read only in the container image, and the second only by tests.
-    const EXCEPTIONS: [&str; 2] = ["config/kafka_images/mod.rs", "process/kernel_thread.rs"];
+    const EXCEPTIONS: [&str; 2] = ["config/src/kafka_images/mod.rs", "process/kernel_thread.rs"];
     let words: BTreeSet<_> = WORDS.split(' ').collect();
     let is_specific = |tokens: &&[&str]| match tokens {
         ["\"", "/", "proc" | "sys"] | ["fs", "::", "fsync"] | ["OFlags", "::", "DIRECT"] => true,

@@ -14,7 +14,7 @@ use weir_protocol::request::RequestHeader;
 use weir_protocol::response::{self, ResponseError};
 
 use super::connection_state::Connection;
-use super::table::{self, ListenerKind};
+use super::table::{self, Api, ListenerKind};
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
 use crate::metering::clients::Direction;
@@ -34,6 +34,8 @@ pub struct Call<N = Broker> {
     pub listener_kind: ListenerKind,
     /// The request's header.
     pub header: RequestHeader,
+    /// The rows of the administrative APIs.
+    pub(super) administrative: &'static [Api],
 }
 
 impl<N> Clone for Call<N> {
@@ -43,6 +45,7 @@ impl<N> Clone for Call<N> {
             connection: self.connection.clone(),
             listener_kind: self.listener_kind,
             header: self.header.clone(),
+            administrative: self.administrative,
         }
     }
 }
@@ -55,8 +58,8 @@ impl Call {
 
     /// The same call, for an API that needs no broker.
     pub(super) fn administering(self) -> Call<Administration> {
-        let Self { node, connection, listener_kind, header } = self;
-        Call { node: node.administration.clone(), connection, listener_kind, header }
+        let Self { node, connection, listener_kind, header, administrative } = self;
+        Call { node: node.administration.clone(), connection, listener_kind, header, administrative }
     }
 }
 
@@ -67,7 +70,7 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     /// The endpoint of `broker` on the client's listener; for this broker, one that fits the client's connection.
-    pub(super) fn endpoint(&self, broker: &BrokerRegistration) -> Option<BrokerEndpoint> {
+    pub fn endpoint(&self, broker: &BrokerRegistration) -> Option<BrokerEndpoint> {
         let (node, registered) = ((*self.node).as_ref(), broker.endpoint(&self.connection.listener)?);
         if broker.id != node.id || self.connection.in_process.is_some() {
             return Some(registered.clone());
@@ -76,21 +79,21 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     /// The client's identity.
-    pub(super) fn principal(&self) -> &Principal {
+    pub fn principal(&self) -> &Principal {
         self.connection.state.session.principal()
     }
 
     /// Checks that the client may perform `operation` on `resource`. The error is Kafka's code for the answer.
     ///
     /// The API's row lists every operation that is asked for here.
-    pub(super) fn authorise(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
+    pub fn authorise(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
         self.assert_listed(operation, resource);
         self.access().authorise(|| Some(self.image()), operation, resource)
     }
 
     /// [`Call::authorise`] where a denial refuses nothing: it leaves an item out of a list, or another right will do.
     /// Such a denial is not recorded.
-    pub(super) fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
+    pub fn may(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.assert_listed(operation, resource);
         let is_allowed = self.allows(operation, resource) && self.access().can_record(operation);
         if is_allowed {
@@ -105,7 +108,7 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     /// This request, as the authoriser and the audit log see it.
-    pub(super) fn access(&self) -> Access<'_> {
+    pub fn access(&self) -> Access<'_> {
         let (security, client_id) = (&(*self.node).as_ref().security, self.header.client_id.as_deref());
         Access::new(security, &self.connection, &self.header.api_key, client_id)
     }
@@ -116,7 +119,7 @@ impl<N: AsRef<Administration>> Call<N> {
             return;
         }
         assert!(
-            table::find(self.header.api_key)
+            table::find(self.administrative, self.header.api_key)
                 .is_some_and(|api| api.authorised().any(|it| it == (operation, resource.resource_type()))),
             "the row of {:?} does not list {operation:?} on {resource:?}",
             self.header.api_key

@@ -23,7 +23,7 @@ pub(super) type Connection = net::Connection<ConnectionState>;
 #[derive(Debug)]
 pub struct ConnectionState {
     /// The client's identity, and the state of its login.
-    pub(super) session: Session,
+    pub session: Session,
     /// The accounts of the client's quotas.
     pub(super) accounts: ConnectionAccounts,
     /// Its requests and records, for the list of clients.

@@ -13,10 +13,10 @@ use weir_protocol::request::{self, RequestError, RequestHeader};
 use weir_protocol::response;
 
 use super::call::Call;
-use super::cluster::clients::roster;
+use super::cluster::roster;
 use super::connection_state::{Connection, ConnectionState};
 use super::private_call::{PrivateCall, refuse_private};
-use super::table::{self, ApiHandler, ListenerKind};
+use super::table::{self, Api, ApiHandler, ListenerKind, PrivateRow};
 use super::throttling::meter_without_call;
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
@@ -26,15 +26,17 @@ use crate::security::gate::Gated;
 use crate::security::{Session, WithSession};
 
 /// Every API of a broker, on the listeners for clients and brokers.
-#[derive(Debug)]
-pub struct Apis {
+pub(super) struct Apis {
     broker: Arc<Broker>,
+    administrative: &'static [Api],
+    private: Vec<PrivateRow>,
 }
 
 impl Apis {
-    /// The APIs of `broker`.
-    pub fn new(broker: Arc<Broker>) -> Self {
-        Self { broker }
+    /// The APIs of this crate, and those with an `administrative` or a `private` row.
+    pub(super) fn new(broker: Arc<Broker>, administrative: &'static [Api], mut private: Vec<PrivateRow>) -> Self {
+        private.splice(..0, table::private_table());
+        Self { broker, administrative, private }
     }
 }
 
@@ -61,34 +63,23 @@ impl Handler for Apis {
             if request.as_ref().is_none_or(|request| !unmetered.contains(&request.api)) {
                 meter_without_call(connection, &administration.quotas, arrived);
             }
-            return match request.and_then(|request| Some((table::find_private(request.api)?, request))) {
+            let row_of = |api| self.private.iter().find(|row| row.key == api);
+            return match request.and_then(|request| Some((row_of(request.api)?, request))) {
                 Some((row, request)) => {
-                    let (node, broker) = (administration.clone(), self.broker.clone());
-                    let dispatched =
-                        (row.handler)(PrivateCall { node, broker, connection: connection.clone(), request });
+                    let dispatched = (row.handler)(PrivateCall {
+                        node: administration.clone(),
+                        broker: self.broker.clone(),
+                        connection: connection.clone(),
+                        request,
+                        authorises: row.authorises,
+                        administrative: self.administrative,
+                    });
                     if row.runs_alone() { alone(connection, dispatched) } else { dispatched }
                 }
                 None => refuse_private(connection),
             };
         }
-        let (handler, header, request) = match open(connection, &mut frame, &administration.requests, Some) {
-            Ok(opened) => opened,
-            Err(refused) => {
-                meter_without_call(connection, &administration.quotas, arrived);
-                return refused;
-            }
-        };
-        roster::on_request(&self.broker, connection, &header, arrived);
-        let (node, connection, api) = (self.broker.clone(), connection.clone(), header.api_key);
-        let call = Call { node, connection, listener_kind: ListenerKind::Broker, header };
-        if !call.meter(&request, frame.len(), arrived) {
-            return Dispatch::Close;
-        }
-        let dispatched = match handler {
-            ApiHandler::Broker(answer) => answer(call, request, frame),
-            ApiHandler::AnyNode(answer) => answer(call.administering(), request, frame),
-        };
-        timed(administration, api, arrived, dispatched)
+        dispatch_kafka(&self.broker, self.administrative, connection, frame, arrived)
     }
 
     fn turn_ended(&self, connection: &Connection, began: Instant) {
@@ -116,16 +107,47 @@ impl Handler for Apis {
     }
 }
 
+/// Dispatches a request of one of Kafka's APIs on a broker.
+pub(super) fn dispatch_kafka(
+    broker: &Arc<Broker>,
+    administrative: &'static [Api],
+    connection: &Rc<Connection>,
+    mut frame: Frame,
+    arrived: Instant,
+) -> Dispatch {
+    let administration = &broker.administration;
+    let (handler, header, request) = match open(connection, &mut frame, administrative, &administration.requests, Some)
+    {
+        Ok(opened) => opened,
+        Err(refused) => {
+            meter_without_call(connection, &administration.quotas, arrived);
+            return refused;
+        }
+    };
+    roster::on_request(broker, connection, &header, arrived);
+    let (node, connection, api) = (broker.clone(), connection.clone(), header.api_key);
+    let call = Call { node, connection, listener_kind: ListenerKind::Broker, header, administrative };
+    if !call.meter(&request, frame.len(), arrived) {
+        return Dispatch::Close;
+    }
+    let dispatched = match handler {
+        ApiHandler::Broker(answer) => answer(call, request, frame),
+        ApiHandler::AnyNode(answer) => answer(call.administering(), request, frame),
+    };
+    timed(administration, api, arrived, dispatched)
+}
+
 /// The APIs for administrators, on controller listeners (KIP-919).
 #[derive(Debug)]
 pub(crate) struct ControllerApis {
     administration: Arc<Administration>,
+    administrative: &'static [Api],
 }
 
 impl ControllerApis {
     /// The APIs that `administration` answers.
-    pub(crate) fn new(administration: Arc<Administration>) -> Self {
-        Self { administration }
+    pub(crate) fn new(administration: Arc<Administration>, administrative: &'static [Api]) -> Self {
+        Self { administration, administrative }
     }
 }
 
@@ -142,12 +164,14 @@ impl Handler for ControllerApis {
             ApiHandler::Broker(_) => None,
         };
         let arrived = Instant::now();
-        let (answer, header, request) = match open(connection, &mut frame, &self.administration.requests, offered) {
+        let administrative = self.administrative;
+        let requests = &self.administration.requests;
+        let (answer, header, request) = match open(connection, &mut frame, administrative, requests, offered) {
             Ok(opened) => opened,
             Err(refused) => return refused,
         };
         let (node, connection, api) = (self.administration.clone(), connection.clone(), header.api_key);
-        let call = Call { node, connection, listener_kind: ListenerKind::Controller, header };
+        let call = Call { node, connection, listener_kind: ListenerKind::Controller, header, administrative };
         call.meter(&request, frame.len(), arrived);
         timed(&self.administration, api, arrived, answer(call, request, frame))
     }
@@ -183,12 +207,13 @@ fn timed(administration: &Arc<Administration>, api: ApiKey, arrived: Instant, di
 fn open<H>(
     connection: &Connection,
     frame: &mut Frame,
+    administrative: &'static [Api],
     requests: &RequestMetrics,
     offered: impl FnOnce(ApiHandler) -> Option<H>,
 ) -> Result<(H, RequestHeader, RequestKind), Dispatch> {
     let mut bytes = frame.share();
     let mut header = request::decode_header(&mut bytes).map_err(|error| refused(connection, requests, &error))?;
-    let Some(handler) = table::find(header.api_key).and_then(|api| offered(api.handler)) else {
+    let Some(handler) = table::find(administrative, header.api_key).and_then(|api| offered(api.handler)) else {
         tracing::warn!(
             peer = %connection.peer_address, api = ?header.api_key, version = header.api_version,
             "an API that is not advertised was requested; the connection is closed"

@@ -5,7 +5,7 @@ use crate::cluster::administration::Administration;
 use crate::security::{Operation, Resource};
 
 /// Value for a client that did not ask for the operations.
-pub(super) const NO_OPERATIONS: i32 = i32::MIN;
+pub const NO_OPERATIONS: i32 = i32::MIN;
 
 impl<N: AsRef<Administration>> Call<N> {
     /// The operations that the client may perform on `resource`.
@@ -16,7 +16,7 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     /// The operations that the client may perform on the cluster; none if it may not describe the cluster.
-    pub(super) fn authorised_cluster_operations(&self) -> i32 {
+    pub fn authorised_cluster_operations(&self) -> i32 {
         if self.may(Operation::Describe, Resource::Cluster) { self.authorised_operations(Resource::Cluster) } else { 0 }
     }
 }

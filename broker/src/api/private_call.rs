@@ -9,57 +9,60 @@ use weir_private::{Message, Outcome, Question};
 use weir_protocol::error_code::ErrorCode;
 
 use super::connection_state::Connection;
-use super::table;
+use super::table::Api;
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
 use crate::net::{Dispatch, Response};
 use crate::security::access::Access;
-use crate::security::{Operation, Resource};
+use crate::security::{Operation, Resource, ResourceType};
 
 /// A request with its context.
-pub(super) struct PrivateCall {
-    pub(super) node: Arc<Administration>,
-    pub(super) broker: Arc<Broker>,
-    pub(super) connection: Rc<Connection>,
-    pub(super) request: PrivateRequest,
+pub struct PrivateCall {
+    pub node: Arc<Administration>,
+    pub broker: Arc<Broker>,
+    pub connection: Rc<Connection>,
+    pub request: PrivateRequest,
+    /// The operations that the API's row lists.
+    pub(super) authorises: &'static [(Operation, ResourceType)],
+    /// The rows of the administrative APIs, for a request inside this one.
+    pub(super) administrative: &'static [Api],
 }
 
 impl PrivateCall {
     /// Checks that the client may perform `operation` on the cluster. The API's row lists every such operation.
-    pub(super) fn authorise(&self, operation: Operation) -> Result<(), ErrorCode> {
+    pub fn authorise(&self, operation: Operation) -> Result<(), ErrorCode> {
         self.authorise_on(operation, Resource::Cluster)
     }
 
     /// The same for any resource.
-    pub(super) fn authorise_on(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
+    pub fn authorise_on(&self, operation: Operation, resource: Resource<'_>) -> Result<(), ErrorCode> {
         self.assert_listed(operation, resource);
         self.access().authorise(|| Some(self.node.image()), operation, resource)
     }
 
     /// Whether the client may perform `operation` on `resource`. Records nothing, so it suits the filter of a list.
-    pub(super) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
+    pub fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
         self.assert_listed(operation, resource);
         self.access().allows(|| Some(self.node.image()), operation, resource)
     }
 
     fn assert_listed(&self, operation: Operation, resource: Resource<'_>) {
         let (api, right) = (self.request.api, (operation, resource.resource_type()));
-        let is_listed = table::find_private(api).is_some_and(|row| row.authorises.contains(&right));
-        assert!(is_listed, "the row of {api:?} does not list {right:?}");
+        assert!(self.authorises.contains(&right), "the row of {api:?} does not list {right:?}");
     }
 
     /// Decodes the request. `None` if it is malformed, too large or of another version.
-    pub(super) fn question<M: Message>(&self) -> Option<M> {
+    pub fn question<M: Message>(&self) -> Option<M> {
         M::decode(&self.request)
     }
 
     /// Encodes the outcome of a question.
-    pub(super) fn answer<Q: Question>(&self, outcome: Outcome<Q>) -> Response {
+    pub fn answer<Q: Question>(&self, outcome: Outcome<Q>) -> Response {
         self.reply(&outcome)
     }
 
     /// The host that Metadata tells the caller for this broker.
-    pub(super) fn known_host(&self) -> String {
+    pub fn known_host(&self) -> String {
         let Self { node, connection, .. } = self;
         let image = node.image();
         let registered = image.broker(node.id).and_then(|broker| broker.endpoint(&connection.listener));
@@ -69,19 +72,19 @@ impl PrivateCall {
     }
 
     /// This request, as the authoriser and the audit log see it.
-    pub(super) fn access(&self) -> Access<'_> {
+    pub fn access(&self) -> Access<'_> {
         Access::new(&self.node.security, &self.connection, &self.request.api, None)
     }
 
     /// Encodes an answer as JSON.
-    pub(super) fn reply(&self, answer: &impl Serialize) -> Response {
+    pub fn reply(&self, answer: &impl Serialize) -> Response {
         let body = serde_json::to_vec(answer);
         body.map_or_else(|_| Response::close(), |body| Response::private(self.request.correlation_id, body.into()))
     }
 }
 
 /// Closes the connection of a private request that is malformed, or not for this listener.
-pub(super) fn refuse_private(connection: &Connection) -> Dispatch {
+pub fn refuse_private(connection: &Connection) -> Dispatch {
     tracing::warn!(peer = %connection.peer_address, "a private request was rejected; the connection is closed");
     Dispatch::Close
 }

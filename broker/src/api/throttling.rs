@@ -33,7 +33,7 @@ use crate::peers::controller_client::answer_to;
 use crate::security::{Operation, Resource};
 
 /// A request of type `R`, by itself or inside a [`MeteredRequest`].
-pub(super) struct MeteredChange<R> {
+pub struct MeteredChange<R> {
     request: ControllerRequest,
     kind: PhantomData<R>,
 }
@@ -172,7 +172,7 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     /// A change of topics as it is submitted: with its client, if a quota or a limit applies to it.
-    pub(super) fn metered<R: Request>(&self, request: R, is_strict: bool) -> MeteredChange<R> {
+    pub fn metered<R: Request>(&self, request: R, is_strict: bool) -> MeteredChange<R> {
         MeteredChange { request: self.with_payer(request.into(), is_strict), kind: PhantomData }
     }
 
@@ -189,10 +189,7 @@ impl<N: AsRef<Administration>> Call<N> {
     }
 
     /// Submits a change that [`Call::metered`] has made. Returns its outcome, and the time for which the client must wait.
-    pub(super) async fn submit_metered<R: Request>(
-        &self,
-        change: MeteredChange<R>,
-    ) -> (Result<R::Answer, ErrorCode>, i32) {
+    pub async fn submit_metered<R: Request>(&self, change: MeteredChange<R>) -> (Result<R::Answer, ErrorCode>, i32) {
         let (outcome, wait_ms) = self.submit_with_payer(change.request).await;
         (outcome.and_then(|response| answer_to::<R>(response).map_err(|error| error.error_code())), wait_ms)
     }

@@ -11,7 +11,7 @@ use weir_private::cost::{Cause, Flow, Party, Via};
 use weir_protocol::ids::{BrokerId, TopicId};
 
 use super::call::Call;
-use super::cluster::clients::roster;
+use super::cluster::roster;
 use super::limiting::broker_of_client_id;
 use crate::metering::zones::{ClientZone, Tally};
 use crate::security::refusals::kept_name;
@@ -143,6 +143,6 @@ impl Tallies {
 }
 
 /// The zone of each registered broker that has one.
-pub(super) fn zones(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
+pub fn zones(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
     image.brokers().filter_map(|broker| broker.rack.as_ref()).filter(|zone| !zone.is_empty())
 }

@@ -8,6 +8,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
+use weir_config::Settings;
+use weir_config::effective::{Effective, NOTHING_SET};
+use weir_config::in_metadata::{layers, topic_config};
 use weir_controller::decide::Request;
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
@@ -18,9 +21,6 @@ use weir_quorum::Controller;
 
 use crate::cluster::client_address::ClientAddresses;
 use crate::cluster::reconfigure::Reconfigurer;
-use crate::config::Settings;
-use crate::config::effective::{Effective, NOTHING_SET};
-use crate::config::in_metadata::{layers, topic_config};
 use crate::metering::quota::Quotas;
 use crate::metering::request_metrics::RequestMetrics;
 use crate::peers::controller_client::ControllerClient;
@@ -30,21 +30,21 @@ use crate::security::tls::Certificates;
 
 /// A node, as administration APIs see it.
 pub struct Administration {
-    pub(crate) id: BrokerId,
-    pub(crate) settings: Settings,
-    pub(crate) controller: Arc<Controller>,
+    pub id: BrokerId,
+    pub settings: Settings,
+    pub controller: Arc<Controller>,
     /// Sends changes of the metadata to the active controller.
-    pub(crate) controller_client: Arc<ControllerClient>,
+    pub controller_client: Arc<ControllerClient>,
     /// Checks settings that only this node can check; `None` on a node that is only a controller.
-    pub(crate) reconfigurer: Option<Arc<Reconfigurer>>,
-    pub(crate) certificates: Arc<Certificates>,
-    pub(crate) requests: RequestMetrics,
-    pub(crate) quotas: Arc<Quotas>,
-    pub(crate) client_addresses: ClientAddresses,
-    pub(crate) security: Arc<Security>,
-    pub(crate) troubles: Troubles,
+    pub reconfigurer: Option<Arc<Reconfigurer>>,
+    pub certificates: Arc<Certificates>,
+    pub requests: RequestMetrics,
+    pub quotas: Arc<Quotas>,
+    pub client_addresses: ClientAddresses,
+    pub security: Arc<Security>,
+    pub troubles: Troubles,
     /// The time of the newest complete backup's cut; 0 if this node knows of none.
-    pub(crate) newest_backup_ms: AtomicI64,
+    pub newest_backup_ms: AtomicI64,
 }
 
 impl AsRef<Administration> for Administration {
@@ -71,7 +71,7 @@ impl Administration {
     }
 
     /// The time of the newest complete backup's cut, in milliseconds.
-    pub(crate) fn newest_backup(&self) -> Option<i64> {
+    pub fn newest_backup(&self) -> Option<i64> {
         Some(self.newest_backup_ms.load(Ordering::Relaxed)).filter(|cut_ms| *cut_ms != 0)
     }
 
@@ -109,7 +109,7 @@ impl Administration {
     }
 
     /// Logs a warning for each of these new topics that the loss of one zone would stop.
-    pub(crate) fn warn_of_zones<'t>(&self, topics: impl IntoIterator<Item = &'t str>) {
+    pub fn warn_of_zones<'t>(&self, topics: impl IntoIterator<Item = &'t str>) {
         let image = self.image();
         let zones = Zones::of(&image);
         for name in topics {

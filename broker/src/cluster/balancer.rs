@@ -1,18 +1,18 @@
 //! The shell around [`weir_controller::balancer`].
 //!
 //! It works only while this node is the active controller. Its requests are never forwarded, so a node that has been replaced
-//! changes nothing. `serverless/sensor.rs` measures the loads, and `partition/throttles.rs` limits the copies.
+//! changes nothing. `node/serverless/sensor.rs` measures the loads, and `partition/throttles.rs` limits the copies.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use weir_config::balancer::{has_work, policy};
 use weir_controller::autoscale::{Now, SAMPLE_INTERVAL_MS};
 use weir_controller::balancer::Balancer;
 use weir_private::balancer::{State, Status};
 use weir_protocol::clock::now_ms;
 
 use super::administration::Administration;
-use crate::config::balancer::{has_work, policy};
 use crate::peers::other_metadata_than;
 
 const ROUND: Duration = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs());
@@ -20,7 +20,7 @@ const ROUND: Duration = Duration::from_millis(SAMPLE_INTERVAL_MS.unsigned_abs())
 const TROUBLE: &str = "balancer";
 
 /// Balances whenever the balancer is on and this node is the active controller.
-pub(crate) async fn run(node: Arc<Administration>) {
+pub async fn run(node: Arc<Administration>) {
     let controller = &node.controller;
     loop {
         let image = node.image();

@@ -21,16 +21,16 @@ use std::cell::OnceCell;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use weir_config::serverless::lacks_published_ports;
+use weir_config::{BrokerConfig, key};
 use weir_controller::record::BrokerEndpoint;
 use weir_os::{KernelTable, is_on_hosts_network, kernel_table};
 
-use crate::config::serverless::lacks_published_ports;
-use crate::config::{BrokerConfig, key};
 use crate::net::ConnectionContext;
 
 /// Decides on the address that each client is told.
 #[derive(Debug, Default)]
-pub(crate) struct ClientAddresses {
+pub struct ClientAddresses {
     /// Names of the listeners for which the configuration names no host.
     without_host: Vec<String>,
     /// `advertised.address.per.client`.
@@ -42,7 +42,7 @@ pub(crate) struct ClientAddresses {
 }
 
 impl ClientAddresses {
-    pub(crate) fn new(config: &BrokerConfig) -> Self {
+    pub fn new(config: &BrokerConfig) -> Self {
         let without_host = config.listeners.iter().filter(|listener| listener.needs_host());
         Self {
             without_host: without_host.map(|listener| listener.name.clone()).collect(),
@@ -63,7 +63,7 @@ impl ClientAddresses {
     }
 
     /// The addresses that clients are told for this broker, which is registered with the endpoint `registered`.
-    pub(crate) fn describe(&self, registered: &BrokerEndpoint) -> String {
+    pub fn describe(&self, registered: &BrokerEndpoint) -> String {
         let BrokerEndpoint { name, host, port, .. } = registered;
         let is_without_host = self.without_host.iter().any(|listener| **listener == **name);
         match (is_without_host, self.per_client, self.has_published_ports) {
@@ -258,7 +258,7 @@ fd000000000000000000000000000000 40 00000000000000000000000000000000 00 00000000
         let ceiling = |more: &[&str], client: &str| {
             let image = ["serverless.enable=true", "listeners=PLAINTEXT://:9092", "advertised.address.per.client=true"];
             let pairs: Vec<_> = image.iter().chain(more).map(|pair| (*pair).to_owned()).collect();
-            let settings = crate::config::Settings::load(None, std::iter::empty(), &pairs).unwrap().0;
+            let settings = weir_config::Settings::load(None, std::iter::empty(), &pairs).unwrap().0;
             let config = BrokerConfig::new(settings).unwrap();
             let addresses = ClientAddresses { has_published_ports: true, ..ClientAddresses::new(&config) };
             let mut connection = ConnectionContext::for_tests(1);
@@ -272,9 +272,9 @@ fd000000000000000000000000000000 40 00000000000000000000000000000000 00 00000000
                 &can_use_again,
                 &BrokerEndpoint { name, host, port: 9092, security_protocol: 0 },
             );
-            let mut policy = crate::config::serverless::policy_at_start(&config.settings).unwrap();
+            let mut policy = weir_config::serverless::policy_at_start(&config.settings).unwrap();
             let troubles = crate::process::troubles::Troubles::default();
-            let problem = crate::serverless::published_ports::limit(&mut policy, &addresses, &troubles);
+            let problem = crate::cluster::published_ports::limit(&mut policy, &addresses, &troubles);
             assert_eq!((problem.is_some(), troubles.all().len() == 1), (policy.ceiling == 1, policy.ceiling == 1));
             policy.ceiling
         };

@@ -6,13 +6,12 @@
 use std::path::{Path, PathBuf};
 
 use uuid::Uuid;
+use weir_config::definition::list;
+use weir_config::in_metadata::layers;
+use weir_config::{Settings, key};
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::LogManager;
-
-use crate::config::definition::list;
-use crate::config::in_metadata::layers;
-use crate::config::{Settings, key};
 
 /// Stands for every directory.
 const ALL: &str = "*";

@@ -5,6 +5,9 @@
 //! [`MetadataImage::deletion_hold`].
 
 use weir_client::timestamp;
+use weir_config::effective::Layers;
+use weir_config::in_metadata::layers;
+use weir_config::key;
 use weir_controller::decide::HoldDeletionsRequest;
 use weir_controller::image::{DeletionHold, MetadataImage, StepBack};
 use weir_private::troubles::{Facts, Severity, Trouble};
@@ -12,24 +15,21 @@ use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 
 use super::administration::Administration;
-use crate::config::effective::Layers;
-use crate::config::in_metadata::layers;
-use crate::config::key;
 
 /// `bucket.backup.retention.ms`: the time for which a mistake can be undone.
-pub(crate) fn backup_retention_ms(layers: Layers<'_>) -> i64 {
+pub fn backup_retention_ms(layers: Layers<'_>) -> i64 {
     layers.text(key!("bucket.backup.retention.ms")).parse().unwrap_or(i64::MAX)
 }
 
 /// A hold that begins now.
-pub(crate) fn from_now(cause: StepBack, layers: Layers<'_>) -> DeletionHold {
+pub fn from_now(cause: StepBack, layers: Layers<'_>) -> DeletionHold {
     let since_ms = now_ms();
     DeletionHold { cause, since_ms, until_ms: since_ms.saturating_add(backup_retention_ms(layers)) }
 }
 
 impl Administration {
     /// A hold that begins now, by this node's settings.
-    pub(crate) fn new_deletion_hold(&self, cause: StepBack) -> DeletionHold {
+    pub fn new_deletion_hold(&self, cause: StepBack) -> DeletionHold {
         from_now(cause, layers(self.id, &self.settings, &self.image()))
     }
 
@@ -40,7 +40,7 @@ impl Administration {
 }
 
 /// The note of a hold that is in force.
-pub(crate) fn note(image: &MetadataImage) -> Option<Trouble> {
+pub fn note(image: &MetadataImage) -> Option<Trouble> {
     let hold = image.deletion_hold(now_ms())?;
     let cause = match hold.cause {
         StepBack::Restore => "the cluster was restored from a backup",

@@ -24,7 +24,7 @@ const START_PATIENCE: Duration = Duration::from_secs(4);
 
 /// The brokers in service, and those that were a moment ago.
 #[derive(Debug)]
-pub(crate) struct Departures {
+pub struct Departures {
     me: BrokerId,
     /// The epoch of this process's registration; an earlier one belongs to an earlier process.
     epoch: BrokerEpoch,
@@ -50,7 +50,7 @@ enum State {
 
 impl Departures {
     /// The state of broker `me`, which has just started and is registered in `epoch`.
-    pub(crate) fn new(me: BrokerId, epoch: BrokerEpoch, now: Instant) -> Self {
+    pub fn new(me: BrokerId, epoch: BrokerEpoch, now: Instant) -> Self {
         Self { me, epoch, started: now, known: Mutex::default() }
     }
 

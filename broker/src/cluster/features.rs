@@ -1,5 +1,6 @@
 //! The features of the cluster that this binary supports (KIP-584).
 
+use weir_config::key;
 use weir_controller::decide::{FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest, is_held};
 use weir_controller::image::{
     BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, DELIVERY_VERSION_FEATURE, ELIGIBLE_LEADER_REPLICAS_FEATURE,
@@ -9,7 +10,6 @@ use weir_controller::image::{
 };
 
 use super::administration::Administration;
-use crate::config::key;
 
 /// A feature level that clients act on (KIP-584).
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +48,7 @@ pub(crate) const SESSION_VOUCHERS: &str = "weir.console.vouchers";
 
 impl Administration {
     /// Finalizes the feature that `things`, such as links, need and that the cluster does not take until their first use.
-    pub(crate) async fn finalize_at_first_use(&self, feature: &str, things: &str) -> Result<(), String> {
+    pub async fn finalize_at_first_use(&self, feature: &str, things: &str) -> Result<(), String> {
         let image = self.image();
         if image.feature_level(feature) >= 1 {
             return Ok(());

@@ -5,34 +5,34 @@
 
 use std::time::{Duration, Instant};
 
+use weir_config::in_metadata::layers;
+use weir_config::serverless;
 use weir_controller::autoscale::Fleet;
 use weir_controller::decide::NewTopic;
 use weir_controller::image::MetadataImage;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::administration::Administration;
-use crate::config::in_metadata::layers;
-use crate::config::serverless;
 
 /// The brokers that a new topic lacks.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shortfall {
+pub struct Shortfall {
     /// The topic's replicas.
-    pub(crate) replicas: usize,
+    pub replicas: usize,
     /// The most brokers that the cluster may have.
-    pub(crate) ceiling: usize,
+    pub ceiling: usize,
 }
 
 impl Shortfall {
     /// Whether the cluster may grow far enough.
-    pub(crate) fn can_be_met(self) -> bool {
+    pub fn can_be_met(self) -> bool {
         self.replicas <= self.ceiling
     }
 }
 
 impl Administration {
     /// The shortfall of a new topic, if it has one and this node is a broker in serverless mode.
-    pub(crate) fn shortfall(&self, topic: &NewTopic) -> Option<Shortfall> {
+    pub fn shortfall(&self, topic: &NewTopic) -> Option<Shortfall> {
         if !self.settings.flag(serverless::ENABLE) || self.reconfigurer.is_none() || !topic.assignments.is_empty() {
             return None;
         }
@@ -47,12 +47,12 @@ impl Administration {
     }
 
     /// Asks the cluster to grow to so many brokers.
-    pub(crate) fn ask_for_brokers(&self, brokers: usize) {
+    pub fn ask_for_brokers(&self, brokers: usize) {
         self.controller_client.exchange().want_replicas(brokers, Instant::now());
     }
 
     /// Waits until so many brokers take replicas, or for `patience`.
-    pub(crate) async fn wait_for_brokers(&self, brokers: usize, patience: Duration) {
+    pub async fn wait_for_brokers(&self, brokers: usize, patience: Duration) {
         let grown = async {
             loop {
                 let image = self.image();

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::Instant;
 
+use weir_config::in_metadata::{layers, topic_config};
+use weir_config::{Settings, key};
 use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, PartitionRegistration, TopicChange};
 use weir_controller::record::ConfigResourceType;
 use weir_coordinator::DeletedTopic;
@@ -16,23 +18,21 @@ use weir_quorum::MetadataPublisher;
 
 use crate::cluster::departures::Departures;
 use crate::cluster::reconfigure::Reconfigurer;
-use crate::config::in_metadata::{layers, topic_config};
-use crate::config::{Settings, key};
 use crate::partition::PartitionTable;
 use crate::partition::log_dir_moves::{LogDirMoves, copy_bytes_per_second};
 use crate::replication::Replicas;
 use crate::replication::files::FileTask;
 
 /// Applies metadata changes to the broker.
-pub(crate) struct Publisher {
-    pub(crate) id: BrokerId,
-    pub(crate) settings: Settings,
-    pub(crate) partitions: Arc<PartitionTable>,
-    pub(crate) reconfigurer: Arc<Reconfigurer>,
-    pub(crate) files: Sender<FileTask>,
-    pub(crate) replicas: Arc<Replicas>,
-    pub(crate) moves: Arc<LogDirMoves>,
-    pub(crate) departures: Arc<Departures>,
+pub struct Publisher {
+    pub id: BrokerId,
+    pub settings: Settings,
+    pub partitions: Arc<PartitionTable>,
+    pub reconfigurer: Arc<Reconfigurer>,
+    pub files: Sender<FileTask>,
+    pub replicas: Arc<Replicas>,
+    pub moves: Arc<LogDirMoves>,
+    pub departures: Arc<Departures>,
 }
 
 impl MetadataPublisher for Publisher {

@@ -7,37 +7,37 @@ use std::net::{IpAddr, ToSocketAddrs};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use weir_config::broker_keys::{STORE_KEYS, broker_key};
+use weir_config::cleaner::{self, cleaner_config};
+use weir_config::connection_limits::{Host, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
+use weir_config::effective::Layers;
+use weir_config::in_metadata::layers;
+use weir_config::settings::listener_key;
+use weir_config::{Settings, balancer, key, serverless};
 use weir_controller::image::{MetadataImage, ResourceConfigs};
 use weir_protocol::ids::BrokerId;
 use weir_storage::manager::LogManager;
 
 use crate::cluster::cordon::check_cordon;
-use crate::config::broker_keys::{STORE_KEYS, broker_key};
-use crate::config::cleaner::{self, cleaner_config};
-use crate::config::connection_limits::{Host, MAX_PER_IP_KEY, OVERRIDES_KEY, connection_limits, overrides};
-use crate::config::effective::Layers;
-use crate::config::in_metadata::layers;
-use crate::config::settings::listener_key;
-use crate::config::{Settings, balancer, key, serverless};
 use crate::net::ConnectionQuota;
 use crate::partition::{PartitionTable, ReplicaSide};
 
 /// Applies the current configuration of this broker.
 #[derive(Debug)]
-pub(crate) struct Reconfigurer {
-    pub(crate) id: BrokerId,
-    pub(crate) settings: Settings,
-    pub(crate) quota: Arc<ConnectionQuota>,
-    pub(crate) logs: Arc<LogManager>,
-    pub(crate) partitions: Arc<PartitionTable>,
+pub struct Reconfigurer {
+    pub id: BrokerId,
+    pub settings: Settings,
+    pub quota: Arc<ConnectionQuota>,
+    pub logs: Arc<LogManager>,
+    pub partitions: Arc<PartitionTable>,
     /// Addresses of the hosts that [`OVERRIDES_KEY`] names; `None` until it has named one.
-    pub(crate) hosts: Mutex<Option<HashMap<String, Vec<IpAddr>>>>,
+    pub hosts: Mutex<Option<HashMap<String, Vec<IpAddr>>>>,
 }
 
 impl Reconfigurer {
     /// Applies all settings that need no file and no name server. A value that does not parse was set by another
     /// version of the broker: the previous value stays.
-    pub(crate) fn apply_limits(&self, image: &MetadataImage) {
+    pub fn apply_limits(&self, image: &MetadataImage) {
         let layers = layers(self.id, &self.settings, image);
         let addresses = |name: &str| self.hosts.lock().as_ref()?.get(name).cloned();
         match connection_limits(layers, |name| addresses(name).unwrap_or_default()) {
@@ -86,7 +86,7 @@ impl Reconfigurer {
 
     /// Whether hosts must be looked up after a change of the settings. After the first look-up, every later change
     /// needs one too: look-ups run one after the other, and the last one must use the latest settings.
-    pub(crate) fn must_look_up_hosts(&self, image: &MetadataImage) -> bool {
+    pub fn must_look_up_hosts(&self, image: &MetadataImage) -> bool {
         let mut hosts = self.hosts.lock();
         if hosts.is_none() && !self.host_names(image).is_empty() {
             *hosts = Some(HashMap::new());
@@ -95,7 +95,7 @@ impl Reconfigurer {
     }
 
     /// Looks up the hosts in [`OVERRIDES_KEY`] and applies the limits. This takes as long as the name server takes.
-    pub(crate) fn look_up_hosts(&self, image: &MetadataImage) {
+    pub fn look_up_hosts(&self, image: &MetadataImage) {
         let look_up = |name: String| match (name.as_str(), 0).to_socket_addrs() {
             Ok(addresses) => Some((name, addresses.map(|address| address.ip()).collect())),
             Err(error) => {
@@ -110,14 +110,14 @@ impl Reconfigurer {
 
     /// Checks new settings of all brokers, as far as they concern this one: whether its log cleaner could change to
     /// them. The controller checks the rest.
-    pub(crate) fn check_of_all(&self, image: &MetadataImage, set: &ResourceConfigs) -> Result<(), String> {
+    pub fn check_of_all(&self, image: &MetadataImage, set: &ResourceConfigs) -> Result<(), String> {
         let current = layers(self.id, &self.settings, image);
         cleaner::check_change(current, Layers { cluster: set, ..current }).map_err(|error| error.to_string())
     }
 
     /// Checks new settings of this broker: whether clients could still connect, whether the log cleaner could change to
     /// them, and whether the cordoned directories exist.
-    pub(crate) fn check(&self, image: &MetadataImage, set: &ResourceConfigs) -> Result<(), String> {
+    pub fn check(&self, image: &MetadataImage, set: &ResourceConfigs) -> Result<(), String> {
         let current = layers(self.id, &self.settings, image);
         let layers = Layers { broker: set, ..current };
         // If the current limits are invalid already, that is no reason to refuse another setting.
@@ -134,14 +134,14 @@ impl Reconfigurer {
 const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
 /// Whether only the broker itself can check a value of `key`.
-pub(crate) fn is_judged_by_the_broker(key: &str) -> bool {
+pub fn is_judged_by_the_broker(key: &str) -> bool {
     [CORDONED_LOG_DIRS, MAX_PER_IP_KEY.name(), OVERRIDES_KEY.name()].contains(&key)
         || key.starts_with(cleaner::PREFIX)
         || is_about_certificates(key)
 }
 
 /// Whether `key` belongs to the TLS settings of a listener.
-pub(crate) fn is_about_certificates(key: &str) -> bool {
+pub fn is_about_certificates(key: &str) -> bool {
     let plain_key = || broker_key(key).filter(|key| !STORE_KEYS.contains(&key.name));
     listener_key(key).or_else(plain_key).is_some_and(|definition| definition.name.starts_with("ssl."))
 }

@@ -18,6 +18,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use weir_client::host::Hold;
+use weir_config::group_settings::{GroupSettings, of_group};
+use weir_config::in_metadata::{layers, shortened_retention_ms};
+use weir_config::{Settings, key};
 use weir_controller::image::MetadataImage;
 use weir_coordinator::group::GroupCoordinator;
 use weir_protocol::clock::now_ms;
@@ -29,9 +32,6 @@ use weir_storage::retention_hold::RetentionHold;
 
 use super::administration::Administration;
 use super::share_progress::{Starts, ask_coordinators, groups_with};
-use crate::config::group_settings::{GroupSettings, of_group};
-use crate::config::in_metadata::{layers, shortened_retention_ms};
-use crate::config::{Settings, key};
 use crate::partition::PartitionKey;
 use crate::peers::{ImageSource, Peers, other_metadata_than};
 
@@ -40,7 +40,7 @@ const MIN_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The holds on the logs of one broker.
-pub(crate) struct RetentionHolds {
+pub struct RetentionHolds {
     id: BrokerId,
     settings: Settings,
     /// The last answer for each group that has had one.
@@ -51,7 +51,7 @@ pub(crate) struct RetentionHolds {
 
 impl RetentionHolds {
     /// Makes retention in `logs` ask for holds. [`refresh`] keeps them current.
-    pub(crate) fn install(id: BrokerId, settings: &Settings, image: ImageSource, logs: &LogManager) -> Arc<Self> {
+    pub fn install(id: BrokerId, settings: &Settings, image: ImageSource, logs: &LogManager) -> Arc<Self> {
         let holds =
             Arc::new(Self { id, settings: settings.clone(), answers: Mutex::default(), deliveries: Mutex::default() });
         let source = holds.clone();
@@ -60,7 +60,7 @@ impl RetentionHolds {
     }
 
     /// Replaces the positions of all deliveries.
-    pub(crate) fn set_deliveries(&self, holds: Vec<Hold>) {
+    pub fn set_deliveries(&self, holds: Vec<Hold>) {
         *self.deliveries.lock() = Some(holds);
     }
 
@@ -123,12 +123,12 @@ fn first_held(answer: Option<&Starts>, partition: PartitionKey) -> Option<Offset
 }
 
 /// The groups that delay records.
-pub(crate) fn delaying_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
+pub fn delaying_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
     groups_with(image, &["share.not.before.header", "share.delay.ms"])
 }
 
 /// Asks the coordinators again and again, while any group delays records.
-pub(crate) async fn refresh(
+pub async fn refresh(
     holds: Arc<RetentionHolds>,
     node: Arc<Administration>,
     groups: Arc<GroupCoordinator>,

@@ -11,10 +11,10 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use parking_lot::Mutex;
+use weir_config::serverless;
 use weir_protocol::sasl::{Secret, random_bytes};
 
 use crate::cluster::administration::Administration;
-use crate::config::serverless;
 use crate::security::SealingKey;
 
 const VERSION: &str = "1:";
@@ -25,7 +25,7 @@ const NO_KEY: &str = "a password or key that the cluster stores needs the same s
                       `weir security init` or `openssl rand -base64 32` makes the file";
 
 /// The cluster's key, and the node's own.
-pub(crate) struct StoredSecrets {
+pub struct StoredSecrets {
     node: Arc<Administration>,
     /// Locked, so that two commands do not each make a key.
     own_file: Mutex<PathBuf>,
@@ -33,17 +33,17 @@ pub(crate) struct StoredSecrets {
 
 impl StoredSecrets {
     /// `home` is the directory of the metadata log, which stays when log directories are added or removed.
-    pub(crate) fn new(node: Arc<Administration>, home: &Path) -> Self {
+    pub fn new(node: Arc<Administration>, home: &Path) -> Self {
         Self { node, own_file: Mutex::new(home.join(KEY_FILE)) }
     }
 
     /// Whether the cluster has no other broker, and will start none.
-    pub(crate) fn is_alone(&self) -> bool {
+    pub fn is_alone(&self) -> bool {
         self.node.image().broker_count() <= 1 && !self.node.settings.flag(serverless::ENABLE)
     }
 
     /// The secret opens only for the same `purpose` and `label`.
-    pub(crate) fn seal(&self, secret: &[u8], purpose: &str, label: &str) -> Result<String, String> {
+    pub fn seal(&self, secret: &[u8], purpose: &str, label: &str) -> Result<String, String> {
         let seal = |key: &SealingKey| key.seal(&Secret::new(secret), purpose, label);
         let sealed = match &self.node.security.logins.sealing_key {
             Some(key) => seal(key),
@@ -54,7 +54,7 @@ impl StoredSecrets {
     }
 
     /// Tries both keys, so that a single node can get `secrets.key.file` later.
-    pub(crate) fn open(&self, text: &str, purpose: &str, label: &str) -> Result<Vec<u8>, String> {
+    pub fn open(&self, text: &str, purpose: &str, label: &str) -> Result<Vec<u8>, String> {
         let sealed = text.strip_prefix(VERSION).and_then(|text| BASE64_STANDARD.decode(text).ok());
         let sealed = sealed.ok_or("a later release has encrypted a secret: upgrade this node")?;
         let open = |key: &SealingKey| key.open(&sealed, purpose, label);

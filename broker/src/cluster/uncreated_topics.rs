@@ -21,7 +21,7 @@ const REPORTED_FOR: Duration = Duration::from_secs(60);
 
 /// The last failure of each topic.
 #[derive(Debug)]
-pub(crate) struct UncreatedTopics(Arc<Mutex<BTreeMap<Arc<str>, Failure>>>);
+pub struct UncreatedTopics(Arc<Mutex<BTreeMap<Arc<str>, Failure>>>);
 
 #[derive(Debug)]
 struct Failure {
@@ -32,7 +32,7 @@ struct Failure {
 
 impl UncreatedTopics {
     /// An empty list, which is part of the troubles of `node` from now on.
-    pub(crate) fn new(node: &Administration) -> Self {
+    pub fn new(node: &Administration) -> Self {
         let this = Self(Arc::default());
         let failures = Arc::clone(&this.0);
         let controller = Arc::downgrade(&node.controller);

@@ -8,15 +8,15 @@
 //!
 //! None of them imports another.
 
-pub(crate) mod history;
+pub mod history;
 pub(crate) mod search;
-pub(crate) mod sign_in;
+pub mod sign_in;
 
 use parking_lot::RwLock;
 
 /// A broker's state of these modules.
-pub(crate) struct Console {
-    pub(crate) history: RwLock<history::Ledger>,
-    pub(crate) sign_in_links: sign_in::links::Links,
-    pub(crate) searches: search::Searches,
+pub struct Console {
+    pub history: RwLock<history::Ledger>,
+    pub sign_in_links: sign_in::links::Links,
+    pub searches: search::Searches,
 }

@@ -16,7 +16,7 @@ use weir_quorum::Controller;
 use crate::peers::controller_client::ControllerClient;
 
 /// The rest of the current block.
-pub(crate) struct ProducerIds {
+pub struct ProducerIds {
     broker: BrokerId,
     controller: Arc<Controller>,
     client: Arc<ControllerClient>,
@@ -25,7 +25,7 @@ pub(crate) struct ProducerIds {
 }
 
 impl ProducerIds {
-    pub(crate) fn new(broker: BrokerId, controller: Arc<Controller>, client: Arc<ControllerClient>) -> Self {
+    pub fn new(broker: BrokerId, controller: Arc<Controller>, client: Arc<ControllerClient>) -> Self {
         Self { broker, controller, client, block: Mutex::default(), refill: tokio::sync::Mutex::default() }
     }
 

@@ -100,7 +100,7 @@ impl<S: CoordinatorShard> Coordinator for CoordinatorRuntime<S> {
 }
 
 /// The coordinators of this broker.
-pub(crate) struct Coordinators(Vec<Arc<dyn Coordinator>>);
+pub struct Coordinators(Vec<Arc<dyn Coordinator>>);
 
 impl Coordinators {
     /// Joins each coordinator to its log, which asks it to load again.
@@ -124,7 +124,7 @@ impl Coordinators {
 
     /// Announces the load of every partition that this broker leads. From the first connection on, requests for their
     /// keys wait, and a list of groups does not omit them.
-    pub(crate) fn expect_loads(&self, partitions: &PartitionTable) {
+    pub fn expect_loads(&self, partitions: &PartitionTable) {
         for partition in &partitions.all() {
             if let Some(coordinator) = self.of_topic(&partition.topic().name)
                 && let Ok(leader_epoch) = partition.check_leadership(LeaderEpoch::NONE)
@@ -135,17 +135,17 @@ impl Coordinators {
     }
 
     /// The topics of all coordinators.
-    pub(crate) fn topics(&self) -> Vec<&'static InternalTopic> {
+    pub fn topics(&self) -> Vec<&'static InternalTopic> {
         self.0.iter().map(|coordinator| coordinator.topic()).collect()
     }
 
     /// Runs the timers of all shards on `runtime`.
-    pub(crate) fn spawn_timers(&self, runtime: &Handle) {
+    pub fn spawn_timers(&self, runtime: &Handle) {
         self.0.iter().for_each(|coordinator| coordinator.clone().spawn_timers(runtime));
     }
 
     /// Ends all shards: parked requests are answered, so that connections can close.
-    pub(crate) fn shutdown(&self) {
+    pub fn shutdown(&self) {
         self.0.iter().for_each(|coordinator| coordinator.shutdown());
     }
 }

@@ -1,43 +1,47 @@
-//! Keeps records safe beyond their replicas: copies them to the bucket, and checks that every copy stays readable.
+//! Keeps records safe beyond their replicas, in the bucket.
 //!
-//! | module | owns |
-//! |---|---|
-//! | [`tiering`] | uploads, reads from the bucket, retention of tiered logs, the sweep and the rewriting of objects |
-//! | `backup` | backups, the check that the bucket is this cluster's, restores |
-//! | `scrub` | finds corruption in logs and objects, and repairs it from other copies |
-//!
-//! `backup` and `scrub` import `tiering`, and not each other. Without a bucket, only the scrub of the disks runs.
+//! [`tiering`] has uploads, reads from the bucket, retention of tiered logs, the sweep and the rewriting of objects. Backups
+//! and the scrub build on it, in the crate `weir_copies`.
 
-pub(crate) mod backup;
-pub(crate) mod scrub;
 pub mod tiering;
 
 use std::sync::{Arc, OnceLock};
 
-use backup::Backups;
+use ahash::AHashMap;
+use parking_lot::Mutex;
+use weir_config::in_metadata::is_repartition;
+use weir_protocol::ids::Offset;
+
+use crate::partition::{Partition, PartitionKey};
 use tiering::Tiering;
 
-/// A broker's handles to these modules.
+/// For each partition, the offset up to which a client has last had this broker delete records.
+pub type Trims = Mutex<AHashMap<PartitionKey, Offset>>;
+
+/// A broker's handles to its work with the bucket.
 #[derive(Default)]
-pub(crate) struct Durability {
+pub struct Durability {
     /// Set before the first request, if the node has a bucket.
-    bucket: OnceLock<(Arc<Tiering>, Arc<Backups>)>,
-    pub(crate) scrub_figures: Arc<scrub::Figures>,
+    tiering: OnceLock<Arc<Tiering>>,
+    /// Each backup reads them. Empty without a bucket.
+    pub trims: Arc<Trims>,
 }
 
 impl Durability {
     /// Makes the work with the bucket available, once it has started.
-    pub(crate) fn install(&self, tiering: Arc<Tiering>, backups: Arc<Backups>) {
-        self.bucket.get_or_init(|| (tiering, backups));
+    pub fn install(&self, tiering: Arc<Tiering>) {
+        self.tiering.get_or_init(|| tiering);
     }
 
     /// Tiered storage, if the node has a bucket.
-    pub(crate) fn tiering(&self) -> Option<&Arc<Tiering>> {
-        self.bucket.get().map(|(tiering, _)| tiering)
+    pub fn tiering(&self) -> Option<&Arc<Tiering>> {
+        self.tiering.get()
     }
 
-    /// The backups, if the node has a bucket.
-    pub(crate) fn backups(&self) -> Option<&Arc<Backups>> {
-        self.bucket.get().map(|(_, backups)| backups)
+    /// Notes that a client deletes records, so that the last backup with them is not thinned. Kafka Streams does so all the time.
+    pub(crate) fn on_trim(&self, partition: &Partition, before: Offset) {
+        if self.tiering().is_some() && !is_repartition(&partition.topic().name) {
+            self.trims.lock().insert(partition.key(), before);
+        }
     }
 }

@@ -7,9 +7,9 @@
 //! `api/throttling.rs` and `api/limiting.rs` charge them. Nothing here knows an API or a log.
 
 pub(crate) mod clients;
-pub(crate) mod limits;
-pub(crate) mod quota;
-pub(crate) mod request_metrics;
-pub(crate) mod telemetry;
-pub(crate) mod usage;
-pub(crate) mod zones;
+pub mod limits;
+pub mod quota;
+pub mod request_metrics;
+pub mod telemetry;
+pub mod usage;
+pub mod zones;

@@ -21,9 +21,9 @@ const BOUNDS_US: [u64; 16] = [
 
 /// Counters of all requests.
 #[derive(Debug)]
-pub(crate) struct RequestMetrics {
+pub struct RequestMetrics {
     sets: [[OnceLock<Box<ApiCounters>>; API_SLOTS]; SETS],
-    pub(crate) refused: AtomicU64,
+    pub refused: AtomicU64,
 }
 
 /// Counters of one API.
@@ -42,18 +42,18 @@ struct DurationCounters {
 
 /// The requests of one API since the start.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct ApiRequests {
+pub struct ApiRequests {
     /// Requests that were received.
-    pub(crate) received: u64,
+    pub received: u64,
     /// Time that this broker worked on each, without waits for other brokers, for records or for a flush.
-    pub(crate) work: Histogram,
+    pub work: Histogram,
     /// Time from the arrival of each until its answer was ready.
-    pub(crate) total: Histogram,
+    pub total: Histogram,
 }
 
 /// A distribution of durations.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Histogram {
+pub struct Histogram {
     /// Number of durations in each bucket.
     counts: [u64; BOUNDS_US.len() + 1],
     sum: Duration,
@@ -93,7 +93,7 @@ impl RequestMetrics {
     }
 
     /// The requests of each API that was called.
-    pub(crate) fn by_api(&self) -> impl Iterator<Item = (ApiKey, ApiRequests)> {
+    pub fn by_api(&self) -> impl Iterator<Item = (ApiKey, ApiRequests)> {
         (0..API_SLOTS).filter_map(|slot| {
             let mut requests = ApiRequests::default();
             for counters in self.sets.iter().filter_map(|set| set[slot].get()) {
@@ -131,17 +131,17 @@ impl DurationCounters {
 
 impl Histogram {
     /// Number of durations.
-    pub(crate) fn count(&self) -> u64 {
+    pub fn count(&self) -> u64 {
         self.counts.iter().sum()
     }
 
     /// Sum of the durations, in seconds.
-    pub(crate) fn sum_seconds(&self) -> f64 {
+    pub fn sum_seconds(&self) -> f64 {
         self.sum.as_secs_f64()
     }
 
     /// The upper bound of each bucket in seconds, and the number of durations in it.
-    pub(crate) fn buckets(&self) -> Vec<(f64, u64)> {
+    pub fn buckets(&self) -> Vec<(f64, u64)> {
         let bounds = BOUNDS_US.iter().map(|bound| *bound as f64 / 1e6).chain([f64::INFINITY]);
         bounds.zip(self.counts).collect()
     }

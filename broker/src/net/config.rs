@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::connection_quota::ConnectionLimits;
+use weir_config::connection_limits::ConnectionLimits;
+
 use super::tls_config::TlsServerConfig;
 
 /// The transport security of a listener.

@@ -18,55 +18,11 @@ use parking_lot::Mutex;
 use slab::Slab;
 use tokio::sync::Notify;
 use tokio::time::Instant;
+use weir_config::connection_limits::ConnectionLimits;
 
 use super::address_rate::AddressRate;
 use super::connection_use::ConnectionUse;
 use super::creation_rate::{CreationRate, Next};
-
-/// Limits on connections.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ConnectionLimits {
-    /// `max.connections`.
-    pub max: usize,
-    /// `max.connections.per.ip`.
-    pub max_per_ip: usize,
-    /// `max.connections.per.ip.overrides`.
-    pub overrides: HashMap<IpAddr, usize>,
-    /// `max.connection.creation.rate`, per second.
-    pub creation_rate: u32,
-    /// The time whose connections may arrive at once, at each rate.
-    pub creation_burst: Duration,
-    /// The listeners that have limits of their own, by their names in any case.
-    pub listeners: Vec<(String, ListenerLimits)>,
-}
-
-/// The limits with the prefix of one listener.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ListenerLimits {
-    /// `max.connections`.
-    pub max: usize,
-    /// `max.connection.creation.rate`, per second.
-    pub creation_rate: u32,
-}
-
-impl ListenerLimits {
-    const NONE: Self = Self { max: i32::MAX as usize, creation_rate: i32::MAX as u32 };
-}
-
-impl Default for ConnectionLimits {
-    fn default() -> Self {
-        let ListenerLimits { max, creation_rate } = ListenerLimits::NONE;
-        let creation_burst = Duration::from_secs(10);
-        Self { max, max_per_ip: max, overrides: HashMap::new(), creation_rate, creation_burst, listeners: Vec::new() }
-    }
-}
-
-impl ConnectionLimits {
-    fn of_listener(&self, listener: &str) -> ListenerLimits {
-        let own = self.listeners.iter().find(|(name, _)| name.eq_ignore_ascii_case(listener));
-        own.map_or(ListenerLimits::NONE, |(_, limits)| *limits)
-    }
-}
 
 /// Counts of open connections, and their limits.
 #[derive(Debug)]
@@ -265,6 +221,8 @@ impl Drop for ConnectionSlot {
 
 #[cfg(test)]
 mod tests {
+    use weir_config::connection_limits::ListenerLimits;
+
     use super::*;
 
     fn ip(last: u8) -> IpAddr {

@@ -8,43 +8,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use rustls::pki_types::CertificateDer;
+use weir_config::SecurityProtocol;
 
 use super::backlog::Backlog;
-
-/// Kafka's `SecurityProtocol`, as `listener.security.protocol.map` names it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum SecurityProtocol {
-    /// Plain TCP.
-    Plaintext,
-    /// TLS.
-    Ssl,
-    /// Plain TCP, and a login with SASL.
-    SaslPlaintext,
-    /// TLS, and a login with SASL.
-    SaslSsl,
-}
-
-impl SecurityProtocol {
-    /// Kafka's name.
-    pub fn name(self) -> &'static str {
-        match self {
-            SecurityProtocol::Plaintext => "PLAINTEXT",
-            SecurityProtocol::Ssl => "SSL",
-            SecurityProtocol::SaslPlaintext => "SASL_PLAINTEXT",
-            SecurityProtocol::SaslSsl => "SASL_SSL",
-        }
-    }
-
-    /// Whether connections are encrypted.
-    pub fn uses_tls(self) -> bool {
-        matches!(self, SecurityProtocol::Ssl | SecurityProtocol::SaslSsl)
-    }
-
-    /// Whether clients log in with SASL.
-    pub fn uses_sasl(self) -> bool {
-        matches!(self, SecurityProtocol::SaslPlaintext | SecurityProtocol::SaslSsl)
-    }
-}
 
 /// The identity of a client inside this process.
 #[derive(Debug, Clone)]
@@ -153,7 +119,7 @@ impl ConnectionContext {
     }
 
     /// The context of a connection that no network thread serves. It has no id.
-    pub(crate) fn outside_network(listener: &str, local_address: SocketAddr, peer_address: SocketAddr) -> Self {
+    pub fn outside_network(listener: &str, local_address: SocketAddr, peer_address: SocketAddr) -> Self {
         ConnectionContext {
             id: 0,
             listener: Arc::from(listener),

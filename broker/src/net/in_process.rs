@@ -18,12 +18,13 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
+use weir_config::SecurityProtocol;
 
 use super::acceptor::NEXT_CONNECTION_ID;
 use super::config::NetworkConfig;
 use super::connection::ConnectionTask;
 use super::connection_use::ConnectionUse;
-use super::context::{Connection, ConnectionContext, InProcessClient, SecurityProtocol};
+use super::context::{Connection, ConnectionContext, InProcessClient};
 use super::frame_reader::FrameReader;
 use super::handler::Handler;
 use super::metrics::ListenerMetrics;
@@ -104,7 +105,6 @@ impl<H: Handler> InProcessNetwork<H> {
     }
 
     /// Whether no thread has been started.
-    #[cfg(test)]
     pub(crate) fn is_unused(&self) -> bool {
         matches!(*self.stage.lock(), Stage::Unused(..))
     }

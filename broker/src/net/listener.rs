@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use socket2::{Domain, Protocol, Socket, TcpKeepalive, Type};
+use weir_config::SecurityProtocol;
 
 use super::config::{ListenerConfig, ListenerSecurity, NetworkConfig};
-use super::context::SecurityProtocol;
 use super::metrics::ListenerMetrics;
 use super::pending_login::PendingLogins;
 

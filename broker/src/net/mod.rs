@@ -51,12 +51,13 @@ mod thread_load;
 mod threads;
 mod tls_config;
 mod transport;
+pub mod web_tls;
 
 pub use address_rate::AddressRate;
 pub(crate) use cold_read::{read_elsewhere, read_slice};
 pub use config::{ListenerConfig, ListenerSecurity, NetworkConfig};
-pub use connection_quota::{ConnectionLimits, ConnectionQuota, ListenerLimits};
-pub use context::{Connection, ConnectionContext, InProcessClient, SecurityProtocol, User};
+pub use connection_quota::ConnectionQuota;
+pub use context::{Connection, ConnectionContext, InProcessClient, User};
 pub use frame::{Frame, FrameShared};
 pub use handler::{Dispatch, Handler, Revocation, WaitingResponse};
 pub(crate) use in_process::InProcessNetwork;

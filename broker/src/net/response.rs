@@ -104,7 +104,7 @@ impl Response {
     }
 
     /// The answer to a request of a private API.
-    pub(crate) fn private(correlation_id: i32, body: Bytes) -> Response {
+    pub fn private(correlation_id: i32, body: Bytes) -> Response {
         match framing::answer_head(correlation_id, body.len()) {
             Some(head) => [Chunk::Bytes(head), Chunk::Bytes(body)].into_iter().collect(),
             None => Response::close(),

@@ -288,6 +288,7 @@ mod tests {
     use arc_swap::ArcSwap;
     use tempfile::TempDir;
     use uuid::Uuid;
+    use weir_config::TopicConfig;
     use weir_controller::image::{MetadataImage, PartitionRegistration};
     use weir_controller::record::{MetadataRecord, PartitionRecord, TopicRecord};
     use weir_protocol::compression::Codec;
@@ -297,7 +298,6 @@ mod tests {
     use weir_storage::manager::{Assignment, LogManager, LogManagerConfig};
 
     use super::*;
-    use crate::config::TopicConfig;
     use crate::partition::decide::RoleHolder;
     use crate::partition::{LocalBroker, Throttles, TopicState};
 

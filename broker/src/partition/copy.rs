@@ -28,16 +28,16 @@ const CHANGE_PATIENCE: Duration = Duration::from_millis(200);
 
 /// A copy that has ended.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sealed {
+pub struct Sealed {
     /// The end of the copied records.
-    pub(crate) copied_end: Offset,
+    pub copied_end: Offset,
     /// The end of the markers after them, one for each transaction that was open.
-    pub(crate) log_end: Offset,
+    pub log_end: Offset,
 }
 
 impl Partition {
     /// Whether only a link appends to it.
-    pub(crate) fn is_copy(&self) -> bool {
+    pub fn is_copy(&self) -> bool {
         self.topic.config.load().link.is_some()
     }
 
@@ -62,7 +62,7 @@ impl Partition {
 
     /// Readies the log for the source's next batch, if this broker leads the copy in `leader_epoch`. A topic that was this
     /// cluster's own may end with an epoch in which nothing was written.
-    pub(crate) fn prepare_copy(&self, leader_epoch: LeaderEpoch) -> Result<(), PartitionError> {
+    pub fn prepare_copy(&self, leader_epoch: LeaderEpoch) -> Result<(), PartitionError> {
         self.as_copy(leader_epoch, |held| {
             let log = held.log();
             log.truncate_to(log.log_end_offset(), weir_protocol::clock::now_ms()).map(drop).map_err(storage_error)
@@ -70,29 +70,29 @@ impl Partition {
     }
 
     /// The time of the last append here, or a later one if that segment has left the disk.
-    pub(crate) fn last_write_ms(&self) -> Option<i64> {
+    pub fn last_write_ms(&self) -> Option<i64> {
         self.opened_log()?.last_write_ms()
     }
 
     /// The first offset of the oldest transaction that is open below the high watermark.
-    pub(crate) fn oldest_open_transaction(&self) -> Option<Offset> {
+    pub fn oldest_open_transaction(&self) -> Option<Offset> {
         let log = self.opened_log().filter(|log| log.last_stable_offset() < log.high_watermark())?;
         log.open_transactions().ok()?.iter().map(|open| open.current_transaction_first_offset).min()
     }
 
     /// The holds that keep its start from following the source's. A disk that is nearly full has none.
-    pub(crate) fn holds_of_copy(&self) -> Vec<RetentionHold> {
+    pub fn holds_of_copy(&self) -> Vec<RetentionHold> {
         let log = self.opened_log().filter(|log| !log.context().is_tight());
         log.map(|log| log.retention_holds()).unwrap_or_default()
     }
 
     /// Whether its disk is too full for the next batch of a link.
-    pub(crate) fn is_disk_full(&self) -> bool {
+    pub fn is_disk_full(&self) -> bool {
         self.opened_log().is_some_and(|log| log.context().is_full())
     }
 
     /// Appends batches of the source, if the log still ends at `end`.
-    pub(crate) fn append_copied(
+    pub fn append_copied(
         self: &Arc<Self>,
         leader_epoch: LeaderEpoch,
         end: Offset,
@@ -119,7 +119,7 @@ impl Partition {
     }
 
     /// Drops all records; the next one is copied to `at`.
-    pub(crate) fn restart_copy(&self, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), PartitionError> {
+    pub fn restart_copy(&self, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), PartitionError> {
         self.change_copy(leader_epoch, |log| self.local.logs.start_over(log, at).map_err(storage_error))
     }
 
@@ -130,7 +130,7 @@ impl Partition {
     }
 
     /// Notes that no new leader epoch follows the last truncation.
-    pub(crate) fn forget_cut(&self) {
+    pub fn forget_cut(&self) {
         self.cut_epoch.store(LeaderEpoch::NONE.get(), Ordering::SeqCst);
     }
 
@@ -144,7 +144,7 @@ impl Partition {
 
     /// The offset at which a failover drill began, if `epoch` is one of its own. The copy has other records from there on, which
     /// a consumer of the drill would skip.
-    pub(crate) fn end_before_drill(&self, epoch: LeaderEpoch) -> Option<Offset> {
+    pub fn end_before_drill(&self, epoch: LeaderEpoch) -> Option<Offset> {
         let config = self.topic.config.load();
         let drill = config.link.as_ref()?.drill.as_ref()?;
         (drill.first_epoch..config.log.first_own_epoch).contains(&epoch).then(|| drill.end_of(self.index()))
@@ -188,12 +188,12 @@ impl Partition {
     }
 
     /// The offset at which a drill began, if its rewind has moved the pointer back and has not truncated the disk yet.
-    pub(crate) fn unfinished_cut(&self) -> Option<Offset> {
+    pub fn unfinished_cut(&self) -> Option<Offset> {
         self.cut_behind(&self.gap()?)
     }
 
     /// The [gap](Self::gap), unless it has the offsets that a rewind is dropping.
-    pub(crate) fn lost_gap(&self) -> Option<Range<Offset>> {
+    pub fn lost_gap(&self) -> Option<Range<Offset>> {
         self.gap().filter(|gap| self.cut_behind(gap).is_none())
     }
 
@@ -212,23 +212,19 @@ impl Partition {
 
     /// Whether compaction may have removed records because of those from `at` on. An abort marker there lets it remove the
     /// earlier records of that transaction.
-    pub(crate) fn has_compacted_from(&self, at: Offset) -> bool {
+    pub fn has_compacted_from(&self, at: Offset) -> bool {
         let Some(log) = self.opened_log().filter(|log| log.compacted_to() > Offset(0)) else { return false };
         let aborted = log.aborted_transactions(at, at + 1).unwrap_or_default();
         aborted.iter().map(|it| it.first_offset).fold(at, Ord::min) < log.compacted_to()
     }
 
     /// Drops the records from `at` on.
-    pub(crate) fn cut_copy(&self, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), PartitionError> {
+    pub fn cut_copy(&self, leader_epoch: LeaderEpoch, at: Offset) -> Result<(), PartitionError> {
         self.change_copy(leader_epoch, |log| self.local.logs.truncate(log, at).map(drop).map_err(storage_error))
     }
 
     /// Aborts the open transactions of a sealed topic. A second call, also at the next leader, adds nothing.
-    pub(crate) fn seal_copy(
-        self: &Arc<Self>,
-        leader_epoch: LeaderEpoch,
-        now_ms: i64,
-    ) -> Result<Sealed, PartitionError> {
+    pub fn seal_copy(self: &Arc<Self>, leader_epoch: LeaderEpoch, now_ms: i64) -> Result<Sealed, PartitionError> {
         let held = self.hold()?;
         held.tenure().check_leadership(leader_epoch)?;
         let (log, following) = (Arc::clone(held.log()), self.following.lock());

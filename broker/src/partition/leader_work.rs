@@ -11,7 +11,7 @@ use weir_protocol::ids::LeaderEpoch;
 use super::Partition;
 
 /// A worker that follows this broker's leaderships.
-pub(crate) trait LeaderWork: Send + Sync + 'static {
+pub trait LeaderWork: Send + Sync + 'static {
     /// This broker leads the partition from `leader_epoch` on. Its log may not be open yet. Must not block.
     fn on_elected(&self, partition: &Partition, leader_epoch: LeaderEpoch);
 
@@ -30,7 +30,7 @@ pub(crate) trait LeaderWork: Send + Sync + 'static {
 }
 
 /// All workers of a broker.
-pub(crate) struct LeaderWorkers(pub(crate) Vec<Arc<dyn LeaderWork>>);
+pub struct LeaderWorkers(pub Vec<Arc<dyn LeaderWork>>);
 
 impl LeaderWorkers {
     /// Calls each worker in turn.

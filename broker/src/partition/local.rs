@@ -125,7 +125,7 @@ impl LocalBroker {
     }
 
     /// Whether the metadata in `image` contain the present registration of this broker.
-    pub(crate) fn is_registered(&self, image: &MetadataImage) -> bool {
+    pub fn is_registered(&self, image: &MetadataImage) -> bool {
         self.role_holder(image, false).is_registered
     }
 
@@ -241,7 +241,7 @@ impl LocalBroker {
     }
 
     /// Remembers the directory for a replica that may be created here.
-    pub(crate) fn prefer(&self, partition: TopicPartition, directory: Uuid) {
+    pub fn prefer(&self, partition: TopicPartition, directory: Uuid) {
         let mut preferred = self.preferred.lock();
         if preferred.len() < MAX_PREFERRED || preferred.contains_key(&partition) {
             preferred.insert(partition, directory);

@@ -55,7 +55,7 @@ mod hand_over;
 mod isr;
 mod leader_work;
 mod local;
-pub(crate) mod log_dir_moves;
+pub mod log_dir_moves;
 mod log_ref;
 mod moved;
 mod preferred;
@@ -83,6 +83,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use uuid::Uuid;
+use weir_config::TopicConfig;
 use weir_controller::decide::ReplicaDirectory;
 use weir_controller::image::{DIRECTORY_LOST, PartitionRegistration};
 use weir_protocol::error_code::ErrorCode;
@@ -90,7 +91,6 @@ use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPart
 use weir_storage::log::Log;
 use weir_storage::manager::DeleteError;
 
-use crate::config::TopicConfig;
 use crate::metering::limits::{MeteredPartition, PartitionRates};
 use crate::partition::decide::{Role, RoleHolder};
 
@@ -99,7 +99,8 @@ pub use append::{Append, Appended, ProduceOrigin};
 pub use errors::{PartitionError, append_error, read_error};
 pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};
 pub(crate) use hand_over::Counted;
-pub(crate) use leader_work::{LeaderWork, LeaderWorkers};
+pub(crate) use leader_work::LeaderWork;
+pub use leader_work::LeaderWorkers;
 pub use local::LocalBroker;
 pub use log_ref::LogRef;
 pub use read::{Isolation, Read, ReadFailure, Reader};
@@ -233,7 +234,7 @@ impl Partition {
     }
 
     /// The use of its limits here, in serverless mode.
-    pub(crate) fn metered(&self) -> MeteredPartition<'_> {
+    pub fn metered(&self) -> MeteredPartition<'_> {
         MeteredPartition { topic_id: self.topic().id, topic: &self.topic().name, rates: &self.rates }
     }
 
@@ -311,7 +312,7 @@ impl Partition {
 
     /// Reports a replica whose folder is gone as lost, so that it leaves the ISR and another replica leads. The last replica
     /// in sync stays: its open files may be the only way to read the records.
-    pub(crate) fn leave_if_folder_is_gone(&self) {
+    pub fn leave_if_folder_is_gone(&self) {
         let registration = self.registration();
         let has_successor = registration.isr.iter().any(|id| *id != self.local.id());
         let is_reported = registration.directory_of(self.local.id()) == Some(DIRECTORY_LOST);

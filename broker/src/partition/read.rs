@@ -187,7 +187,7 @@ impl Partition {
     }
 
     /// The CRC of the batch on disk at `offset`, or of the next one. May wait for the disk.
-    pub(crate) fn batch_crc(&self, offset: Offset) -> Option<u32> {
+    pub fn batch_crc(&self, offset: Offset) -> Option<u32> {
         Some(self.batch_header(offset)?.crc)
     }
 

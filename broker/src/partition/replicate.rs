@@ -94,7 +94,7 @@ impl Partition {
     }
 
     /// Waits for a condition that depends on the followers. Ends at once when this broker is cut off.
-    pub(crate) async fn until(
+    pub async fn until(
         &self,
         deadline: Option<Instant>,
         is_met: impl Fn() -> Result<bool, PartitionError>,

@@ -18,7 +18,7 @@ impl Partition {
     ///
     /// A registration that is older than the known one does not change the leader, so code that acts on the change uses
     /// [`Self::registration`].
-    pub(crate) fn take_role(
+    pub fn take_role(
         self: &Arc<Self>,
         registration: Arc<PartitionRegistration>,
         image: &MetadataImage,

@@ -10,13 +10,13 @@ use std::sync::{Arc, Weak};
 use ahash::AHashMap;
 use arc_swap::ArcSwap;
 use parking_lot::{Mutex, RwLock};
+use weir_config::TopicConfig;
 use weir_controller::image::{
     MetadataDelta, MetadataImage, PartitionDelta, PartitionRegistration, TopicChange, TopicDelta,
 };
 use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex, TopicId};
 
 use super::{LocalBroker, Partition, PartitionKey, TopicState, Traffic};
-use crate::config::TopicConfig;
 use crate::partition::decide::is_outdated;
 
 /// Location of a partition's replicas, as far as this broker knows.
@@ -144,7 +144,7 @@ impl PartitionTable {
     }
 
     /// Every partition with its registration in `image`.
-    pub(crate) fn registered(&self, image: &MetadataImage) -> Vec<(Arc<Partition>, Arc<PartitionRegistration>)> {
+    pub fn registered(&self, image: &MetadataImage) -> Vec<(Arc<Partition>, Arc<PartitionRegistration>)> {
         let with_registration = |partition: Arc<Partition>| {
             let registration = image.partition(partition.topic().id, partition.index())?.clone();
             Some((partition, registration))

@@ -109,7 +109,7 @@ impl Partition {
     }
 
     /// Whether the replica waits for its start from the bucket.
-    pub(crate) fn awaits_bucket(&self) -> bool {
+    pub fn awaits_bucket(&self) -> bool {
         self.tier.awaits_start()
     }
 

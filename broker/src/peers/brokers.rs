@@ -30,7 +30,7 @@ const MAX_FETCHED_BYTES: usize = i32::MAX as usize;
 
 /// The reason for a connection. It ends the client id, `broker-1-fetcher`, which operators see in logs and quotas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     Fetcher,
     Cleaner,
     Lag,
@@ -68,7 +68,7 @@ impl Purpose {
     }
 
     /// Longest time for a dial, with its handshake and login.
-    pub(crate) fn connect_timeout(self) -> Duration {
+    pub fn connect_timeout(self) -> Duration {
         Duration::from_secs(match self {
             Self::Cleaner | Self::Lag => 1,
             Self::Fetcher | Self::Scrub | Self::Queues | Self::Link | Self::Relay | Self::Drain => 2,
@@ -78,15 +78,15 @@ impl Purpose {
 }
 
 /// The listener that brokers use among themselves, and this broker's credentials for it.
-pub(crate) struct PeerListener {
+pub struct PeerListener {
     /// `inter.broker.listener.name`.
-    pub(crate) name: String,
-    pub(crate) tls: Option<TlsConfig>,
-    pub(crate) login: Option<Login>,
+    pub name: String,
+    pub tls: Option<TlsConfig>,
+    pub login: Option<Login>,
 }
 
 /// Access to other brokers. A broker has one, for all its threads.
-pub(crate) struct Peers {
+pub struct Peers {
     id: BrokerId,
     image: ImageSource,
     listener: PeerListener,
@@ -96,12 +96,12 @@ pub(crate) struct Peers {
 
 impl Peers {
     /// The client of broker `id`. It dials nothing yet.
-    pub(crate) fn new(id: BrokerId, image: ImageSource, listener: PeerListener) -> Self {
+    pub fn new(id: BrokerId, image: ImageSource, listener: PeerListener) -> Self {
         Self { id, image, listener, pools: Mutex::default() }
     }
 
     /// Dials `broker` at its present endpoint. The caller keeps the connection, and uses it on the present runtime alone.
-    pub(crate) async fn connect(&self, broker: BrokerId, purpose: Purpose) -> Result<SerialConnection, ClientError> {
+    pub async fn connect(&self, broker: BrokerId, purpose: Purpose) -> Result<SerialConnection, ClientError> {
         SerialConnection::connect(self.address(broker)?, &self.config(purpose)).await
     }
 
@@ -136,7 +136,7 @@ impl Peers {
     }
 
     /// Sends a request of Weir's own once, without a time limit. The error is a cause in words.
-    pub(crate) async fn ask_private(
+    pub async fn ask_private(
         &self,
         broker: BrokerId,
         purpose: Purpose,
@@ -179,7 +179,7 @@ impl Peers {
     }
 
     /// The client id of this broker's requests.
-    pub(crate) fn client_id(&self, purpose: Purpose) -> String {
+    pub fn client_id(&self, purpose: Purpose) -> String {
         format!("broker-{}-{}", self.id, purpose.name())
     }
 

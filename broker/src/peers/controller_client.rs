@@ -53,7 +53,7 @@ const PRESENCE_TIMEOUT: Duration = Duration::from_secs(1);
 const NO_ACTIVE_CONTROLLER: SubmitError = SubmitError::NotController { leader: None };
 
 /// Sends requests to the active controller.
-pub(crate) struct ControllerClient {
+pub struct ControllerClient {
     controller: Arc<Controller>,
     /// Connections to other controllers, if the node has any.
     links: Option<Arc<PeerLinks>>,
@@ -61,24 +61,24 @@ pub(crate) struct ControllerClient {
 }
 
 impl ControllerClient {
-    pub(crate) fn new(controller: Arc<Controller>, links: Option<Arc<PeerLinks>>, exchange: Arc<LoadExchange>) -> Self {
+    pub fn new(controller: Arc<Controller>, links: Option<Arc<PeerLinks>>, exchange: Arc<LoadExchange>) -> Self {
         Self { controller, links, exchange }
     }
 
     /// The figures that ride on this node's heartbeats.
-    pub(crate) fn exchange(&self) -> &LoadExchange {
+    pub fn exchange(&self) -> &LoadExchange {
         &self.exchange
     }
 
     /// Whether this node is a cluster by itself.
-    pub(crate) fn is_alone(&self) -> bool {
+    pub fn is_alone(&self) -> bool {
         self.links.is_none()
     }
 
     /// Asks for a change. The answer comes after the change is durable, applied and published.
     ///
     /// Dropping the future does not withdraw the request.
-    pub(crate) async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, SubmitError> {
+    pub async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, SubmitError> {
         self.submit_by(request.into(), Instant::now() + DEFAULT_TIMEOUT).await.and_then(answer_to::<R>)
     }
 
@@ -169,12 +169,12 @@ impl ControllerClient {
     }
 
     /// The active controller's explanation of the cluster's size; `None` if none is given in time.
-    pub(crate) async fn scaling_status(&self) -> Option<Status> {
+    pub async fn scaling_status(&self) -> Option<Status> {
         self.status(LoadExchange::status, &[]).await
     }
 
     /// The same for the state of the balancer.
-    pub(crate) async fn balancer_status(&self) -> Option<balancer::Status> {
+    pub async fn balancer_status(&self) -> Option<balancer::Status> {
         self.status(LoadExchange::balancer_status, OF_BALANCER).await
     }
 
@@ -200,7 +200,7 @@ impl ControllerClient {
     }
 
     /// The troubles of the nodes that are only controllers, which clients cannot ask. One that is silent has none.
-    pub(crate) async fn troubles_of_controllers(&self, asked: Bytes) -> Vec<Trouble> {
+    pub async fn troubles_of_controllers(&self, asked: Bytes) -> Vec<Trouble> {
         let Some(links) = &self.links else { return Vec::new() };
         let (image, deadline) = (self.controller.image(), Instant::now() + TROUBLES_TIMEOUT);
         let mut questions = Vec::new();
@@ -217,7 +217,7 @@ impl ControllerClient {
     }
 
     /// Whether another voter answers now, and is not stopping. The active controller would notice a stop only seconds later.
-    pub(crate) async fn is_present(&self, voter: &ReplicaState) -> bool {
+    pub async fn is_present(&self, voter: &ReplicaState) -> bool {
         let (Some(links), Some(endpoint)) = (&self.links, voter.endpoints.first().cloned()) else { return false };
         let cluster_id = Arc::clone(self.controller.cluster_id());
         let body = ForwardedQuorumRequest { cluster_id, request: QuorumRequest::Describe }.encode();
@@ -247,7 +247,7 @@ impl ControllerClient {
     }
 
     /// Sends a request about the quorum itself to the active controller, until `deadline`.
-    pub(crate) async fn ask(&self, request: QuorumRequest, deadline: Instant) -> Result<QuorumResponse, SubmitError> {
+    pub async fn ask(&self, request: QuorumRequest, deadline: Instant) -> Result<QuorumResponse, SubmitError> {
         loop {
             let attempt = async {
                 match (self.controller.active_controller(), &self.links) {
@@ -324,7 +324,7 @@ impl ControllerClient {
 }
 
 /// The answer to a request of type `R`. The answer to another request is a bug, which clients see as UNKNOWN_SERVER_ERROR.
-pub(crate) fn answer_to<R: Request>(response: ControllerResponse) -> Result<R::Answer, SubmitError> {
+pub fn answer_to<R: Request>(response: ControllerResponse) -> Result<R::Answer, SubmitError> {
     R::answer(response).ok_or_else(wrong_answer)
 }
 

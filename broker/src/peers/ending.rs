@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, ReadBuf};
 use weir_client::{Reader, Socket};
 
 /// Makes `socket` fail with `reason` once `end` has resolved and all that has arrived is read.
-pub(crate) fn usable_until(socket: Socket, end: BoxFuture<'static, ()>, reason: &'static str) -> Socket {
+pub fn usable_until(socket: Socket, end: BoxFuture<'static, ()>, reason: &'static str) -> Socket {
     Socket { reader: Box::new(Ending { reader: socket.reader, end: Some(end), reason }), ..socket }
 }
 

@@ -6,11 +6,11 @@
 //! - `ending`: sockets that fail when their broker is fenced, or their user is deleted.
 
 pub(crate) mod brokers;
-pub(crate) mod controller_client;
+pub mod controller_client;
 mod ending;
 pub mod load_exchange;
 mod pool;
-pub(crate) mod quorum;
+pub mod quorum;
 
 use std::sync::Arc;
 
@@ -18,14 +18,15 @@ use weir_controller::image::MetadataImage;
 use weir_protocol::ids::Offset;
 use weir_quorum::Controller;
 
-pub(crate) use brokers::{PeerListener, Peers, Purpose, until_replaced};
-pub(crate) use ending::usable_until;
+pub(crate) use brokers::until_replaced;
+pub use brokers::{PeerListener, Peers, Purpose};
+pub use ending::usable_until;
 
 /// Returns the current metadata.
-pub(crate) type ImageSource = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
+pub type ImageSource = Arc<dyn Fn() -> Arc<MetadataImage> + Send + Sync>;
 
 /// Resolves once the metadata is newer than `image`; never, if the controller has stopped.
-pub(crate) async fn other_metadata_than(controller: &Controller, image: &MetadataImage) {
+pub async fn other_metadata_than(controller: &Controller, image: &MetadataImage) {
     let applied = image.applied().map_or(-1, |applied| applied.offset.get());
     if controller.until_applied(Offset(applied + 1)).await.is_err() {
         std::future::pending().await

@@ -11,11 +11,11 @@ use tokio::runtime::Handle;
 use super::runtime_thread::RuntimeThread;
 
 /// The thread, as its owner sees it. Dropping it ends the tasks and the thread, and no later use starts it.
-pub(crate) struct LazyThread(LazyHandle);
+pub struct LazyThread(LazyHandle);
 
 /// The thread, as its users see it.
 #[derive(Clone)]
-pub(crate) struct LazyHandle {
+pub struct LazyHandle {
     name: &'static str,
     state: Arc<Mutex<State>>,
 }
@@ -29,21 +29,21 @@ enum State {
 
 impl LazyThread {
     /// A thread without tasks.
-    pub(crate) fn new(name: &'static str) -> Self {
+    pub fn new(name: &'static str) -> Self {
         Self(LazyHandle { name, state: Arc::new(Mutex::new(State::Unused(None))) })
     }
 
     /// A thread that runs `task` once it has started.
-    pub(crate) fn with_task(name: &'static str, task: impl Future<Output = ()> + Send + 'static) -> Self {
+    pub fn with_task(name: &'static str, task: impl Future<Output = ()> + Send + 'static) -> Self {
         Self(LazyHandle { name, state: Arc::new(Mutex::new(State::Unused(Some(Box::pin(task))))) })
     }
 
-    pub(crate) fn handle(&self) -> &LazyHandle {
+    pub fn handle(&self) -> &LazyHandle {
         &self.0
     }
 
     /// See [`RuntimeThread::abandon`].
-    pub(crate) fn abandon(self) {
+    pub fn abandon(self) {
         if let State::Running(thread) = self.end() {
             thread.abandon();
         }
@@ -63,7 +63,7 @@ impl Drop for LazyThread {
 
 impl LazyHandle {
     /// Starts the thread unless it runs, and returns its runtime. `None` if it has ended or cannot start.
-    pub(crate) fn start(&self) -> Option<Handle> {
+    pub fn start(&self) -> Option<Handle> {
         let mut state = self.state.lock();
         let first_task = match &mut *state {
             State::Unused(first_task) => first_task,

@@ -45,9 +45,9 @@
 
 #[cfg(test)]
 pub(crate) mod kernel_thread;
-pub(crate) mod lazy_thread;
+pub mod lazy_thread;
 pub mod logging;
-pub(crate) mod runtime_thread;
+pub mod runtime_thread;
 mod start_error;
 mod start_interrupt;
 pub mod troubles;

@@ -11,7 +11,7 @@ use tokio::sync::Notify;
 use weir_os::budget::{self, Kind};
 
 /// The thread, as its owner sees it.
-pub(crate) struct RuntimeThread {
+pub struct RuntimeThread {
     name: &'static str,
     handle: Handle,
     stop: Arc<Notify>,
@@ -20,12 +20,12 @@ pub(crate) struct RuntimeThread {
 
 impl RuntimeThread {
     /// Starts a thread without tasks.
-    pub(crate) fn spawn(name: &'static str) -> io::Result<Self> {
+    pub fn spawn(name: &'static str) -> io::Result<Self> {
         Self::spawn_with(name, || ())
     }
 
     /// The same for background work. The thread and its blocking threads draw on the [`budget`].
-    pub(crate) fn spawn_background(name: &'static str, kind: Kind) -> io::Result<Self> {
+    pub fn spawn_background(name: &'static str, kind: Kind) -> io::Result<Self> {
         Self::spawn_with(name, move || budget::join(kind))
     }
 
@@ -50,17 +50,17 @@ impl RuntimeThread {
     }
 
     /// Starts tasks on the thread.
-    pub(crate) fn handle(&self) -> &Handle {
+    pub fn handle(&self) -> &Handle {
         &self.handle
     }
 
     /// Ends the tasks soon, and does not wait for that.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.stop.notify_one();
     }
 
     /// Ends the tasks soon. The thread ends by itself: one of its tasks may wait for a disk that does not answer.
-    pub(crate) fn abandon(mut self) {
+    pub fn abandon(mut self) {
         self.thread = None;
     }
 }

@@ -3,11 +3,11 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use weir_config::ConfigError;
 use weir_quorum::StartError as ControllerError;
 use weir_storage::identity::IdentityError;
 use weir_storage::manager::OpenError;
 
-use crate::config::ConfigError;
 use crate::net::BindError;
 
 /// The reason why a node does not start.

@@ -41,7 +41,7 @@ impl StartInterrupt {
     }
 
     /// Makes an interruption abort the wait for the quorum, at once if the start is cancelled already.
-    pub(crate) fn abort_with(&self, abort: StartAbort) {
+    pub fn abort_with(&self, abort: StartAbort) {
         let mut state = self.shared.state.lock();
         if state.interrupted {
             abort.abort();
@@ -50,12 +50,12 @@ impl StartInterrupt {
     }
 
     /// Notes that the wait for the quorum is over.
-    pub(crate) fn quorum_found(&self) {
+    pub fn quorum_found(&self) {
         self.shared.state.lock().waits_for_quorum = None;
     }
 
     /// Resolves once the start is cancelled. For one waiter at a time.
-    pub(crate) async fn interrupted(&self) {
+    pub async fn interrupted(&self) {
         while !self.is_interrupted() {
             self.shared.notify.notified().await;
         }

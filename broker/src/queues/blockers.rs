@@ -8,7 +8,7 @@ use super::Queues;
 
 impl Queues {
     /// Loads no queue: one that is not in memory has no members, and so no locks.
-    pub(crate) fn blockers(&self, image: &MetadataImage, group: &str) -> Vec<Blocker> {
+    pub fn blockers(&self, image: &MetadataImage, group: &str) -> Vec<Blocker> {
         let members = self.sessions.members_of(group);
         let blockers = self.table.of_group(group).into_iter().filter_map(|queue| {
             let found = queue.with_core(|core, now| core.blocker(now)).ok()???;

@@ -11,6 +11,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::sleep;
 use weir_client::{ClientError, NewRecord, Producer, ProducerConfig};
+use weir_config::in_metadata::{layers, takes_dead_letters, topic_config};
+use weir_config::key;
 use weir_controller::decide::{CreateTopicsRequest, NewTopic};
 use weir_coordinator::share::{Cause, DyingRecord};
 use weir_private::troubles::{Facts, Severity, Trouble};
@@ -23,8 +25,6 @@ use weir_storage::log::MAX_DECOMPRESSED_BYTES;
 
 use super::Queue;
 use super::source::{self, Found};
-use crate::config::in_metadata::{layers, takes_dead_letters, topic_config};
-use crate::config::key;
 use crate::partition::Isolation;
 
 /// The key by which a topic allows dead letters.

@@ -20,7 +20,7 @@ mod dead_letters;
 mod driver;
 mod fetch;
 mod losses;
-pub(crate) mod orphans;
+pub mod orphans;
 mod queue;
 mod sessions;
 mod settings;
@@ -48,8 +48,8 @@ pub(crate) use store::{STATE_VERSION, answer_leader};
 use table::Table;
 
 /// The queues and the share sessions of a broker.
-pub(crate) struct Queues {
-    pub(crate) sessions: Sessions,
+pub struct Queues {
+    pub sessions: Sessions,
     table: Arc<Table>,
     /// Starts a round of `orphans` out of turn.
     trimmed: Notify,
@@ -58,20 +58,20 @@ pub(crate) struct Queues {
 }
 
 /// The parts of a broker that queues use.
-pub(crate) struct QueueParts {
-    pub(crate) node: Arc<Administration>,
-    pub(crate) groups: Arc<GroupCoordinator>,
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) tiering: Option<Arc<Tiering>>,
+pub struct QueueParts {
+    pub node: Arc<Administration>,
+    pub groups: Arc<GroupCoordinator>,
+    pub peers: Arc<Peers>,
+    pub tiering: Option<Arc<Tiering>>,
     /// Writes dead letters, as the node itself.
-    pub(crate) client: Client,
+    pub client: Client,
     /// Runs the tasks of all queues.
-    pub(crate) thread: LazyHandle,
+    pub thread: LazyHandle,
 }
 
 impl Queues {
     /// No queues yet, and room for `max_sessions`.
-    pub(crate) fn new(max_sessions: usize) -> Self {
+    pub fn new(max_sessions: usize) -> Self {
         let table = Arc::new(Table::default());
         Self {
             sessions: Sessions::new(max_sessions, table.clone()),
@@ -82,7 +82,7 @@ impl Queues {
     }
 
     /// Hands over the parts that are made after the broker.
-    pub(crate) fn start(&self, parts: QueueParts) {
+    pub fn start(&self, parts: QueueParts) {
         let table = Arc::downgrade(&self.table);
         parts.node.troubles.watch(move || dead_letters::trouble(&table.upgrade()?.all()));
         let groups = Arc::downgrade(&parts.groups);

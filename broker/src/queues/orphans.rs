@@ -18,12 +18,12 @@ use crate::peers::other_metadata_than;
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The groups that have a dead-letter topic or a start of their own, as all have that `weir queue create` has made.
-pub(crate) fn watched_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
+pub fn watched_groups(image: &MetadataImage) -> impl Iterator<Item = &Arc<str>> {
     groups_with(image, &["errors.deadletterqueue.topic.name", "share.auto.offset.reset"])
 }
 
 /// Looks for such queues again and again, while any group is watched.
-pub(crate) async fn adopt(queues: Arc<Queues>, partitions: Arc<PartitionTable>) {
+pub async fn adopt(queues: Arc<Queues>, partitions: Arc<PartitionTable>) {
     let Some(parts) = queues.parts.get() else { return };
     loop {
         let _ = tokio::time::timeout(INTERVAL, queues.trimmed.notified()).await;

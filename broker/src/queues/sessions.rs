@@ -110,7 +110,7 @@ impl Session {
 }
 
 /// All sessions.
-pub(crate) struct Sessions {
+pub struct Sessions {
     max_sessions: usize,
     queues: Arc<Table>,
     open: Mutex<Open>,
@@ -211,7 +211,7 @@ impl Sessions {
     }
 
     /// The number of sessions.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.open.lock().sessions.len()
     }
 }

@@ -1,12 +1,12 @@
 //! The settings of a share group, as its queues apply them.
 
+use weir_config::definition::duration_ms;
+use weir_config::group_settings::{GroupSettings, of_group};
 use weir_controller::image::{MetadataImage, SHARE_VERSION_FEATURE};
 use weir_coordinator::share::{Rules, Turn};
 use weir_protocol::ids::BrokerId;
 
 use crate::cluster::administration::Administration;
-use crate::config::definition::duration_ms;
-use crate::config::group_settings::{GroupSettings, of_group};
 use crate::partition::{Isolation, PartitionKey};
 
 /// The level of `share.version` that allows dead letters.

@@ -106,13 +106,13 @@ impl Relay {
 
     /// Has requests forwarded directly from now on. A broker that stops calls it before it leaves service, so that its
     /// queues are empty by the time its clients move.
-    pub(crate) fn begin_stop(&self) {
+    pub fn begin_stop(&self) {
         // A second call changes nothing.
         let _ = self.stopping.set(());
     }
 
     /// Blocks until the forwarded requests are answered. Their clients would send them again, or never with acks=0.
-    pub(crate) fn finish_forwarding(&self) {
+    pub fn finish_forwarding(&self) {
         let deadline = Instant::now() + MAX_STOP_DELAY;
         while Arc::strong_count(&self.in_flight) > 1 && Instant::now() < deadline {
             std::thread::sleep(STOP_POLL_INTERVAL);

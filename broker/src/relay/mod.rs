@@ -63,11 +63,11 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, SetOnce};
 use weir_bucket::Bucket;
+use weir_config::key;
 use weir_controller::image::{MetadataImage, PartitionRegistration};
 use weir_protocol::ids::BrokerId;
 
 use crate::cluster::administration::Administration;
-use crate::config::key;
 use crate::durability::tiering::Tiering;
 use crate::partition::LocalBroker;
 use crate::peers::Peers;
@@ -76,21 +76,22 @@ use decide::{Breaker, Rounds};
 
 pub(crate) use channel::{Channel, FORWARDED_VERSION, Outgoing, Queued};
 pub(crate) use downloads::Load;
-pub(crate) use report::{ClientFault, Hop, Report, lacks_zone, without_effect};
+pub(crate) use report::{ClientFault, Report};
+pub use report::{Hop, lacks_zone, without_effect};
 pub(crate) use uploads::{Deposit, Source};
 
 /// The parts that the relay starts from.
-pub(crate) struct RelayParts {
-    pub(crate) node: Arc<Administration>,
-    pub(crate) local: Arc<LocalBroker>,
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) tiering: Arc<Tiering>,
+pub struct RelayParts {
+    pub node: Arc<Administration>,
+    pub local: Arc<LocalBroker>,
+    pub peers: Arc<Peers>,
+    pub tiering: Arc<Tiering>,
     /// Has connections of its own, so that no record waits behind an upload of tiering.
-    pub(crate) bucket: Bucket,
+    pub bucket: Bucket,
 }
 
 /// The relay of a broker.
-pub(crate) struct Relay {
+pub struct Relay {
     parts: RelayParts,
     runtime: Handle,
     interval_ms: i64,
@@ -107,12 +108,12 @@ pub(crate) struct Relay {
     leaderships: leading::Leaderships,
     agreement: route_change::Agreement,
     probes: silence::Probes,
-    pub(crate) report: Report,
+    pub report: Report,
 }
 
 impl Relay {
     /// Starts the tasks on the present runtime. They end with it.
-    pub(crate) fn start(parts: RelayParts) -> Arc<Self> {
+    pub fn start(parts: RelayParts) -> Arc<Self> {
         parts.local.recent_markers.enable();
         let settings = &parts.node.settings;
         let interval_ms = settings.number(key!("bucket.relay.interval.ms"));
@@ -147,7 +148,7 @@ impl Relay {
     }
 
     /// Whether this broker uploads records at present.
-    pub(crate) fn is_uploading(&self) -> bool {
+    pub fn is_uploading(&self) -> bool {
         !self.breaker.lock().is_tripped() && self.parts.tiering.store.is_own()
     }
 

@@ -23,7 +23,7 @@ const COSTS_MORE: &str = "No record is at risk, but traffic between zones costs 
 
 /// A step of a record between zones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Hop {
+pub enum Hop {
     /// From the leader to a follower.
     Follower,
     /// From a stand-in to the leader.
@@ -32,20 +32,20 @@ pub(crate) enum Hop {
 
 impl Hop {
     /// Every hop with its label in metrics.
-    pub(crate) const ALL: [(Self, &'static str); 2] = [(Self::Follower, "follower"), (Self::Producer, "producer")];
+    pub const ALL: [(Self, &'static str); 2] = [(Self::Follower, "follower"), (Self::Producer, "producer")];
 }
 
 /// The figures of one broker. The sender counts the bytes.
 #[derive(Default)]
-pub(crate) struct Report {
-    pub(crate) puts: Requests,
-    pub(crate) gets: Requests,
+pub struct Report {
+    pub puts: Requests,
+    pub gets: Requests,
     /// By hop.
-    pub(crate) relayed_bytes: [AtomicU64; Hop::ALL.len()],
+    pub relayed_bytes: [AtomicU64; Hop::ALL.len()],
     /// By hop and reason.
-    pub(crate) direct_bytes: [[AtomicU64; Direct::ALL.len()]; Hop::ALL.len()],
+    pub direct_bytes: [[AtomicU64; Direct::ALL.len()]; Hop::ALL.len()],
     /// The size of the requests that wait to be forwarded, or are staged.
-    pub(crate) queued_bytes: AtomicU64,
+    pub queued_bytes: AtomicU64,
     pub(super) last_failure: Mutex<String>,
     pub(super) sweep_failure: Mutex<Option<String>>,
     /// The last even and the last odd period, each with its number.
@@ -224,12 +224,12 @@ fn lacks_replica(image: &MetadataImage, (topic, index): PartitionKey, zone: &str
 }
 
 /// Whether a topic asks for the relay, and the broker has no zone.
-pub(crate) fn lacks_zone(image: &MetadataImage, broker: BrokerId) -> bool {
+pub fn lacks_zone(image: &MetadataImage, broker: BrokerId) -> bool {
     image.broker(broker).is_some_and(|it| it.rack.is_none()) && image.has_relayed_topic()
 }
 
 /// The finding of a broker whose relay cannot start, although a topic asks for it.
-pub(crate) fn without_effect(image: &MetadataImage, has_bucket: bool) -> Option<Trouble> {
+pub fn without_effect(image: &MetadataImage, has_bucket: bool) -> Option<Trouble> {
     let (cause, next) = if !has_bucket {
         ("on a broker without a bucket".to_owned(), "set bucket.url on every broker")
     } else if image.feature_level(RELAY_VERSION_FEATURE) < 1 {

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
+use weir_config::key;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::{ApiVersionsRequest, StrBytes};
 
 use super::Relay;
-use crate::config::key;
 use crate::peers::Purpose;
 
 /// The wait before the first probe, and the time for which the outcome of a probe holds.

@@ -7,11 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::time::sleep;
 use weir_bucket::{BucketError, Listed};
+use weir_config::key;
 
 use super::Relay;
 use super::decide::Sweep;
 use super::pieces::Section;
-use crate::config::key;
 
 const PROBE: &[u8] = b"probe";
 /// The longest interval of the sweep.

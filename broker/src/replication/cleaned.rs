@@ -26,7 +26,7 @@ use crate::process::lazy_thread::LazyHandle;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Access to the other replicas.
-pub(crate) struct OtherReplicas {
+pub struct OtherReplicas {
     /// A strong reference would be a cycle: the partitions hold the logs, and the logs' cleaner holds this.
     partitions: Weak<PartitionTable>,
     image: ImageSource,
@@ -36,18 +36,13 @@ pub(crate) struct OtherReplicas {
 }
 
 impl OtherReplicas {
-    pub(crate) fn new(
-        partitions: &Arc<PartitionTable>,
-        image: ImageSource,
-        peers: Arc<Peers>,
-        runtime: LazyHandle,
-    ) -> Self {
+    pub fn new(partitions: &Arc<PartitionTable>, image: ImageSource, peers: Arc<Peers>, runtime: LazyHandle) -> Self {
         Self { partitions: Arc::downgrade(partitions), image, peers, runtime }
     }
 
     /// The question of the log cleaner. The cleaner gets it before this broker knows any other, so `replicas` is set
     /// later.
-    pub(crate) fn question(replicas: Arc<OnceLock<Self>>) -> CleanedEverywhere {
+    pub fn question(replicas: Arc<OnceLock<Self>>) -> CleanedEverywhere {
         Arc::new(move |partition: &TopicPartition| match replicas.get() {
             Some(replicas) => replicas.cleaned_to(partition),
             None => Err("this broker is starting".to_owned()),

@@ -73,7 +73,7 @@ impl Fetcher {
             shared,
             commands,
             followed: FollowedPartitions::default(),
-            session: Session::new(),
+            session: Session::default(),
             connection: None,
             flow: Arc::default(),
             is_failing: false,

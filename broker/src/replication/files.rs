@@ -9,7 +9,7 @@ use weir_storage::identity::format_uuid;
 use crate::partition::{LeaderWorkers, Partition};
 
 /// Work on disk that follows from a change of the metadata.
-pub(crate) enum FileTask {
+pub enum FileTask {
     /// Open or create a partition's log.
     Open(Arc<Partition>),
     /// Delete a partition's log.
@@ -21,7 +21,7 @@ pub(crate) enum FileTask {
 }
 
 /// Runs file tasks until the broker stops.
-pub(crate) fn work(tasks: &Receiver<FileTask>, workers: &Weak<LeaderWorkers>) {
+pub fn work(tasks: &Receiver<FileTask>, workers: &Weak<LeaderWorkers>) {
     for task in tasks {
         // Without workers the broker has stopped, and the next start does the remaining tasks.
         let Some(workers) = workers.upgrade() else { return };

@@ -272,10 +272,10 @@ fn owes_flush(log: &Log, copied_to: Offset) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use weir_config::TopicConfig;
     use weir_storage::config::LogConfig;
 
     use super::*;
-    use crate::config::TopicConfig;
     use crate::partition::tests::world::*;
 
     #[test]
@@ -288,10 +288,10 @@ mod tests {
             partition.clone(),
             FollowerState::new(&partition.registration()),
             Lane::InSync,
-            &mut Session::new(),
+            &mut Session::default(),
         );
         let asked = |followed: &mut FollowedPartitions, now_ms| {
-            let positions = followed.new_fetch_positions(now_ms, &mut Session::new());
+            let positions = followed.new_fetch_positions(now_ms, &mut Session::default());
             positions.iter().map(|(_, next)| next.takes_records).collect::<Vec<_>>()
         };
         assert_eq!(asked(&mut followed, 0), [true]);
@@ -307,7 +307,7 @@ mod tests {
     fn a_partition_that_gets_a_new_epoch_and_leaves_before_the_next_request_leaves_the_session() {
         let world = World::new();
         let (partition, mut followed, mut session) =
-            (world.partition(2), FollowedPartitions::default(), Session::new());
+            (world.partition(2), FollowedPartitions::default(), Session::default());
         let follow = |followed: &mut FollowedPartitions, session: &mut Session| {
             followed.insert(partition.clone(), FollowerState::new(&partition.registration()), Lane::InSync, session);
         };

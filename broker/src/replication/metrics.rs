@@ -4,19 +4,19 @@ use std::sync::atomic::AtomicU64;
 
 /// Counters, incremented where the events happen.
 #[derive(Debug, Default)]
-pub(crate) struct ReplicaMetrics {
+pub struct ReplicaMetrics {
     /// ISR changes that removed replicas, by leaders here.
-    pub(crate) isr_shrinks: AtomicU64,
+    pub isr_shrinks: AtomicU64,
     /// ISR changes that added a replica, by leaders here.
-    pub(crate) isr_expands: AtomicU64,
+    pub isr_expands: AtomicU64,
     /// Proposals of an ISR that the controller refused.
-    pub(crate) isr_refusals: AtomicU64,
+    pub isr_refusals: AtomicU64,
     /// Bytes of records fetched from leaders.
-    pub(crate) fetched_bytes: AtomicU64,
+    pub fetched_bytes: AtomicU64,
     /// Fetches sent to leaders.
-    pub(crate) fetches: AtomicU64,
+    pub fetches: AtomicU64,
     /// Fetches that failed as a whole.
-    pub(crate) fetch_failures: AtomicU64,
+    pub fetch_failures: AtomicU64,
     /// Logs truncated because they diverged from their leader's.
-    pub(crate) truncations: AtomicU64,
+    pub truncations: AtomicU64,
 }

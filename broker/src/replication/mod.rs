@@ -45,7 +45,7 @@ mod control;
 mod directories;
 mod fetcher;
 mod fetchers;
-pub(crate) mod files;
+pub mod files;
 mod followed;
 mod hand_over;
 mod isr;
@@ -77,28 +77,28 @@ use crate::peers::controller_client::ControllerClient;
 use crate::peers::{ImageSource, Peers};
 use crate::replication::files::FileTask;
 
-pub(crate) use cleaned::OtherReplicas;
+pub use cleaned::OtherReplicas;
 use hand_over::{HandOvers, MetadataHold};
 use lane::Lane;
 pub(crate) use lost_leaders::LostLeaders;
 pub(crate) use metrics::ReplicaMetrics;
 use relayed::RelaySlot;
 pub(crate) use relayed::{RelayedRecords, crosses_zones};
-pub(crate) use session::Session;
-pub(crate) use settings::ReplicaSettings;
+pub use session::Session;
+pub use settings::ReplicaSettings;
 
 /// Everything that replication depends on.
-pub(crate) struct ReplicaDependencies {
-    pub(crate) settings: ReplicaSettings,
-    pub(crate) partitions: Arc<PartitionTable>,
-    pub(crate) image: ImageSource,
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) controller: Arc<ControllerClient>,
-    pub(crate) workers: Weak<LeaderWorkers>,
+pub struct ReplicaDependencies {
+    pub settings: ReplicaSettings,
+    pub partitions: Arc<PartitionTable>,
+    pub image: ImageSource,
+    pub peers: Arc<Peers>,
+    pub controller: Arc<ControllerClient>,
+    pub workers: Weak<LeaderWorkers>,
     /// Queue of the files thread, which opens logs.
-    pub(crate) files: mpsc::Sender<FileTask>,
+    pub files: mpsc::Sender<FileTask>,
     /// Runtime of the tasks that send requests to the controller.
-    pub(crate) runtime: Handle,
+    pub runtime: Handle,
 }
 
 /// A task for the control thread.
@@ -120,7 +120,7 @@ enum Task {
 }
 
 /// Replication between brokers, running.
-pub(crate) struct Replicas {
+pub struct Replicas {
     tasks: mpsc::Sender<Task>,
     partitions: Arc<PartitionTable>,
     metrics: Arc<ReplicaMetrics>,
@@ -133,7 +133,7 @@ pub(crate) struct Replicas {
 
 impl Replicas {
     /// Starts replication. Nothing is fetched until the metadata assigns a role.
-    pub(crate) fn start(dependencies: ReplicaDependencies) -> io::Result<Self> {
+    pub fn start(dependencies: ReplicaDependencies) -> io::Result<Self> {
         let (tasks, queue) = mpsc::channel();
         let partitions = dependencies.partitions.clone();
         let metrics = Arc::new(ReplicaMetrics::default());
@@ -191,7 +191,7 @@ impl Replicas {
     }
 
     /// Lets followers take records through the bucket from now on.
-    pub(crate) fn set_relay(&self, relay: Arc<dyn RelayedRecords>) {
+    pub fn set_relay(&self, relay: Arc<dyn RelayedRecords>) {
         self.relay.get_or_init(|| Arc::downgrade(&relay));
     }
 
@@ -229,7 +229,7 @@ impl Replicas {
     }
 
     /// The counters of replication.
-    pub(crate) fn metrics(&self) -> &Arc<ReplicaMetrics> {
+    pub fn metrics(&self) -> &Arc<ReplicaMetrics> {
         &self.metrics
     }
 
@@ -244,12 +244,12 @@ impl Replicas {
     }
 
     /// The handle by which the active controller takes these replicas through hand-overs.
-    pub(crate) fn for_hand_overs(&self) -> Box<dyn LocalReplicas> {
+    pub fn for_hand_overs(&self) -> Box<dyn LocalReplicas> {
         Box::new(HandOvers { partitions: Arc::downgrade(&self.partitions), metadata: self.metadata_hold.clone() })
     }
 
     /// Stops fetching. When this returns, no follower's log is written any more.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.send(Task::Stop);
         if let Some(thread) = self.control.lock().take()
             && thread.join().is_err()

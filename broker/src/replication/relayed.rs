@@ -15,7 +15,7 @@ use crate::partition::decide::NO_RECORDS;
 const FETCH_BYTES: i32 = 32 << 20;
 
 /// The source of records that travel through the bucket.
-pub(crate) trait RelayedRecords: Send + Sync {
+pub trait RelayedRecords: Send + Sync {
     /// Whether downloads are expected to succeed.
     fn can_download(&self) -> bool;
 

@@ -136,6 +136,7 @@ mod tests {
     use std::sync::mpsc;
 
     use tempfile::TempDir;
+    use weir_config::TopicConfig;
     use weir_controller::image::MetadataDelta;
     use weir_controller::record::{
         MetadataRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
@@ -145,7 +146,6 @@ mod tests {
     use weir_storage::manager::{Assignment, LogManager, LogManagerConfig};
 
     use super::*;
-    use crate::config::TopicConfig;
     use crate::partition::{LocalBroker, PartitionTable, Throttles};
     use crate::process::kernel_thread::KernelThread;
 

@@ -7,7 +7,7 @@ use crate::partition::fetch_session::{INITIAL_EPOCH, NO_SESSION};
 
 /// The fetch session that the leader keeps for this fetcher.
 #[derive(Debug)]
-pub(crate) struct Session {
+pub struct Session {
     /// The session's id. While a new session is asked for, it is the id of the old one, so that the leader can free it.
     id: i32,
     /// The epoch of the next request.
@@ -16,14 +16,16 @@ pub(crate) struct Session {
     forgotten: AHashSet<PartitionKey>,
 }
 
-impl Session {
+impl Default for Session {
     /// No session yet.
-    pub(crate) fn new() -> Self {
+    fn default() -> Self {
         Self { id: NO_SESSION, epoch: INITIAL_EPOCH, forgotten: AHashSet::new() }
     }
+}
 
+impl Session {
     /// Starts a new session with the next request, which names every partition.
-    pub(crate) fn reset(&mut self) {
+    pub fn reset(&mut self) {
         self.epoch = INITIAL_EPOCH;
         self.forgotten.clear();
     }
@@ -41,7 +43,7 @@ impl Session {
     }
 
     /// The id and epoch of the next request, and the partitions it removes.
-    pub(crate) fn next_request(&mut self) -> (i32, i32, Vec<PartitionKey>) {
+    pub fn next_request(&mut self) -> (i32, i32, Vec<PartitionKey>) {
         if self.epoch == INITIAL_EPOCH {
             self.forgotten.clear();
         }
@@ -50,7 +52,7 @@ impl Session {
 
     /// Applies the session id of the leader's answer, 0 if it keeps no session. Returns false if the next request must
     /// name every partition.
-    pub(crate) fn on_answer(&mut self, id: i32) -> bool {
+    pub fn on_answer(&mut self, id: i32) -> bool {
         self.epoch = match id {
             NO_SESSION => INITIAL_EPOCH,
             // Epoch 0 asks for a new session.
@@ -73,7 +75,7 @@ mod tests {
 
     #[test]
     fn a_session_counts_its_requests() {
-        let mut session = Session::new();
+        let mut session = Session::default();
         assert_eq!(session.next_request(), (0, 0, vec![]));
         assert!(session.on_answer(7));
         session.forget(KEY);
@@ -84,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_partition_that_leaves_during_the_first_request_is_removed_by_the_second() {
-        let mut session = Session::new();
+        let mut session = Session::default();
         session.next_request();
         session.forget(KEY);
         session.on_answer(7);
@@ -93,7 +95,7 @@ mod tests {
 
     #[test]
     fn a_new_session_names_the_one_that_it_replaces() {
-        let mut session = Session::new();
+        let mut session = Session::default();
         session.on_answer(7);
         session.forget(KEY);
         session.reset();
@@ -102,7 +104,7 @@ mod tests {
 
     #[test]
     fn a_request_does_not_forget_what_it_asks_for() {
-        let mut session = Session::new();
+        let mut session = Session::default();
         session.on_answer(7);
         session.forget(KEY);
         session.remember(&KEY);
@@ -111,7 +113,7 @@ mod tests {
 
     #[test]
     fn a_leader_without_room_for_sessions_is_told_everything_each_time() {
-        let mut session = Session::new();
+        let mut session = Session::default();
         assert!(!session.on_answer(0));
         session.forget(KEY);
         assert_eq!(session.next_request(), (0, 0, vec![]));

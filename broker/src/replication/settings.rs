@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::config::{Settings, key};
+use weir_config::{Settings, key};
 
 /// How followers fetch, and how leaders judge them.
 #[derive(Clone, Debug)]
-pub(crate) struct ReplicaSettings {
+pub struct ReplicaSettings {
     /// `num.replica.fetchers`.
     pub(crate) fetchers: usize,
     /// `replica.fetch.max.bytes`.
@@ -22,12 +22,12 @@ pub(crate) struct ReplicaSettings {
     /// `replica.socket.timeout.ms`.
     pub(crate) socket_timeout: Duration,
     /// `replica.lag.time.max.ms`.
-    pub(crate) max_lag_ms: i64,
+    pub max_lag_ms: i64,
 }
 
 impl ReplicaSettings {
     /// Reads the values from `settings`.
-    pub(crate) fn new(settings: &Settings) -> Self {
+    pub fn new(settings: &Settings) -> Self {
         let number = |key| settings.number(key);
         let duration = |key| Duration::from_millis(number(key).max(0) as u64);
         Self {

@@ -21,7 +21,7 @@ use crate::security::{Operation, Resource, Security, Session, WithSession};
 const MAX_LOGGED_NAME_BYTES: usize = 256;
 
 /// A request that needs rights.
-pub(crate) struct Access<'a> {
+pub struct Access<'a> {
     security: &'a Security,
     connection: &'a ConnectionContext,
     session: &'a Session,
@@ -42,7 +42,7 @@ impl<'a> Access<'a> {
     }
 
     /// The same for a connection that no network thread serves.
-    pub(crate) fn of_session(
+    pub fn of_session(
         security: &'a Security,
         connection: &'a ConnectionContext,
         session: &'a Session,
@@ -53,7 +53,7 @@ impl<'a> Access<'a> {
     }
 
     /// Asks about the rights of `user`, away from its connection.
-    pub(crate) fn of_user<T>(security: &Security, user: &User, ask: impl FnOnce(Access<'_>) -> T) -> T {
+    pub fn of_user<T>(security: &Security, user: &User, ask: impl FnOnce(Access<'_>) -> T) -> T {
         let context = ConnectionContext::outside_network("", user.address, user.address);
         let session = Session::of(&context);
         session.act_for(user);
@@ -61,7 +61,7 @@ impl<'a> Access<'a> {
     }
 
     /// Decides as [`Access::allows`], and records the decision. The error is Kafka's code for the answer.
-    pub(crate) fn authorise(
+    pub fn authorise(
         &self,
         image: impl FnOnce() -> Option<Arc<MetadataImage>>,
         operation: Operation,
@@ -86,7 +86,7 @@ impl<'a> Access<'a> {
 
     /// Whether the client may perform `operation` on `resource`. Records nothing. `image` is read only if the
     /// decision depends on it.
-    pub(crate) fn allows(
+    pub fn allows(
         &self,
         image: impl FnOnce() -> Option<Arc<MetadataImage>>,
         operation: Operation,
@@ -133,12 +133,7 @@ impl<'a> Access<'a> {
     }
 
     /// Decides as [`Access::allows`], and gives the reason.
-    pub(crate) fn standing(
-        &self,
-        image: &Arc<MetadataImage>,
-        operation: Operation,
-        resource: Resource<'_>,
-    ) -> Standing {
+    pub fn standing(&self, image: &Arc<MetadataImage>, operation: Operation, resource: Resource<'_>) -> Standing {
         let asker = self.session.asker(self.session.address(self.connection).ip());
         match resource {
             _ if self.allows(|| Some(image.clone()), operation, resource) => Standing::Allowed,
@@ -153,7 +148,7 @@ impl<'a> Access<'a> {
     }
 
     /// See [`Security::is_topic_of_brokers`]. A right on the whole cluster does not suffice to change such a topic.
-    pub(crate) fn is_topic_of_brokers(&self, name: &str) -> bool {
+    pub fn is_topic_of_brokers(&self, name: &str) -> bool {
         self.security.is_topic_of_brokers(name)
     }
 
@@ -199,14 +194,14 @@ impl<'a> Access<'a> {
     }
 
     /// Records the content of a change that was made.
-    pub(crate) fn note_change(&self, detail: impl FnOnce() -> String) {
+    pub fn note_change(&self, detail: impl FnOnce() -> String) {
         if self.security.audit.records(Kind::Change) {
             self.record(Kind::Change, Event { is_allowed: true, detail: Some(&detail()), ..Event::default() });
         }
     }
 
     /// Records that a topic was created, on request or by itself.
-    pub(crate) fn note_created_topic(&self, name: &str) {
+    pub fn note_created_topic(&self, name: &str) {
         self.note_change(|| format!("created the topic {name}"));
     }
 

@@ -11,8 +11,8 @@ use super::{Operation, Principal, Resource};
 
 /// The client that asks for an operation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Asker<'a> {
-    pub(crate) principal: &'a Principal,
+pub struct Asker<'a> {
+    pub principal: &'a Principal,
     /// The address that its connection comes from.
     pub(crate) host: IpAddr,
     /// Earlier decisions for the same connection, if new ones are worth keeping.
@@ -20,7 +20,7 @@ pub(crate) struct Asker<'a> {
 }
 
 /// Decides which operations clients may perform. Called on network threads for every request, so it must not block.
-pub(crate) trait Authoriser: fmt::Debug + Send + Sync {
+pub trait Authoriser: fmt::Debug + Send + Sync {
     /// Whether `asker` may perform `operation` on `resource`. `acls` is `None` while the node has not read the metadata.
     fn allows(&self, acls: Option<&Arc<Acls>>, asker: Asker<'_>, operation: Operation, resource: Resource<'_>) -> bool;
 

@@ -8,20 +8,20 @@ use weir_protocol::sasl::{ScramCredential, ScramMechanism, Secret, scram};
 
 /// The settings of delegation tokens, on a node that has a key for them.
 #[derive(Clone, Debug)]
-pub(crate) struct DelegationTokens {
+pub struct DelegationTokens {
     /// `delegation.token.secret.key`.
     pub(crate) key: Secret,
     /// `delegation.token.max.lifetime.ms`.
-    pub(crate) max_lifetime_ms: i64,
+    pub max_lifetime_ms: i64,
     /// `delegation.token.expiry.time.ms`.
-    pub(crate) renew_period_ms: i64,
+    pub renew_period_ms: i64,
     /// `delegation.token.expiry.check.interval.ms`.
-    pub(crate) kept_after_expiry_ms: i64,
+    pub kept_after_expiry_ms: i64,
 }
 
 impl DelegationTokens {
     /// The HMAC of the token with this id.
-    pub(crate) fn hmac(&self, id: &str) -> Secret {
+    pub fn hmac(&self, id: &str) -> Secret {
         ScramMechanism::Sha512.sign(&self.key, id.as_bytes())
     }
 

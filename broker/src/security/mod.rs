@@ -14,23 +14,23 @@
 //! 4. A change that is forwarded to the active controller is not authorised again: `peers/quorum/listener.rs` takes it
 //!    only from a principal with ClusterAction.
 
-pub(crate) mod access;
+pub mod access;
 mod acl_authoriser;
-pub(crate) mod audit;
+pub mod audit;
 mod authoriser;
 mod decisions;
 mod delegation;
-pub(crate) mod gate;
+pub mod gate;
 mod principal;
 pub(crate) mod refusals;
 mod reserved;
 mod resource;
 mod revocation;
-pub(crate) mod sasl;
-pub(crate) mod sealed_settings;
+pub mod sasl;
+pub mod sealed_settings;
 mod sealing;
 mod session;
-pub(crate) mod settings;
+pub mod settings;
 pub mod tls;
 
 use std::sync::Arc;
@@ -39,24 +39,25 @@ use std::sync::atomic::AtomicU64;
 use weir_protocol::own_topics::{DELIVERIES_TOPIC, USAGE_TOPIC};
 
 pub(crate) use acl_authoriser::AclAuthoriser;
-pub(crate) use authoriser::{Asker, Authoriser};
-pub(crate) use delegation::DelegationTokens;
-pub(crate) use principal::Principal;
-pub(crate) use resource::Resource;
+pub use authoriser::{Asker, Authoriser};
+pub use delegation::DelegationTokens;
+pub use principal::Principal;
+pub use resource::Resource;
 pub(crate) use sealing::SealingKey;
-pub(crate) use session::{Expiry, Progress, Session, WithSession};
-pub(crate) use weir_protocol::acl::{Operation, ResourceType};
+pub use session::Session;
+pub(crate) use session::{Expiry, Progress, WithSession};
+pub use weir_protocol::acl::{Operation, ResourceType};
 
 /// The security of one node.
 #[derive(Debug)]
-pub(crate) struct Security {
+pub struct Security {
     /// Decides what clients may do; without one, everything is allowed.
-    pub(crate) authoriser: Option<Arc<dyn Authoriser>>,
-    pub(crate) logins: sasl::Logins,
-    pub(crate) revocations: revocation::Revocations,
-    pub(crate) audit: audit::Audit,
-    pub(crate) refusals: refusals::RecentRefusals,
-    pub(crate) counters: Counters,
+    pub authoriser: Option<Arc<dyn Authoriser>>,
+    pub logins: sasl::Logins,
+    pub revocations: revocation::Revocations,
+    pub audit: audit::Audit,
+    pub refusals: refusals::RecentRefusals,
+    pub counters: Counters,
 }
 
 impl Security {
@@ -68,8 +69,8 @@ impl Security {
 
 /// Events since the start.
 #[derive(Debug, Default)]
-pub(crate) struct Counters {
-    pub(crate) logins: AtomicU64,
-    pub(crate) failed_logins: AtomicU64,
-    pub(crate) denials: AtomicU64,
+pub struct Counters {
+    pub logins: AtomicU64,
+    pub failed_logins: AtomicU64,
+    pub denials: AtomicU64,
 }

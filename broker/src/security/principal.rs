@@ -9,24 +9,24 @@ const USER_PREFIX: &str = "User:";
 
 /// An authenticated user, or `User:ANONYMOUS` on a listener that does not authenticate: Kafka's `KafkaPrincipal`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Principal(Cow<'static, str>);
+pub struct Principal(Cow<'static, str>);
 
 impl Principal {
     /// A client that has not authenticated.
-    pub(crate) const ANONYMOUS: &'static Self = &Self(Cow::Borrowed(acl::ANONYMOUS));
+    pub const ANONYMOUS: &'static Self = &Self(Cow::Borrowed(acl::ANONYMOUS));
 
     /// The user of this name.
-    pub(crate) fn user(name: &str) -> Self {
+    pub fn user(name: &str) -> Self {
         Self(Cow::Owned(format!("{USER_PREFIX}{name}")))
     }
 
     /// The user's name, without `User:`.
-    pub(crate) fn name(&self) -> &str {
+    pub fn name(&self) -> &str {
         &self.0[USER_PREFIX.len()..]
     }
 
     /// The form that ACLs and `super.users` use.
-    pub(crate) fn as_str(&self) -> &str {
+    pub fn as_str(&self) -> &str {
         &self.0
     }
 }

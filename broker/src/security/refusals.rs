@@ -50,7 +50,7 @@ impl Hash for Wording<'_> {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct RecentRefusals {
+pub struct RecentRefusals {
     hasher: ahash::RandomState,
     /// The latest first.
     entries: Mutex<VecDeque<Entry>>,
@@ -80,7 +80,7 @@ impl RecentRefusals {
     }
 
     /// The refusals, the latest first.
-    pub(crate) fn list(&self) -> Vec<Refusal> {
+    pub fn list(&self) -> Vec<Refusal> {
         self.entries.lock().iter().map(|entry| Refusal::clone(&entry.refusal)).collect()
     }
 }

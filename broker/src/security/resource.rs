@@ -7,7 +7,7 @@ use super::ResourceType;
 
 /// A resource that a client names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Resource<'a> {
+pub enum Resource<'a> {
     /// A topic, by its name.
     Topic(&'a str),
     /// At least one topic, whichever it is (`Authorizer.authorizeByResourceType`).
@@ -26,7 +26,7 @@ pub(crate) enum Resource<'a> {
 
 impl<'a> Resource<'a> {
     /// The type of the resource.
-    pub(crate) fn resource_type(self) -> ResourceType {
+    pub fn resource_type(self) -> ResourceType {
         match self {
             Self::Topic(_) | Self::AnyTopic => ResourceType::Topic,
             Self::Group(_) => ResourceType::Group,

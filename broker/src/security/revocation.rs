@@ -25,7 +25,7 @@ const MAX_WAIT_MS: i64 = 3_600_000;
 
 /// The facts on which a connection's last login depends.
 #[derive(Debug, Default)]
-pub(crate) struct Basis {
+pub struct Basis {
     stored: Option<StoredLogin>,
     /// The password that the connection itself has asked to set.
     next: Option<StoredLogin>,
@@ -39,14 +39,14 @@ impl Basis {
     }
 
     /// Notes that the connection asks to give its own user this credential.
-    pub(crate) fn expect_password(&mut self, mechanism: ScramMechanism, credential: &ScramCredential) {
+    pub fn expect_password(&mut self, mechanism: ScramMechanism, credential: &ScramCredential) {
         if self.stored.as_ref().and_then(StoredLogin::mechanism) == Some(mechanism) {
             self.next = Some(StoredLogin::Password(mechanism, Arc::new(credential.clone())));
         }
     }
 
     /// Whether the password, access key or delegation token of `user` is deleted or replaced.
-    pub(crate) fn is_revoked(&mut self, image: &MetadataImage, user: &str) -> bool {
+    pub fn is_revoked(&mut self, image: &MetadataImage, user: &str) -> bool {
         if let Some(next) = self.next.take_if(|next| !next.is_revoked(image, user)) {
             self.stored = Some(next);
         }
@@ -71,11 +71,11 @@ impl Basis {
 
 /// Wakes the connections of one node. It carries no image, which might be older than the one that a login was checked against.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Revocations(watch::Sender<Weak<Controller>>);
+pub struct Revocations(watch::Sender<Weak<Controller>>);
 
 impl Revocations {
     /// Follows the metadata from now on.
-    pub(crate) fn follow(&self, controller: &Arc<Controller>) {
+    pub fn follow(&self, controller: &Arc<Controller>) {
         self.0.send_replace(Arc::downgrade(controller));
         controller.subscribe(Box::new(Follower { revocations: self.clone(), accounts: Mutex::default() }));
     }

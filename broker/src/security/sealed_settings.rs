@@ -11,13 +11,13 @@
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use weir_config::secrets::HIDDEN;
+use weir_config::settings::definition_of;
+use weir_config::{ConfigError, Definition};
 use weir_controller::image::{ConfigResource, ResourceConfigs};
 use weir_controller::record::{ConfigResourceType, MAX_STRING_BYTES};
 use weir_protocol::sasl::Secret;
 
-use crate::config::secrets::HIDDEN;
-use crate::config::settings::definition_of;
-use crate::config::{ConfigError, Definition};
 use crate::security::SealingKey;
 
 const PREFIX: &str = "{sealed:1}";
@@ -26,7 +26,7 @@ const PREFIX: &str = "{sealed:1}";
 const CERTIFICATES: [&str; 2] = ["ssl.keystore.certificate.chain", "ssl.truststore.certificates"];
 
 /// Seals `value` if it is a password of a broker, and if this node can. [`check`] rejects one that stays in clear.
-pub(crate) fn seal(key: Option<&SealingKey>, (resource, name): (&ConfigResource, &str), value: &mut Arc<str>) {
+pub fn seal(key: Option<&SealingKey>, (resource, name): (&ConfigResource, &str), value: &mut Arc<str>) {
     if resource.resource_type != ConfigResourceType::Broker || !is_password(name) {
         return;
     }
@@ -38,7 +38,7 @@ pub(crate) fn seal(key: Option<&SealingKey>, (resource, name): (&ConfigResource,
 }
 
 /// The active controller's check of a new value: no secret goes into the metadata in clear.
-pub(crate) fn check(name: &str, value: &str) -> Result<(), ConfigError> {
+pub fn check(name: &str, value: &str) -> Result<(), ConfigError> {
     if !is_secret_in_clear(name, value) {
         return Ok(());
     }

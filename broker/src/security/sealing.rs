@@ -14,7 +14,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use weir_protocol::sasl::{ScramMechanism, Secret, random_bytes};
 
 /// The key that all nodes of a cluster share.
-pub(crate) struct SealingKey {
+pub struct SealingKey {
     cipher: LessSafeKey,
     material: Secret,
 }
@@ -41,7 +41,7 @@ impl SealingKey {
     }
 
     /// Encrypts a secret that belongs to these two names.
-    pub(crate) fn seal(&self, secret: &Secret, id: &str, user: &str) -> Option<Vec<u8>> {
+    pub fn seal(&self, secret: &Secret, id: &str, user: &str) -> Option<Vec<u8>> {
         let (nonce, mut sealed) = (random_bytes::<NONCE_LEN>(), secret.expose().to_vec());
         self.cipher.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), label(id, user), &mut sealed).ok()?;
         Some([&nonce[..], &sealed].concat())

@@ -32,13 +32,13 @@ pub(crate) trait WithSession: 'static {
 
 /// The state.
 #[derive(Debug)]
-pub(crate) struct Session {
+pub struct Session {
     principal: OnceCell<Principal>,
     /// The principal and the address of the user for whom a service makes the requests.
     user: OnceCell<Box<(Principal, SocketAddr)>>,
     is_node: Cell<bool>,
     is_by_delegation_token: Cell<bool>,
-    pub(crate) basis: RefCell<Basis>,
+    pub basis: RefCell<Basis>,
     /// Notified when a later login has replaced the basis.
     pub(super) renewed: Notify,
     /// Whether the client has sent Fetch or ShareFetch, whose answer may have records that were written after the request.
@@ -84,7 +84,7 @@ pub(crate) struct Expiry {
 
 impl Session {
     /// The session of a new connection. Without SASL, its principal has the name in the client's certificate, if any.
-    pub(crate) fn of(context: &ConnectionContext) -> Self {
+    pub fn of(context: &ConnectionContext) -> Self {
         if context.security_protocol.uses_sasl() {
             return Self::new(OnceCell::new(), Progress::AwaitsHandshake { api_versions: 0 });
         }
@@ -116,17 +116,17 @@ impl Session {
     }
 
     /// The client's identity; anonymous before its login.
-    pub(crate) fn principal(&self) -> &Principal {
+    pub fn principal(&self) -> &Principal {
         self.user.get().map(|user| &user.0).or(self.principal.get()).unwrap_or(Principal::ANONYMOUS)
     }
 
     /// The user that has logged in, also if the connection acts for another.
-    pub(crate) fn login_name(&self) -> &str {
+    pub fn login_name(&self) -> &str {
         self.principal.get().unwrap_or(Principal::ANONYMOUS).name()
     }
 
     /// The client's address: that of the user for whom a service acts, or else that of the connection.
-    pub(crate) fn address(&self, context: &ConnectionContext) -> SocketAddr {
+    pub fn address(&self, context: &ConnectionContext) -> SocketAddr {
         self.user.get().map_or(context.peer_address, |user| user.1)
     }
 
@@ -142,17 +142,17 @@ impl Session {
     }
 
     /// Whether a service makes the requests for a user.
-    pub(crate) fn acts_for_user(&self) -> bool {
+    pub fn acts_for_user(&self) -> bool {
         self.user.get().is_some()
     }
 
     /// Whether the peer is a node or one of its services, and not a user's own client.
-    pub(crate) fn is_internal(&self) -> bool {
+    pub fn is_internal(&self) -> bool {
         self.acts_for_user() || self.is_node()
     }
 
     /// Makes all further requests those of `user`. Has no effect if the connection acts for a user already.
-    pub(crate) fn act_for(&self, user: &User) {
+    pub fn act_for(&self, user: &User) {
         self.user.get_or_init(|| Box::new((Principal::user(&user.name), user.address)));
         self.decisions.clear();
         self.audited.clear();
@@ -164,12 +164,12 @@ impl Session {
     }
 
     /// Whether the client has ever logged in with a delegation token on this connection.
-    pub(crate) fn is_by_delegation_token(&self) -> bool {
+    pub fn is_by_delegation_token(&self) -> bool {
         self.is_by_delegation_token.get()
     }
 
     /// The time at which the client must have logged in again, if its session is limited.
-    pub(crate) fn expires_at(&self) -> Option<Instant> {
+    pub fn expires_at(&self) -> Option<Instant> {
         if let Progress::LoggedIn(Some(expiry)) = &*self.progress.borrow() { Some(expiry.at) } else { None }
     }
 

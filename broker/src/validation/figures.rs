@@ -15,7 +15,7 @@ const EXAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The fate of an invalid record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// Its batch was refused.
     Refused,
     /// Its topic only counts.
@@ -23,7 +23,7 @@ pub(crate) enum Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Refused => "refused",
             Self::Written => "written",
@@ -33,9 +33,9 @@ impl Outcome {
 
 /// The invalid records of one topic with one outcome.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Tally {
-    pub(crate) bad_ids: u64,
-    pub(crate) bad_payloads: u64,
+pub struct Tally {
+    pub bad_ids: u64,
+    pub bad_payloads: u64,
     last_example: Option<Instant>,
 }
 
@@ -43,11 +43,11 @@ type Tallies = BTreeMap<(Arc<str>, Outcome), Tally>;
 
 /// The counts since the broker started.
 #[derive(Debug, Default)]
-pub(crate) struct Figures {
-    pub(crate) refused_records: AtomicU64,
-    pub(crate) counted_records: AtomicU64,
-    pub(crate) unchecked_records: AtomicU64,
-    pub(crate) undecided_batches: AtomicU64,
+pub struct Figures {
+    pub refused_records: AtomicU64,
+    pub counted_records: AtomicU64,
+    pub unchecked_records: AtomicU64,
+    pub undecided_batches: AtomicU64,
     tallies: Mutex<Tallies>,
 }
 
@@ -84,7 +84,7 @@ impl Figures {
         self.unchecked_records.fetch_add(records, Ordering::Relaxed);
     }
 
-    pub(crate) fn by_topic(&self) -> Tallies {
+    pub fn by_topic(&self) -> Tallies {
         self.tallies.lock().clone()
     }
 }

@@ -15,13 +15,14 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use weir_client::validator::{Case, Findings, NoVerdict, Rule, Validator};
+use weir_config::validation::SchemaRules;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::Screen;
 use weir_storage::log::{AppendError, RefusedRecord, RefusedRecords};
 
-use crate::config::validation::SchemaRules;
 use crate::partition::{Appended, Partition, PartitionError};
-pub(crate) use figures::{Figures, Outcome};
+pub use figures::Figures;
+pub(crate) use figures::Outcome;
 
 /// The most memory for batches that wait to be counted. Further batches stay unchecked.
 const MAX_UNCOUNTED_BYTES: usize = 32 << 20;
@@ -32,21 +33,23 @@ const CASE_OVERHEAD_BYTES: usize = 4 << 10;
 pub(crate) type Verdict = Result<Findings, NoVerdict>;
 
 /// The validation of one broker.
-pub(crate) struct Validation {
+pub struct Validation {
     validator: OnceLock<Arc<dyn Validator>>,
     uncounted_bytes: Arc<Semaphore>,
-    pub(crate) figures: Arc<Figures>,
+    pub figures: Arc<Figures>,
 }
 
-impl Validation {
+impl Default for Validation {
     /// Without a validator, producers of topics with enforced rules are told to retry.
-    pub(crate) fn new() -> Self {
+    fn default() -> Self {
         let uncounted_bytes = Arc::new(Semaphore::new(MAX_UNCOUNTED_BYTES));
         Self { validator: OnceLock::new(), uncounted_bytes, figures: Arc::default() }
     }
+}
 
+impl Validation {
     /// Sets the validator, unless there is one.
-    pub(crate) fn install(&self, validator: Arc<dyn Validator>) {
+    pub fn install(&self, validator: Arc<dyn Validator>) {
         self.validator.get_or_init(|| validator);
     }
 

@@ -1,6 +1,6 @@
 """The matrix of API, operation and resource: each request of `matrix_requests.py`, sent by principals that hold different rights.
 
-The APIs and their rights are read from the broker's table. The driver fails if a row has no request, or if a right of a row changes no answer. These principals send:
+The APIs and their rights are read from the broker's two tables. The driver fails if a row has no request, or if a right of a row changes no answer. These principals send:
 
 | principal | holds | asks at |
 |---|---|---|
@@ -24,7 +24,7 @@ from outcome import line, until
 from secured import keep_secret, secret
 from secured_requests import ALLOW, DENY, LITERAL, PREFIXED, LoggedIn, acl, add_acls, add_users
 
-TABLE = pathlib.Path(__file__).parents[3] / "broker/src/api/table.rs"
+TABLES = [pathlib.Path(__file__).parents[3] / crate / "src/api/table.rs" for crate in ("broker", "broker/node")]
 # The operations of each type of resource, besides All.
 OPERATIONS = {
     "Topic": "Read Write Create Delete Alter Describe DescribeConfigs AlterConfigs",
@@ -52,13 +52,13 @@ FOR_OWN_TAGS = {
 
 
 def rows():
-    """The rights of each API in the broker's table."""
-    table = TABLE.read_text().split("static TABLE")[1].split("\n];")[0]
+    """The rights of each API in the broker's two tables."""
+    table = "".join(path.read_text().split("static TABLE")[1].split("\n];")[0] for path in TABLES)
     found = {}
-    for row in table.split("api!(")[1:]:
+    for row in table.split("api_row!(")[1:]:
         rules = re.findall(r"(\w+) on ([\w |]+)", row[row.index("["):row.index("]")])
         found[row.split(",")[0].strip()] = [(operation, kind.strip()) for operation, kinds in rules for kind in kinds.split("|")]
-    return found
+    return dict(sorted(found.items(), key=lambda row: REQUESTS[row[0]]["apiKey"]))
 
 
 def told(rights):

@@ -11,7 +11,7 @@ const PAGE: &str = "docs/reference/routes.md";
 
 /// The heading of each table of routes, with the router's source and the function that reads the routes from it.
 const TABLES: [(&str, &str, Reader); 7] = [
-    ("## Health and metrics", "broker/src/observe/http/mod.rs", monitoring),
+    ("## Health and metrics", "broker/node/src/observe/http/mod.rs", monitoring),
     ("## Records and queues", "services/src/rest/routes.rs", records),
     ("## Schema registry", "services/src/registry/routes/mod.rs", |source| matched(source, "")),
     ("## Iceberg catalog", "services/src/catalog/mod.rs", catalog),

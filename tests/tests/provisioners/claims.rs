@@ -1,7 +1,7 @@
 //! The claims of the `kubernetes` provisioner: which of them it deletes, and which it keeps.
 
 use serde_json::json;
-use weir_broker::serverless::provisioner::{Provisioner, Roster};
+use weir_node::serverless::provisioner::{Provisioner, Roster};
 use weir_protocol::ids::BrokerId;
 use weir_tests::paths;
 use weir_tests::services::http::Reply;

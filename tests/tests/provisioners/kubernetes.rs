@@ -1,7 +1,7 @@
 //! The rules of the `kubernetes` provisioner.
 
 use serde_json::json;
-use weir_broker::serverless::provisioner::zone_of_kubernetes_node;
+use weir_node::serverless::provisioner::zone_of_kubernetes_node;
 use weir_tests::services::http::Reply;
 
 use super::setup::{fails, kubernetes, order, started};

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use tempfile::TempDir;
-use weir_broker::config::{BrokerConfig, Settings};
-use weir_broker::serverless::provisioner::{self, Customer, Instance, Order, Provisioner};
+use weir_config::{BrokerConfig, Settings};
+use weir_node::serverless::provisioner::{self, Customer, Instance, Order, Provisioner};
 use weir_protocol::ids::BrokerId;
 use weir_tests::certificates::Certificates;
 use weir_tests::services::docker::Engine;

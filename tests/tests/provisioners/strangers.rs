@@ -1,6 +1,6 @@
 //! Instances that the metadata do not know, as after a restore of the controllers.
 
-use weir_broker::serverless::provisioner::{Provisioner, Roster};
+use weir_node::serverless::provisioner::{Provisioner, Roster};
 use weir_protocol::ids::BrokerId;
 
 use super::setup::{docker, started, webhook};

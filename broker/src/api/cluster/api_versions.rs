@@ -63,7 +63,7 @@ fn check_intended(call: &Call<Administration>, request: &ApiVersionsRequest) -> 
 }
 
 fn answer(call: &Call<Administration>) -> ApiVersionsResponse {
-    let apis = table::advertised(call.listener_kind).map(|api| {
+    let apis = table::advertised(call.administrative, call.listener_kind).into_iter().map(|api| {
         ApiVersion::default().with_api_key(api.key as i16).with_min_version(api.min).with_max_version(api.max)
     });
     let image = call.image();

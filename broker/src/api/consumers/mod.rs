@@ -2,10 +2,8 @@
 
 pub(super) mod consumer_groups;
 pub(super) mod find_coordinator;
-pub(super) mod group_lags;
 pub(super) mod groups;
 pub(super) mod offset_commit;
 pub(super) mod offset_delete;
 pub(super) mod offset_fetch;
-pub(super) mod rebalances;
 pub(super) mod streams_groups;

@@ -18,7 +18,7 @@ use crate::security::{Operation, Resource};
 const FIRST_WITH_TOPIC_IDS: i16 = 10;
 
 /// The answer for one topic so far: the partitions that are refused, and whether the coordinator is asked for others.
-pub(in crate::api) struct Refused {
+pub(crate) struct Refused {
     answer: OffsetCommitResponseTopic,
     has_more: bool,
 }

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
+use weir_config::group_settings::{GroupSettings, of_group};
+use weir_config::key;
 use weir_coordinator::share::{Acknowledgement, Refusal, Sequence};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::LeaderEpoch;
@@ -12,8 +14,6 @@ use weir_protocol::messages::{GroupId, StrBytes};
 use super::share_groups::check_enabled;
 use crate::api::call::Call;
 use crate::api::leaders::Leader;
-use crate::config::group_settings::{GroupSettings, of_group};
-use crate::config::key;
 use crate::partition::{Partition, PartitionKey, Placement};
 use crate::queues::{Holder, Queue, SessionId};
 use crate::security::{Operation, Resource};

@@ -50,9 +50,7 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
             let allowed = authorised.map_err(PartitionError::from);
             let deleted = allowed.and_then(|()| check(placement, &topic.name, asked.offset));
             let deleted = deleted.and_then(|(partition, before)| {
-                if let Some(backups) = call.node.durability.backups() {
-                    backups.on_trim(&partition, before);
-                }
+                call.node.durability.on_trim(&partition, before);
                 let is_tiered = partition.is_tiered() || partition.pointer().is_some();
                 if !is_tiered {
                     delete(&call, &partition, before)?;

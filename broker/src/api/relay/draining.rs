@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::inlets::{Unanswered, Written};
-use crate::api::cluster::clients::roster;
+use crate::api::cluster::roster;
 use crate::api::connection_state::Connection;
 use crate::broker::Broker;
 use crate::metering::clients::Errand;

@@ -11,9 +11,9 @@ use weir_private::{Question, Refused, framing};
 use weir_protocol::error_code::ErrorCode;
 
 use super::draining;
-use crate::api::dispatch::Apis;
+use crate::api::dispatch::dispatch_kafka;
 use crate::api::private_call::{PrivateCall, refuse_private};
-use crate::net::{Dispatch, Handler, Response};
+use crate::net::{Dispatch, Frame, Response};
 use crate::relay::pieces::{self, Extent, Piece};
 use crate::relay::route_change::{RouteChange, Step, offset_of};
 use crate::relay::{FORWARDED_VERSION, Hop, Load};
@@ -91,7 +91,7 @@ fn refuse_client<Q: Question>(call: &PrivateCall, incarnation_id: u128) -> Optio
 
 /// Only a broker can have made the connection act for a user.
 pub(in crate::api) fn forwarded(call: PrivateCall) -> Dispatch {
-    let PrivateCall { broker, connection, request, .. } = call;
+    let PrivateCall { broker, connection, request, administrative, .. } = call;
     if !connection.state.session.acts_for_user() || request.version != FORWARDED_VERSION {
         return refuse_private(&connection);
     }
@@ -110,7 +110,9 @@ pub(in crate::api) fn forwarded(call: PrivateCall) -> Dispatch {
         let frame = assembled.await;
         // The request may hold the later ones itself.
         drop((turn, request));
-        match frame.map_or(Dispatch::Close, |frame| Apis::new(broker).dispatch(&connection, frame.into())) {
+        let dispatch =
+            |frame: Frame| dispatch_kafka(&broker, administrative, &connection, frame, Instant::now().into_std());
+        match frame.map(Frame::from).map_or(Dispatch::Close, dispatch) {
             Dispatch::Ready(response) => response,
             Dispatch::Waiting(response) => response.await,
             Dispatch::None | Dispatch::Close => {

@@ -1,10 +1,4 @@
-//! The APIs of logins, credentials and rights.
+//! The APIs by which a connection gets its principal.
 
-pub(super) mod accounts;
-pub(super) mod acls;
 pub(super) mod act_for;
-pub(super) mod delegation_tokens;
-pub(super) mod refusals;
 pub(super) mod sasl;
-pub(super) mod scram_credentials;
-pub(super) mod sign_in;

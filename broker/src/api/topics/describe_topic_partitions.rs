@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use tokio::time::Instant;
+use weir_config::key;
 use weir_controller::decide::CreateTopicsRequest;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_protocol::error_code::ErrorCode;
@@ -18,7 +19,6 @@ use super::metadata::PartitionView;
 use super::names::{is_internal, is_valid_topic_name};
 use crate::api::call::Call;
 use crate::api::wire::{broker_ids, topic_name};
-use crate::config::key;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 use uuid::Uuid;
 use weir_client::host::{DELIVERIES_TOPIC, SCHEMAS_TOPIC};
+use weir_config::internal_topics::announced_brokers;
 use weir_controller::decide::awaited_brokers;
 use weir_controller::image::{MetadataImage, PartitionRegistration, Topic};
 use weir_coordinator::TRANSACTION_STATE;
@@ -21,7 +22,6 @@ use super::names::{is_internal, is_valid_topic_name};
 use crate::api::call::Call;
 use crate::api::operations::NO_OPERATIONS;
 use crate::api::wire::broker_ids;
-use crate::config::internal_topics::announced_brokers;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
 

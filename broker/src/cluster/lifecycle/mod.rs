@@ -39,6 +39,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
 use weir_client::one_thread_runtime;
+use weir_config::{BrokerConfig, Key, Settings, key};
 use weir_controller::decide::RegisterBrokerRequest;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_protocol::ids::{BrokerEpoch, BrokerId};
@@ -47,7 +48,6 @@ use weir_storage::identity::LastStop;
 use weir_storage::manager::LogManager;
 
 use crate::cluster::cordon::Cordon;
-use crate::config::{BrokerConfig, Key, Settings, key};
 use crate::net::SuperviseThreads;
 use crate::partition::presence::{Patience, Presence};
 use crate::peers::controller_client::ControllerClient;
@@ -55,7 +55,7 @@ use crate::process::{StartError, StartInterrupt};
 use crate::replication::Replicas;
 
 use life::Life;
-pub(crate) use registration::endpoints;
+pub use registration::endpoints;
 use runner::Runner;
 
 /// The most committed metadata changes that a broker may have yet to apply and still count as caught up.
@@ -65,26 +65,26 @@ const ENTRY_TIMEOUT: Duration = Duration::from_secs(1);
 const ENTRY_POLL: Duration = Duration::from_millis(1);
 
 /// Parts of the broker that its lifecycle uses.
-pub(crate) struct Parts<'a> {
-    pub(crate) config: &'a BrokerConfig,
-    pub(crate) controller: Arc<Controller>,
-    pub(crate) client: Arc<ControllerClient>,
-    pub(crate) logs: Arc<LogManager>,
-    pub(crate) addresses: &'a [(Arc<str>, SocketAddr)],
+pub struct Parts<'a> {
+    pub config: &'a BrokerConfig,
+    pub controller: Arc<Controller>,
+    pub client: Arc<ControllerClient>,
+    pub logs: Arc<LogManager>,
+    pub addresses: &'a [(Arc<str>, SocketAddr)],
     /// Ends the wait for the first registration.
-    pub(crate) interrupt: &'a StartInterrupt,
-    pub(crate) replicas: Arc<Replicas>,
+    pub interrupt: &'a StartInterrupt,
+    pub replicas: Arc<Replicas>,
     /// Notified when a directory fails.
-    pub(crate) changed: Arc<Notify>,
+    pub changed: Arc<Notify>,
 }
 
 /// A broker's lifecycle, as the rest of the broker uses it.
-pub(crate) struct Lifecycle {
+pub struct Lifecycle {
     shared: Arc<Shared>,
     /// `None` if the node is a cluster of its own.
     thread: Mutex<Option<JoinHandle<()>>>,
     /// Whether a directory may not be as the last process left it. A power cut looks the same as a restored snapshot.
-    pub(crate) may_be_restored: bool,
+    pub may_be_restored: bool,
 }
 
 struct Shared {
@@ -108,7 +108,7 @@ struct Shared {
 
 impl Lifecycle {
     /// Registers the broker. Returns once the controller has accepted or refused this process.
-    pub(crate) fn start(parts: Parts<'_>) -> Result<Self, StartError> {
+    pub fn start(parts: Parts<'_>) -> Result<Self, StartError> {
         let Parts { config, controller, client, logs, addresses, interrupt, replicas, changed } = parts;
         let millis = |key| Duration::from_millis(config.settings.number(key).try_into().unwrap_or(0));
         let incarnation = Uuid::new_v4();
@@ -181,7 +181,7 @@ impl Lifecycle {
     }
 
     /// The epoch of this process's registration.
-    pub(crate) fn epoch(&self) -> BrokerEpoch {
+    pub fn epoch(&self) -> BrokerEpoch {
         BrokerEpoch(self.shared.epoch.load(Ordering::Acquire))
     }
 
@@ -192,7 +192,7 @@ impl Lifecycle {
 
     /// Notes that the broker can take requests, and may be given partitions to lead. `network` supervises the threads
     /// that take them.
-    pub(crate) fn set_ready(&self, network: &Arc<dyn SuperviseThreads>) {
+    pub fn set_ready(&self, network: &Arc<dyn SuperviseThreads>) {
         // It is set only once.
         let _ = self.shared.network.set(Arc::downgrade(network));
         self.shared.is_ready.store(true, Ordering::Release);
@@ -201,7 +201,7 @@ impl Lifecycle {
 
     /// Asks to be put into service, and waits a moment for it, while connections queue at the bound listeners. Without
     /// another broker in service, a first client that creates a topic would get an error that it does not retry.
-    pub(crate) fn enter_service(&self, controller: &Controller) {
+    pub fn enter_service(&self, controller: &Controller) {
         self.shared.is_ready.store(true, Ordering::Release);
         self.shared.changed.notify_one();
         let began = Instant::now();
@@ -211,7 +211,7 @@ impl Lifecycle {
     }
 
     /// The reason why this broker does not serve, if there is one.
-    pub(crate) fn unreadiness(&self, controller: &Controller, image: &MetadataImage) -> Option<String> {
+    pub fn unreadiness(&self, controller: &Controller, image: &MetadataImage) -> Option<String> {
         let Some(registration) = image.broker(self.shared.broker).filter(|known| known.epoch == self.epoch()) else {
             return Some("the broker is not registered yet".to_owned());
         };
@@ -231,7 +231,7 @@ impl Lifecycle {
 
     /// Hands this broker's leaderships over and leaves the cluster, within a bounded time; at once if the node is
     /// alone.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.shared.wants_to_stop.store(true, Ordering::Release);
         self.shared.changed.notify_one();
         // Joined without the lock: `unreadiness` takes it too, and must not wait for the thread to end.

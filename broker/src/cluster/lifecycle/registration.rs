@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use uuid::Uuid;
+use weir_config::{BrokerConfig, ListenerConfig, SecurityProtocol, host_name};
 use weir_controller::decide::{LogState, RegisterBrokerRequest, bucket_feature};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{BrokerEndpoint, BrokerFeature};
@@ -12,9 +13,6 @@ use weir_storage::identity::LastStop;
 use weir_storage::manager::LogManager;
 
 use crate::cluster::features::{FEATURES, SESSION_VOUCHERS};
-use crate::config::host_name;
-use crate::config::{BrokerConfig, ListenerConfig};
-use crate::net::SecurityProtocol;
 
 /// The registration of a starting process, which is fenced.
 pub(super) fn registration(
@@ -53,7 +51,7 @@ pub(super) fn registration(
 }
 
 /// The endpoints that this broker registers, for listeners that are bound to `addresses`.
-pub(crate) fn endpoints(config: &BrokerConfig, addresses: &[(Arc<str>, SocketAddr)]) -> Vec<BrokerEndpoint> {
+pub fn endpoints(config: &BrokerConfig, addresses: &[(Arc<str>, SocketAddr)]) -> Vec<BrokerEndpoint> {
     let listeners = config.listeners.iter().zip(addresses);
     listeners.map(|(listener, (_, bound))| endpoint(listener, *bound)).collect()
 }

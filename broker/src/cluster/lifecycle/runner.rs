@@ -286,7 +286,7 @@ impl Runner {
     /// never checks, because no other could take over.
     fn look_at_directories(&mut self, now: Instant, registered: &[Uuid]) {
         self.look_for_stalls(now);
-        let full = self.logs.full_directories();
+        let full = self.logs.nearly_full_directories();
         if full != self.full {
             self.full = full;
             self.life.on_news(now);

@@ -59,17 +59,17 @@ fn oldest_overdue(progress: &Progress) -> Offset {
 
 /// The lag of a group in a topic.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct GroupLag {
-    pub(crate) group: GroupId,
-    pub(crate) topic: Arc<str>,
+pub struct GroupLag {
+    pub group: GroupId,
+    pub topic: Arc<str>,
     /// Number of records that the group has not committed or finished, over all partitions.
-    pub(crate) records: u64,
+    pub records: u64,
     /// Age of the oldest of them that is not delayed, in milliseconds; `None` if no leader has told it.
-    pub(crate) age_ms: Option<u64>,
+    pub age_ms: Option<u64>,
     /// The counts of a share group.
-    pub(crate) backlog: Option<Backlog>,
+    pub backlog: Option<Backlog>,
     /// The lag in each partition, if the survey was asked for it.
-    pub(crate) partitions: Vec<PartitionLag>,
+    pub partitions: Vec<PartitionLag>,
 }
 
 /// A question to the leader of a partition: where does it end, and when was the record at `committed` written? The second

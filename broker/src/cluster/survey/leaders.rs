@@ -28,10 +28,10 @@ const LATEST: i64 = -1;
 
 /// The leaders of all partitions, as broker `id` reaches them.
 #[derive(Clone)]
-pub(crate) struct Leaders {
-    pub(crate) id: BrokerId,
-    pub(crate) partitions: Arc<PartitionTable>,
-    pub(crate) peers: Arc<Peers>,
+pub struct Leaders {
+    pub id: BrokerId,
+    pub partitions: Arc<PartitionTable>,
+    pub peers: Arc<Peers>,
 }
 
 impl Leaders {

@@ -37,9 +37,11 @@ use weir_private::next_record::encode_numbers;
 use weir_protocol::ordered::Ordered;
 
 pub(crate) use disks::Place;
-pub(crate) use lag::{Answer, GroupLag, Question};
-pub(crate) use leaders::Leaders;
-pub(crate) use surveyor::{Surveyor, share_isolation};
+pub use lag::GroupLag;
+pub(crate) use lag::{Answer, Question};
+pub use leaders::Leaders;
+pub use surveyor::Surveyor;
+pub(crate) use surveyor::share_isolation;
 
 use crate::process::lazy_thread::LazyHandle;
 use disks::Disks;
@@ -51,7 +53,7 @@ const PATIENCE: Duration = Duration::from_millis(50);
 const MAX_AGE: Duration = Duration::from_secs(300);
 
 /// Runs surveys; those of scrapes one at a time.
-pub(crate) struct Surveys {
+pub struct Surveys {
     thread: LazyHandle,
     /// Locked while the survey of a scrape runs.
     turn: Arc<Mutex<()>>,
@@ -62,22 +64,22 @@ pub(crate) struct Surveys {
 
 /// The outcome of a survey.
 #[derive(Debug, Default)]
-pub(crate) struct Survey {
+pub struct Survey {
     /// Bytes that can still be written, by log directory.
-    pub(crate) free_bytes: Vec<(PathBuf, u64)>,
+    pub free_bytes: Vec<(PathBuf, u64)>,
     /// The lag of every group that this broker coordinates, by topic.
-    pub(crate) lags: Vec<GroupLag>,
+    pub lags: Vec<GroupLag>,
 }
 
 impl Surveys {
     /// They will run on `thread`, and read from disks on the blocking threads beside it.
-    pub(crate) fn new(thread: LazyHandle, surveyor: Surveyor) -> Self {
+    pub fn new(thread: LazyHandle, surveyor: Surveyor) -> Self {
         let disks = Arc::new(Disks::new(thread.clone()));
         Self { thread, turn: Arc::default(), surveyor, latest: watch::Sender::new(None), disks }
     }
 
     /// A new survey or, if that takes long, the previous one. Leaves out the lag of groups unless `with_lags`.
-    pub(crate) async fn latest(&self, with_lags: bool) -> Arc<Survey> {
+    pub async fn latest(&self, with_lags: bool) -> Arc<Survey> {
         let mut latest = self.latest.subscribe();
         // Without the lock, the survey of another scrape runs, and its outcome is awaited.
         if let Ok(turn) = self.turn.clone().try_lock_owned()
@@ -124,7 +126,7 @@ impl Surveys {
     }
 
     /// The groups that this broker coordinates, with their present lag; `None` while the node stops.
-    pub(crate) async fn groups(&self, question: Groups) -> Option<GroupList> {
+    pub async fn groups(&self, question: Groups) -> Option<GroupList> {
         let (surveyor, disks) = (self.surveyor.clone(), self.disks.clone());
         self.thread.start()?.spawn(async move { surveyor.groups(&disks, question).await }).await.ok()
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use ahash::AHashSet;
 use arc_swap::ArcSwap;
+use weir_config::group_settings::{GroupSettings, of_group};
 use weir_controller::image::MetadataImage;
 use weir_coordinator::group::{GroupCoordinator, GroupId, GroupSummary, GroupType};
 use weir_coordinator::share::Progress;
@@ -25,7 +26,6 @@ use super::leaders::Leaders;
 use super::report::{self, Scope};
 use super::tracker::{self, Findings, Tracker};
 use crate::cluster::administration::Administration;
-use crate::config::group_settings::{GroupSettings, of_group};
 use crate::partition::Isolation;
 
 /// Longest wait for the offsets of groups, over all groups. Only a shard whose disk does not answer is busy for so long.
@@ -33,7 +33,7 @@ const OFFSETS_PATIENCE: Duration = Duration::from_millis(500);
 
 /// The parts of a broker that a survey uses.
 #[derive(Clone)]
-pub(crate) struct Surveyor {
+pub struct Surveyor {
     administration: Arc<Administration>,
     logs: Arc<LogManager>,
     groups: Arc<GroupCoordinator>,
@@ -68,7 +68,7 @@ impl Measured {
 
 impl Surveyor {
     /// A surveyor that knows nothing yet.
-    pub(crate) fn new(
+    pub fn new(
         administration: Arc<Administration>,
         logs: Arc<LogManager>,
         groups: Arc<GroupCoordinator>,

@@ -47,7 +47,7 @@ struct LastCounters {
 }
 
 /// The history of a broker.
-pub(crate) struct Ledger {
+pub struct Ledger {
     timeline: Timeline,
     last: LastCounters,
     traffic: Series<4>,
@@ -64,7 +64,7 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     /// With an interval of 0 it gets no readings.
-    pub(crate) fn new(interval_ms: i64) -> Self {
+    pub fn new(interval_ms: i64) -> Self {
         Self {
             timeline: Timeline::new(interval_ms),
             last: LastCounters::default(),
@@ -78,11 +78,11 @@ impl Ledger {
         }
     }
 
-    pub(crate) fn is_off(&self) -> bool {
+    pub fn is_off(&self) -> bool {
         self.interval_ms() == 0
     }
 
-    pub(crate) fn interval_ms(&self) -> i64 {
+    pub fn interval_ms(&self) -> i64 {
         self.timeline.interval_ms
     }
 
@@ -101,7 +101,7 @@ impl Ledger {
     }
 
     /// Whether the figures of a group count only topics that a user may see.
-    pub(crate) fn may_show(&self, group: &str, may_see: impl Fn(&str) -> bool) -> bool {
+    pub fn may_show(&self, group: &str, may_see: impl Fn(&str) -> bool) -> bool {
         self.topics_of_groups.get(group).into_iter().flatten().all(|topic| may_see(topic))
     }
 
@@ -167,7 +167,7 @@ impl Ledger {
 
     /// The last `period_ms` of a subject. `may_see` chooses the topics of [`Subject::Topics`], and hides a group that has
     /// other topics.
-    pub(crate) fn samples(&self, subject: &Subject, period_ms: i64, may_see: impl Fn(&str) -> bool) -> Vec<Sample> {
+    pub fn samples(&self, subject: &Subject, period_ms: i64, may_see: impl Fn(&str) -> bool) -> Vec<Sample> {
         let steps = self.timeline.steps(period_ms);
         match subject {
             Subject::Broker => steps.map(|step| self.of_broker(step)).collect(),
@@ -182,7 +182,7 @@ impl Ledger {
     }
 
     /// The same of a delivery, if `may_see` its topic.
-    pub(crate) fn delivery_samples(&self, name: &str, period_ms: i64, may_see: impl Fn(&str) -> bool) -> Vec<Sample> {
+    pub fn delivery_samples(&self, name: &str, period_ms: i64, may_see: impl Fn(&str) -> bool) -> Vec<Sample> {
         let is_wanted =
             |key: &str| key.split_once('/').is_some_and(|(topic, delivery)| delivery == name && may_see(topic));
         let entries = Vec::from_iter(self.deliveries.iter().filter(|it| is_wanted(&it.name)));
@@ -195,7 +195,7 @@ impl Ledger {
     }
 
     /// The same of the largest partitions of a topic or a group.
-    pub(crate) fn partitions(
+    pub fn partitions(
         &self,
         subject: &Subject,
         period_ms: i64,
@@ -231,12 +231,12 @@ impl Ledger {
     }
 
     /// The topics that had traffic in the last interval.
-    pub(crate) fn busy_topics(&self) -> impl Iterator<Item = (&str, Rates)> {
+    pub fn busy_topics(&self) -> impl Iterator<Item = (&str, Rates)> {
         self.topics.iter().filter(|it| it.is_active()).map(|it| (&*it.name, rates(it.present)))
     }
 
     /// The groups that had lag at the last reading.
-    pub(crate) fn lagging_groups(&self) -> impl Iterator<Item = (&str, Lag)> {
+    pub fn lagging_groups(&self) -> impl Iterator<Item = (&str, Lag)> {
         self.groups.iter().filter(|it| it.is_active()).map(|it| (&*it.name, lag(it.present)))
     }
 }

@@ -22,5 +22,5 @@ mod subjects;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use ledger::Ledger;
-pub(crate) use sampler::Sampler;
+pub use ledger::Ledger;
+pub use sampler::Sampler;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use ahash::AHashMap;
+use futures_util::future::BoxFuture;
 use parking_lot::RwLock;
 use weir_client::host::DeliveryFigures;
 use weir_controller::image::MetadataImage;
@@ -26,19 +27,23 @@ use crate::net::NetworkMetrics;
 use crate::partition::{PartitionTable, Traffic};
 
 /// The parts of a broker that are read, and the ledger that gets the readings.
-pub(crate) struct Sampler<'a> {
-    pub(crate) node: &'a Administration,
-    pub(crate) partitions: &'a PartitionTable,
-    pub(crate) logs: &'a LogManager,
-    pub(crate) network: &'a NetworkMetrics,
-    pub(crate) surveys: &'a Surveys,
-    pub(crate) deliveries: &'a (dyn Fn() -> Vec<DeliveryFigures> + Sync),
-    pub(crate) ledger: &'a RwLock<Ledger>,
+pub struct Sampler<'a> {
+    pub node: &'a Administration,
+    pub partitions: &'a PartitionTable,
+    pub logs: &'a LogManager,
+    pub network: &'a NetworkMetrics,
+    pub surveys: &'a Surveys,
+    pub deliveries: &'a (dyn Fn() -> Vec<DeliveryFigures> + Sync),
+    pub ledger: &'a RwLock<Ledger>,
 }
 
-impl Sampler<'_> {
+impl<'a> Sampler<'a> {
     /// Runs until it is dropped. The ledger must not be off.
-    pub(crate) async fn run(self) {
+    pub fn run(self) -> BoxFuture<'a, ()> {
+        Box::pin(self.sample())
+    }
+
+    async fn sample(self) {
         let (began, interval_ms) = (Instant::now(), self.ledger.read().interval_ms());
         let mut lags = PacedLags::default();
         let mut partition_lags = Arc::default();

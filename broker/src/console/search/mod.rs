@@ -38,7 +38,7 @@ type Waiting = Arc<Mutex<HashMap<String, usize>>>;
 
 /// The searches of one broker. Dropping it ends the thread.
 #[derive(Default)]
-pub(crate) struct Searches {
+pub struct Searches {
     schemas: OnceLock<Arc<dyn Schemas>>,
     queue: Mutex<Option<SyncSender<Queued>>>,
     waiting: Waiting,
@@ -46,7 +46,7 @@ pub(crate) struct Searches {
 
 impl Searches {
     /// Sets the source of schemas, unless there is one.
-    pub(crate) fn install(&self, schemas: Arc<dyn Schemas>) {
+    pub fn install(&self, schemas: Arc<dyn Schemas>) {
         self.schemas.get_or_init(|| schemas);
     }
 

@@ -17,11 +17,7 @@ use crate::security::tls::Certificates;
 const MAX_CHAIN_BYTES: usize = 2048;
 
 /// Adds the certificate of `connection` to a grant. It is verified again, because a request in flight outlives a revocation.
-pub(crate) fn bind(
-    grant: Grant,
-    certificates: &Certificates,
-    connection: &ConnectionContext,
-) -> Result<Grant, Refused> {
+pub fn bind(grant: Grant, certificates: &Certificates, connection: &ConnectionContext) -> Result<Grant, Refused> {
     let Some((own, issuers)) = connection.peer_certificates.split_first() else { return Ok(grant) };
     let refused = |message: &str| Refused::new(ErrorCode::SaslAuthenticationFailed, message);
     let now = UnixTime::now();
@@ -50,7 +46,7 @@ pub(crate) fn bind(
 }
 
 /// Whether this node's listener of the same name still trusts the certificate.
-pub(crate) fn is_trusted(certificates: &Certificates, certificate: &ClientCertificate) -> bool {
+pub fn is_trusted(certificates: &Certificates, certificate: &ClientCertificate) -> bool {
     certificates.status().trust_stores.get(&certificate.listener).is_some_and(|store| {
         let is_in_store = |anchor: &String| store.certificates().iter().any(|it| fingerprint(it) == *anchor);
         let is_revoked = certificate.serial_numbers.iter().any(|(issuer, number)| store.is_revoked(issuer, number));

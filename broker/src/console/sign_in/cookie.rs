@@ -16,36 +16,36 @@ const MAX_RENEWALS: i64 = 30;
 
 /// The `console.session.*` keys.
 #[derive(Clone, Copy)]
-pub(crate) struct Lifetimes {
-    pub(crate) idle_ms: i64,
-    pub(crate) max_age_ms: i64,
+pub struct Lifetimes {
+    pub idle_ms: i64,
+    pub max_age_ms: i64,
 }
 
 /// Times are milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Cookie {
-    pub(crate) user: String,
-    pub(crate) is_by_link: bool,
-    pub(crate) began_ms: i64,
-    pub(crate) used_ms: i64,
+pub struct Cookie {
+    pub user: String,
+    pub is_by_link: bool,
+    pub began_ms: i64,
+    pub used_ms: i64,
     /// The end of the token or the certificate with which the user has signed in.
-    pub(crate) expires_ms: Option<i64>,
+    pub expires_ms: Option<i64>,
     /// The certificate with which the user has got the link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) certificate: Option<ClientCertificate>,
+    pub certificate: Option<ClientCertificate>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) voucher: Option<Voucher>,
+    pub voucher: Option<Voucher>,
 }
 
 /// The public key and the signature of the broker that has begun a session, in base64.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Voucher {
+pub struct Voucher {
     pub(super) signer: String,
     pub(super) signature: String,
 }
 
 impl Cookie {
-    pub(crate) fn new(user: &str, began_ms: i64) -> Self {
+    pub fn new(user: &str, began_ms: i64) -> Self {
         let user = user.to_owned();
         Self {
             user,
@@ -59,33 +59,33 @@ impl Cookie {
     }
 
     /// The same after each renewal.
-    pub(crate) fn id(&self) -> SessionId {
+    pub fn id(&self) -> SessionId {
         let digest = ScramMechanism::Sha256.hash(self.user.as_bytes());
         let user = u64::from_be_bytes(*digest.expose().first_chunk().expect("a digest has 32 bytes"));
         SessionId { began_ms: self.began_ms, user }
     }
 
-    pub(crate) fn sign(&self, key: &Secret) -> String {
+    pub fn sign(&self, key: &Secret) -> String {
         let json = serde_json::to_vec(self).expect("a session has no map");
         let signed = format!("{VERSION}{}", BASE64.encode(json));
         format!("{signed}.{}", BASE64.encode(signature(key, &signed).expose()))
     }
 
     /// The session in `text` and the key of its user, if that key has signed it.
-    pub(crate) fn verify(text: &str, key_of: impl FnOnce(&Self) -> Option<Secret>) -> Option<(Self, Secret)> {
+    pub fn verify(text: &str, key_of: impl FnOnce(&Self) -> Option<Secret>) -> Option<(Self, Secret)> {
         let (signed, shown) = text.rsplit_once('.')?;
         let cookie = serde_json::from_slice(&BASE64.decode(signed.strip_prefix(VERSION)?).ok()?).ok()?;
         let key = key_of(&cookie)?;
         (signature(&key, signed) == Secret::new(BASE64.decode(shown).ok()?)).then_some((cookie, key))
     }
 
-    pub(crate) fn end_ms(&self, lifetimes: Lifetimes) -> i64 {
+    pub fn end_ms(&self, lifetimes: Lifetimes) -> i64 {
         let too_old_ms = self.began_ms.saturating_add(lifetimes.max_age_ms);
         self.used_ms.saturating_add(lifetimes.idle_ms).min(too_old_ms).min(self.expires_ms.unwrap_or(i64::MAX))
     }
 
     /// The session after a request of its user, if a renewal is due.
-    pub(crate) fn renewed(&self, lifetimes: Lifetimes, now_ms: i64) -> Option<Self> {
+    pub fn renewed(&self, lifetimes: Lifetimes, now_ms: i64) -> Option<Self> {
         let is_due = now_ms.saturating_sub(self.used_ms) >= lifetimes.idle_ms / MAX_RENEWALS;
         is_due.then(|| Self { used_ms: now_ms, ..self.clone() })
     }

@@ -18,16 +18,16 @@ use crate::cluster::administration::Administration;
 
 /// The subject of a key.
 #[derive(Clone, Copy)]
-pub(crate) struct Owner<'a> {
+pub struct Owner<'a> {
     /// The Kafka listener whose users the web listener has.
-    pub(crate) listener: &'a str,
-    pub(crate) user: &'a str,
+    pub listener: &'a str,
+    pub user: &'a str,
     /// A link may have been made with an access key, so those count among the credentials.
-    pub(crate) is_by_link: bool,
+    pub is_by_link: bool,
 }
 
 /// `None` while the cluster has neither a key file nor a secret.
-pub(crate) fn current(node: &Administration, Owner { listener, user, is_by_link }: Owner<'_>) -> Option<Secret> {
+pub fn current(node: &Administration, Owner { listener, user, is_by_link }: Owner<'_>) -> Option<Secret> {
     let (logins, image) = (&node.security.logins, node.image());
     let (accounts, secret) = (image.accounts(), session_secret(&image));
     let of_file = logins.sealing_key.as_ref().map(|key| key.derived("sessions of the console"));
@@ -43,7 +43,7 @@ pub(crate) fn current(node: &Administration, Owner { listener, user, is_by_link 
 }
 
 /// Like [`current`], and has the first secret recorded if there must be one.
-pub(crate) async fn obtain(node: &Administration, owner: Owner<'_>) -> Result<Secret, Refused> {
+pub async fn obtain(node: &Administration, owner: Owner<'_>) -> Result<Secret, Refused> {
     if let Some(key) = current(node, owner) {
         return Ok(key);
     }
@@ -52,7 +52,7 @@ pub(crate) async fn obtain(node: &Administration, owner: Owner<'_>) -> Result<Se
 }
 
 /// Ends every session and every link of the cluster.
-pub(crate) async fn replace_all(node: &Administration) -> Result<(), Refused> {
+pub async fn replace_all(node: &Administration) -> Result<(), Refused> {
     offer_secret(node, true).await
 }
 

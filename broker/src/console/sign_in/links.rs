@@ -21,28 +21,28 @@ const MAX_TICKETS_PER_USER: usize = 16;
 
 /// The links of one broker.
 #[derive(Default)]
-pub(crate) struct Links {
+pub struct Links {
     /// Set before the first request, if the broker has a web listener.
-    pub(crate) site: OnceLock<Site>,
+    pub site: OnceLock<Site>,
     tickets: Mutex<Vec<(Instant, Ticket)>>,
 }
 
 /// The web listener of this broker, with its console.
-pub(crate) struct Site {
-    pub(crate) mode: ConsoleMode,
+pub struct Site {
+    pub mode: ConsoleMode,
     /// The Kafka listener whose users it has.
-    pub(crate) listener: String,
-    pub(crate) public_url: Option<Url>,
-    pub(crate) uses_tls: bool,
+    pub listener: String,
+    pub public_url: Option<Url>,
+    pub uses_tls: bool,
     /// `None` if the web listener is bound to all addresses.
-    pub(crate) host: Option<String>,
-    pub(crate) port: u16,
-    pub(crate) is_on_loopback: bool,
+    pub host: Option<String>,
+    pub port: u16,
+    pub is_on_loopback: bool,
 }
 
 impl Site {
     /// The address of the overview, for a client that knows this broker as `known_host`.
-    pub(crate) fn url(&self, known_host: &str) -> String {
+    pub fn url(&self, known_host: &str) -> String {
         if let Some(public) = &self.public_url {
             return format!("{}/console", public.as_str().trim_end_matches('/'));
         }
@@ -50,27 +50,27 @@ impl Site {
     }
 
     /// The URL of the listener itself, without any proxy before it.
-    pub(crate) fn origin(&self, known_host: &str) -> String {
+    pub fn origin(&self, known_host: &str) -> String {
         let address = Address::new(self.host.as_deref().unwrap_or(known_host), self.port);
         format!("{}://{address}", if self.uses_tls { "https" } else { "http" })
     }
 
     /// Whether the origin means this machine to a client at `peer` that has reached the address `local`.
-    pub(crate) fn is_open_to(&self, peer: IpAddr, local: IpAddr) -> bool {
+    pub fn is_open_to(&self, peer: IpAddr, local: IpAddr) -> bool {
         !self.is_on_loopback || peer.to_canonical().is_loopback() || peer == local
     }
 }
 
-pub(crate) struct Ticket {
-    pub(crate) text: Secret,
-    pub(crate) grant: Grant,
+pub struct Ticket {
+    pub text: Secret,
+    pub grant: Grant,
     /// The user's key when the link was made. The ticket ends with it, as a session does.
-    pub(crate) key: Secret,
+    pub key: Secret,
 }
 
 impl Links {
     /// Returns false if there is no room for it.
-    pub(crate) fn keep(&self, ticket: Ticket, now: Instant) -> bool {
+    pub fn keep(&self, ticket: Ticket, now: Instant) -> bool {
         let mut tickets = self.tickets.lock();
         tickets.retain(|(end, _)| now < *end);
         let of_user = tickets.iter().filter(|(_, it)| it.grant.user == ticket.grant.user).count();
@@ -79,18 +79,18 @@ impl Links {
         has_room
     }
 
-    pub(crate) fn take(&self, text: &Secret, now: Instant) -> Option<Ticket> {
+    pub fn take(&self, text: &Secret, now: Instant) -> Option<Ticket> {
         let mut tickets = self.tickets.lock();
         let place = tickets.iter().position(|(end, it)| now < *end && it.text == *text)?;
         Some(tickets.swap_remove(place).1)
     }
 }
 
-pub(crate) fn ticket_text(issuer: BrokerId, random: [u8; 16]) -> String {
+pub fn ticket_text(issuer: BrokerId, random: [u8; 16]) -> String {
     format!("{issuer}.{:032x}", u128::from_be_bytes(random))
 }
 
-pub(crate) fn issuer_of(text: &str) -> Option<BrokerId> {
+pub fn issuer_of(text: &str) -> Option<BrokerId> {
     text.split_once('.')?.0.parse().ok().map(BrokerId)
 }
 

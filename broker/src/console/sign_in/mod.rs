@@ -12,15 +12,15 @@
 //!
 //! # From a link to a session
 //!
-//! 1. `weir console` logs in at a broker and asks for a link (`api/security/sign_in.rs`). That broker alone keeps the
+//! 1. `weir console` logs in at a broker and asks for a link (`node/api/security/sign_in.rs`). That broker alone keeps the
 //!    ticket.
-//! 2. The browser posts the ticket to any broker, which has the first one use it up (`server/host/sessions.rs`).
+//! 2. The browser posts the ticket to any broker, which has the first one use it up (`node/server/host/sessions.rs`).
 //! 3. The second broker signs a cookie. Each later request is checked against the credentials that the user has by then.
 
-pub(crate) mod certificate;
-pub(crate) mod cookie;
-pub(crate) mod key;
-pub(crate) mod links;
-pub(crate) mod notes;
-pub(crate) mod provider;
-pub(crate) mod voucher;
+pub mod certificate;
+pub mod cookie;
+pub mod key;
+pub mod links;
+pub mod notes;
+pub mod provider;
+pub mod voucher;

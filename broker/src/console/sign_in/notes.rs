@@ -11,7 +11,7 @@ use crate::cluster::administration::Administration;
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// Returns whether the note is durable.
-pub(crate) async fn record(node: &Administration, note: NoteSessionRequest) -> bool {
+pub async fn record(node: &Administration, note: NoteSessionRequest) -> bool {
     let outcome = node.controller_client.submit_by(note.into(), Instant::now() + PATIENCE).await;
     outcome.inspect_err(|error| tracing::warn!(%error, "the controller did not record a sign-in or a sign-out")).is_ok()
 }

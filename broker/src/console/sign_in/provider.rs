@@ -10,17 +10,17 @@ use tokio::sync::Semaphore;
 use weir_client::host::SignInError;
 use weir_client::http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
 use weir_client::http::{HttpClient, Limits, Method, Request};
+use weir_config::console::{CLIENT_ID, OAuthConfig, wrong};
+use weir_config::http_client::proxies;
+use weir_config::{ConfigError, ListenerConfig, Settings};
 
-use crate::config::console::{CLIENT_ID, OAuthConfig, wrong};
-use crate::config::http_client::proxies;
-use crate::config::{ConfigError, ListenerConfig, Settings};
 use crate::security::settings::provider_tls;
 
 const LIMITS: Limits = Limits { max_body_bytes: 256 << 10, timeout: Duration::from_secs(10) };
 /// The most exchanges in progress, which need no login. A further one is refused.
 const MAX_EXCHANGES: usize = 32;
 
-pub(crate) struct Provider {
+pub struct Provider {
     config: OAuthConfig,
     http: HttpClient,
     exchanges: Semaphore,
@@ -33,11 +33,7 @@ struct Answer {
 }
 
 impl Provider {
-    pub(crate) fn new(
-        settings: &Settings,
-        listener: &ListenerConfig,
-        config: OAuthConfig,
-    ) -> Result<Self, ConfigError> {
+    pub fn new(settings: &Settings, listener: &ListenerConfig, config: OAuthConfig) -> Result<Self, ConfigError> {
         let name = &listener.name;
         let Some(tls) = provider_tls(settings, name).filter(|_| listener.protocol.uses_sasl()) else {
             let reason = format!(
@@ -51,7 +47,7 @@ impl Provider {
         Ok(Self { config, http, exchanges: Semaphore::new(MAX_EXCHANGES) })
     }
 
-    pub(crate) async fn token(&self, code: &str, verifier: &str, redirect_uri: &str) -> Result<String, SignInError> {
+    pub async fn token(&self, code: &str, verifier: &str, redirect_uri: &str) -> Result<String, SignInError> {
         let unavailable = |cause: String| {
             SignInError::Unavailable(format!(
                 "The provider gave no token: {cause}. Try again, or check console.oauth.token.endpoint.url."

@@ -16,11 +16,11 @@ use crate::cluster::administration::Administration;
 
 /// The key of this process.
 #[derive(Default)]
-pub(crate) struct Signer(OnceLock<Ed25519KeyPair>);
+pub struct Signer(OnceLock<Ed25519KeyPair>);
 
 impl Signer {
     /// The text of a new cookie, with a voucher if the cluster needs one.
-    pub(crate) async fn issue(&self, node: &Administration, cookie: Cookie, key: &Secret) -> String {
+    pub async fn issue(&self, node: &Administration, cookie: Cookie, key: &Secret) -> String {
         if node.security.logins.sealing_key.is_some() {
             return cookie.sign(key);
         }
@@ -37,7 +37,7 @@ impl Signer {
     }
 
     /// Whether the cookie has a valid voucher, or needs none.
-    pub(crate) fn accepts(&self, node: &Administration, cookie: &Cookie, key: &Secret) -> bool {
+    pub fn accepts(&self, node: &Administration, cookie: &Cookie, key: &Secret) -> bool {
         if node.security.logins.sealing_key.is_some() {
             return true;
         }

@@ -14,10 +14,10 @@ use crate::partition::Placement;
 use crate::process::lazy_thread::LazyThread;
 
 /// The threads, each with the id of its directory. Each starts at its first use, and all end when this is dropped.
-pub(crate) struct DiskThreads(Vec<(Uuid, LazyThread)>);
+pub struct DiskThreads(Vec<(Uuid, LazyThread)>);
 
 impl DiskThreads {
-    pub(crate) fn new(logs: &LogManager) -> Self {
+    pub fn new(logs: &LogManager) -> Self {
         let dirs = logs.dirs();
         let threads = dirs.iter().filter(|_| dirs.len() > 1);
         Self(threads.map(|dir| (dir.id, LazyThread::new("weir-mark-disk"))).collect())

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -41,11 +42,15 @@ const LAST_RETRY: Duration = Duration::from_millis(250);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Finishes every decision that the coordinator makes or finds. Runs until it is dropped.
-pub(crate) async fn finish_transactions(
+pub fn finish_transactions(
     node: Arc<Transactions>,
     disks: DiskThreads,
-    mut decisions: mpsc::UnboundedReceiver<Decided>,
-) {
+    decisions: mpsc::UnboundedReceiver<Decided>,
+) -> BoxFuture<'static, ()> {
+    Box::pin(finish_all(node, disks, decisions))
+}
+
+async fn finish_all(node: Arc<Transactions>, disks: DiskThreads, mut decisions: mpsc::UnboundedReceiver<Decided>) {
     let (disks, mut unfinished) = (Arc::new(disks), Unfinished::default());
     let Some(mut holds) = node.holds.take_queue() else { return };
     let begin = |(decision, leader_epoch): Decided, unfinished: &Unfinished| {

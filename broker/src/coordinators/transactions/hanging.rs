@@ -46,7 +46,7 @@ struct Found {
 
 /// Searches the partitions that this broker leads, and sleeps while no transaction is open. Runs until it is dropped, and
 /// may wait for any disk.
-pub(crate) async fn abort_hanging_transactions(node: Arc<Transactions>) {
+pub async fn abort_hanging_transactions(node: Arc<Transactions>) {
     let mut first_seen = AHashMap::new();
     loop {
         if first_seen.is_empty() && !has_unstable_records(&node) {

@@ -24,7 +24,7 @@ const MAX_HOLD: Duration = Duration::from_secs(1);
 const SETTLE_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The way from holds to the finisher.
-pub(crate) struct Holds {
+pub struct Holds {
     requests: mpsc::Sender<Request>,
     queue: Mutex<Option<mpsc::Receiver<Request>>>,
     /// Number of decisions whose shard ended before they were finished.
@@ -82,23 +82,23 @@ impl Unfinished {
 }
 
 /// Markers are held back until this is dropped, or for [`MAX_HOLD`].
-pub(crate) struct Hold {
+pub struct Hold {
     /// The partitions of `__transaction_state` whose transactions it covers.
-    pub(crate) shards: Vec<(PartitionIndex, LeaderEpoch)>,
+    pub shards: Vec<(PartitionIndex, LeaderEpoch)>,
     until: Instant,
     _release: oneshot::Sender<()>,
 }
 
 impl Hold {
     /// Ends the hold, and returns whether it has lasted until now.
-    pub(crate) fn release(self) -> bool {
+    pub fn release(self) -> bool {
         Instant::now() < self.until
     }
 }
 
 impl Transactions {
     /// Waits for the transactions that are ending now, and holds nothing back.
-    pub(crate) async fn settle(&self) -> Result<(), String> {
+    pub async fn settle(&self) -> Result<(), String> {
         if self.led_shards().is_empty() {
             return Ok(());
         }
@@ -106,7 +106,7 @@ impl Transactions {
     }
 
     /// Holds back markers. Returns once no transaction of this coordinator has only some of them.
-    pub(crate) async fn hold_markers(self: &Arc<Self>) -> Result<Hold, String> {
+    pub async fn hold_markers(self: &Arc<Self>) -> Result<Hold, String> {
         let (until, (release, released)) = (Instant::now() + MAX_HOLD, oneshot::channel());
         let hold = Hold { shards: self.led_shards(), until, _release: release };
         if hold.shards.is_empty() {

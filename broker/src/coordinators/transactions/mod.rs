@@ -38,25 +38,27 @@ use weir_storage::manager::LogManager;
 use super::{Coordinators, ProducerIds};
 use crate::partition::PartitionTable;
 use crate::peers::{Peers, Purpose};
-pub(crate) use disk_threads::DiskThreads;
+pub use disk_threads::DiskThreads;
 pub(crate) use enlistment::Enlistment;
-pub(crate) use finisher::finish_transactions;
-pub(crate) use hanging::{abort_hanging_transactions, claims};
-pub(crate) use hold::{Hold, Holds};
+pub use finisher::finish_transactions;
+pub use hanging::abort_hanging_transactions;
+pub(crate) use hanging::claims;
+pub use hold::Hold;
+pub(crate) use hold::Holds;
 pub(crate) use markers::{append_admitted_marker, append_marker};
 
 /// The parts of a broker that transactions use.
-pub(crate) struct Transactions {
-    pub(crate) id: BrokerId,
-    pub(crate) coordinator: TransactionCoordinator,
-    pub(crate) producer_ids: ProducerIds,
-    pub(crate) controller: Arc<Controller>,
-    pub(crate) logs: Arc<LogManager>,
-    pub(crate) partitions: Arc<PartitionTable>,
+pub struct Transactions {
+    pub id: BrokerId,
+    pub coordinator: TransactionCoordinator,
+    pub producer_ids: ProducerIds,
+    pub controller: Arc<Controller>,
+    pub logs: Arc<LogManager>,
+    pub partitions: Arc<PartitionTable>,
     /// A marker for an internal topic goes through that topic's coordinator.
-    pub(crate) coordinators: Arc<Coordinators>,
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) holds: Holds,
+    pub coordinators: Arc<Coordinators>,
+    pub peers: Arc<Peers>,
+    pub holds: Holds,
 }
 
 impl Transactions {

@@ -26,7 +26,7 @@ const POINTER_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The records that a copy keeps when it is truncated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kept {
+pub enum Kept {
     /// The records before this offset. It may be somewhat fewer.
     Before(Offset),
     /// None, and the next one is copied to this offset.
@@ -36,7 +36,7 @@ pub(crate) enum Kept {
 impl Tiering {
     /// Shortens a tiered copy that this broker leads in `leader_epoch`. The source starts at `source_start`. The pointer
     /// moves first, so a call after a failure finishes the work.
-    pub(crate) async fn cut_back(
+    pub async fn cut_back(
         self: &Arc<Self>,
         partition: &Arc<Partition>,
         leader_epoch: LeaderEpoch,

@@ -9,10 +9,10 @@ use weir_private::bucket_usage::Space;
 
 /// The requests of one kind.
 #[derive(Debug, Default)]
-pub(crate) struct Requests {
-    pub(crate) count: AtomicU64,
-    pub(crate) errors: AtomicU64,
-    pub(crate) bytes: AtomicU64,
+pub struct Requests {
+    pub count: AtomicU64,
+    pub errors: AtomicU64,
+    pub bytes: AtomicU64,
 }
 
 impl Requests {
@@ -26,25 +26,25 @@ impl Requests {
 
 /// The uploaded and the pending records of a topic, in the partitions that this broker leads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Lag {
-    pub(crate) uploaded_bytes: u64,
-    pub(crate) pending_bytes: u64,
-    pub(crate) pending_records: u64,
+pub struct Lag {
+    pub uploaded_bytes: u64,
+    pub pending_bytes: u64,
+    pub pending_records: u64,
 }
 
 /// All figures of a broker.
 #[derive(Debug, Default)]
-pub(crate) struct Figures {
-    pub(crate) puts: Requests,
-    pub(crate) gets: Requests,
-    pub(crate) lists: Requests,
-    pub(crate) deletes: Requests,
+pub struct Figures {
+    pub puts: Requests,
+    pub gets: Requests,
+    pub lists: Requests,
+    pub deletes: Requests,
     /// Replicas that started after the records in the bucket.
-    pub(crate) starts: AtomicU64,
+    pub starts: AtomicU64,
     /// The size of the batches that were copied into new objects.
-    pub(crate) rewritten_bytes: AtomicU64,
+    pub rewritten_bytes: AtomicU64,
     /// The number of this broker's last sweep, and the sizes after it.
     pub(super) space: Mutex<Option<(u32, Space)>>,
     /// By topic. Measured with the deletion of segments, which goes on while the store is away.
-    pub(crate) lags: Mutex<BTreeMap<Arc<str>, Lag>>,
+    pub lags: Mutex<BTreeMap<Arc<str>, Lag>>,
 }

@@ -1,4 +1,4 @@
-//! Signs that records may be missing from the bucket, which `backup::lost` examines: damage that a reader has met, and a
+//! Signs that records may be missing from the bucket, which `copies/backup/lost` examines: damage that a reader has met, and a
 //! first pointer that the metadata may have lost. Also holds the segments that local retention must keep for a repair.
 
 use std::ops::Range;
@@ -22,7 +22,7 @@ use crate::partition::{Partition, PartitionKey};
 const MAX_SUSPECTS: usize = 64;
 
 #[derive(Default)]
-pub(crate) struct Findings {
+pub struct Findings {
     state: Mutex<State>,
 }
 
@@ -41,7 +41,7 @@ struct State {
 
 impl Findings {
     /// Has the leader read these offsets from the bucket soon.
-    pub(crate) fn suspect(&self, key: PartitionKey, offsets: Range<Offset>) {
+    pub fn suspect(&self, key: PartitionKey, offsets: Range<Offset>) {
         let mut state = self.state.lock();
         let suspects = state.suspects.entry(key).or_default();
         if suspects.len() < MAX_SUSPECTS && !suspects.contains(&offsets) {
@@ -49,12 +49,12 @@ impl Findings {
         }
     }
 
-    pub(crate) fn take_suspects(&self) -> Lost {
+    pub fn take_suspects(&self) -> Lost {
         std::mem::take(&mut self.state.lock().suspects)
     }
 
     /// Keeps the segments with these offsets from local retention, in the place of those of the last call.
-    pub(crate) fn keep(&self, key: PartitionKey, offsets: Vec<Range<Offset>>) {
+    pub fn keep(&self, key: PartitionKey, offsets: Vec<Range<Offset>>) {
         let mut state = self.state.lock();
         if offsets.is_empty() {
             state.kept.remove(&key);
@@ -83,12 +83,7 @@ impl Findings {
     }
 
     /// The parts that were added between two manifests, if this broker's last uploads are the only difference.
-    pub(crate) fn take_new_parts(
-        &self,
-        key: PartitionKey,
-        older: Option<Extent>,
-        newer: Option<Extent>,
-    ) -> Option<NewParts> {
+    pub fn take_new_parts(&self, key: PartitionKey, older: Option<Extent>, newer: Option<Extent>) -> Option<NewParts> {
         self.state.lock().uploads.get_mut(&key)?.take(older, newer?)
     }
 
@@ -105,7 +100,7 @@ impl Findings {
 impl Tiering {
     /// Whether the metadata may have lost the first pointer of a partition. The bucket must then be searched before an upload
     /// makes the first offset on disk the log start.
-    pub(crate) fn may_have_lost_pointer(&self, partition: &Partition) -> bool {
+    pub fn may_have_lost_pointer(&self, partition: &Partition) -> bool {
         if !partition.is_tiered() || partition.has_had_pointer() {
             return false;
         }
@@ -118,27 +113,27 @@ impl Tiering {
     }
 
     /// Notes that the bucket has none of the missing records before `local_start`.
-    pub(crate) fn note_searched(&self, partition: &Partition, local_start: Offset) {
+    pub fn note_searched(&self, partition: &Partition, local_start: Offset) {
         self.findings.state.lock().searched.insert(partition.key(), local_start);
     }
 
     /// The manifest at `at`, if it is the last that this broker has uploaded for the partition.
-    pub(crate) fn uploaded_manifest(&self, key: PartitionKey, at: Extent) -> Option<Manifest> {
+    pub fn uploaded_manifest(&self, key: PartitionKey, at: Extent) -> Option<Manifest> {
         self.findings.state.lock().manifests.get(&key).filter(|(own, _)| *own == at).map(|(_, it)| it.clone())
     }
 
     /// Reads a range through the consumers' cache.
-    pub(crate) async fn cached(&self, folder: Folder, at: Extent) -> Result<Bytes, BucketError> {
+    pub async fn cached(&self, folder: Folder, at: Extent) -> Result<Bytes, BucketError> {
         self.loader.until_loaded(|| self.loader.bytes(folder, at, Asker::TASK)).await
     }
 
     /// Has the readers of a partition use its newest manifest.
-    pub(crate) fn forget_manifest(&self, key: PartitionKey) {
+    pub fn forget_manifest(&self, key: PartitionKey) {
         self.manifests_in_use.lock().forget(key);
     }
 
     /// Ends the readers' report of an object. The next reader that meets damage makes a new one.
-    pub(crate) fn forget_damage(&self) {
+    pub fn forget_damage(&self) {
         self.loader.store.clear_object();
     }
 }

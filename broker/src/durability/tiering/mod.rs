@@ -86,6 +86,9 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use weir_bucket::{Bucket, BucketError};
+use weir_config::bucket::BucketSettings;
+use weir_config::in_metadata::layers;
+use weir_config::{Key, Text, key};
 use weir_controller::decide::{ApiError, MAX_POINTER_MOVES, MovePointersRequest, PointerChange, PointerMove};
 use weir_controller::image::{BucketImage, MetadataDelta, MetadataImage};
 use weir_controller::record::{BucketPointer, PointerStart};
@@ -94,40 +97,39 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_quorum::MetadataPublisher;
 
 use crate::cluster::administration::Administration;
-use crate::config::bucket::BucketSettings;
-use crate::config::in_metadata::layers;
-use crate::config::{Key, Text, key};
 use crate::partition::decide::Throttle;
 use crate::partition::{LeaderWorkers, Partition, PartitionError, PartitionKey, PartitionTable};
 
-pub(crate) use cut_back::Kept;
-pub(crate) use figures::{Figures, Lag, Requests};
-pub(crate) use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
+pub use cut_back::Kept;
+pub use figures::Lag;
+pub(crate) use figures::{Figures, Requests};
+pub use packing::{OBJECT_BYTES, new_object_id, pack_manifests};
 pub(crate) use search::Sought;
-pub(crate) use splice::{MAX_SWAPS, is_worth_another_swap};
-pub(crate) use store::{Standing, Store, is_lost, is_of_object};
-pub(crate) use uploader::Paused;
-pub(crate) use whole_log::{FromBucket, LookUp, Position, ReadRequest, WholeLog, WholeRead};
+pub use splice::{MAX_SWAPS, is_worth_another_swap};
+pub use store::{Standing, Store, is_lost, is_of_object};
+pub use uploader::Paused;
+pub use whole_log::{FromBucket, ReadRequest, WholeLog, WholeRead};
+pub(crate) use whole_log::{LookUp, Position};
 
 use loader::Loader;
 use reader::ManifestsInUse;
 use uploader::Uploader;
 
 /// Number of backups that are kept however short their retention is.
-pub(crate) const KEPT_BACKUPS: usize = 3;
+pub const KEPT_BACKUPS: usize = 3;
 
 /// The part of a quota's rate that may pass at once.
 const QUOTA_BURST_MS: u64 = 1_000;
 
 /// The tiered storage of a broker.
-pub(crate) struct Tiering {
+pub struct Tiering {
     node: Arc<Administration>,
     partitions: Arc<PartitionTable>,
     workers: Weak<LeaderWorkers>,
     settings: BucketSettings,
     runtime: Handle,
     /// For uploads and the sweep. The loader has connections of its own.
-    pub(crate) store: Store,
+    pub store: Store,
     loader: Arc<Loader>,
     /// The loader of the sweep and of splices.
     upkeep: Arc<Loader>,
@@ -139,35 +141,35 @@ pub(crate) struct Tiering {
     fetch_quota: Mutex<Throttle>,
     manifests_in_use: Mutex<ManifestsInUse>,
     lost: Mutex<Arc<Lost>>,
-    pub(crate) findings: findings::Findings,
-    pub(crate) figures: Arc<Figures>,
+    pub findings: findings::Findings,
+    pub figures: Arc<Figures>,
 }
 
 /// For each partition, the offsets that were uploaded and cannot be read from the bucket, in their order.
-pub(crate) type Lost = AHashMap<PartitionKey, Vec<Range<Offset>>>;
+pub type Lost = AHashMap<PartitionKey, Vec<Range<Offset>>>;
 
 /// The pointers by which the sweep judges. An object is garbage only if it is settled and unreached in all of them.
-pub(crate) struct Reach {
+pub struct Reach {
     /// The cluster's own, which a complete backup has followed.
-    pub(crate) present: BucketImage,
+    pub present: BucketImage,
     /// The pointers of some kept backups. No other one reaches a settled object that these do not.
-    pub(crate) kept: Vec<BucketImage>,
+    pub kept: Vec<BucketImage>,
 }
 
 /// The parts that tiering starts from.
-pub(crate) struct TieringParts {
-    pub(crate) node: Arc<Administration>,
-    pub(crate) partitions: Arc<PartitionTable>,
-    pub(crate) workers: Weak<LeaderWorkers>,
-    pub(crate) settings: BucketSettings,
-    pub(crate) runtime: Handle,
+pub struct TieringParts {
+    pub node: Arc<Administration>,
+    pub partitions: Arc<PartitionTable>,
+    pub workers: Weak<LeaderWorkers>,
+    pub settings: BucketSettings,
+    pub runtime: Handle,
 }
 
 impl Tiering {
     /// Starts the tasks on `parts.runtime`. They end with it. `open` opens the bucket, and asks the store nothing.
-    pub(crate) fn start(
+    pub fn start(
         parts: TieringParts,
-        open: impl Fn() -> Result<Bucket, BucketError>,
+        open: &dyn Fn() -> Result<Bucket, BucketError>,
     ) -> Result<Arc<Self>, BucketError> {
         let TieringParts { node, partitions, workers, settings, runtime } = parts;
         let figures = Arc::new(Figures::default());
@@ -208,22 +210,22 @@ impl Tiering {
 
     /// Tells the sweep of a complete backup. Only one broker of a cluster calls this, and only after it has seen that the
     /// bucket is still its cluster's.
-    pub(crate) fn on_backup(&self, reach: Reach) {
+    pub fn on_backup(&self, reach: Reach) {
         self.backed_up.send_replace(Some(Arc::new(reach)));
     }
 
     /// The runtime on which the stores are used.
-    pub(crate) fn runtime(&self) -> &Handle {
+    pub fn runtime(&self) -> &Handle {
         &self.runtime
     }
 
     /// The store for reads. A success there does not end the report of failing writes.
-    pub(crate) fn reads(&self) -> &Store {
+    pub fn reads(&self) -> &Store {
         &self.loader.store
     }
 
     /// Keeps the segments with these offsets from local retention, in the place of those of the last call.
-    pub(crate) fn keep_on_disk(&self, lost: Lost) {
+    pub fn keep_on_disk(&self, lost: Lost) {
         *self.lost.lock() = Arc::new(lost);
     }
 
@@ -238,12 +240,12 @@ impl Tiering {
     }
 
     /// The size of the read cache, in bytes.
-    pub(crate) fn cached_bytes(&self) -> u64 {
+    pub fn cached_bytes(&self) -> u64 {
         self.loader.cached_bytes()
     }
 
     /// Commits `before` as the start of a log that this broker leads, for DeleteRecords. Needs no store.
-    pub(crate) async fn commit_start(&self, partition: &Partition, before: Offset) -> Result<(), PartitionError> {
+    pub async fn commit_start(&self, partition: &Partition, before: Offset) -> Result<(), PartitionError> {
         let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch::NONE)?;
         if before > log.high_watermark() {
             // It was checked under an earlier leadership.
@@ -255,7 +257,7 @@ impl Tiering {
     }
 
     /// Has the controller commit the start of a linked partition that is about to start over at `offset`.
-    pub(crate) async fn commit_new_start(&self, partition: &Partition, offset: Offset) -> Result<(), PartitionError> {
+    pub async fn commit_new_start(&self, partition: &Partition, offset: Offset) -> Result<(), PartitionError> {
         self.trim(partition, partition.check_leadership(LeaderEpoch::NONE)?, offset, LeaderEpoch::NONE).await
     }
 
@@ -279,7 +281,7 @@ impl Tiering {
     }
 
     /// Has the controller replace a pointer, unless it has moved. This broker need not lead the partition.
-    pub(crate) async fn replace_pointer(
+    pub async fn replace_pointer(
         &self,
         (topic_id, partition): PartitionKey,
         before: Option<BucketPointer>,
@@ -316,7 +318,7 @@ impl Tiering {
     }
 
     /// The present value of a number that can be changed while the broker runs.
-    pub(crate) fn setting(&self, key: Key<Text>) -> u64 {
+    pub fn setting(&self, key: Key<Text>) -> u64 {
         layers(self.node.id(), &self.node.settings, &self.node.image()).text(key).parse().unwrap_or(u64::MAX)
     }
 }
@@ -342,6 +344,6 @@ fn pointer_move(partition: &Partition, leader_epoch: LeaderEpoch, change: Pointe
 }
 
 /// Runs work that may wait for a disk on another thread. `None` if the broker stops.
-pub(crate) async fn on_disk<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+pub async fn on_disk<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     tokio::task::spawn_blocking(work).await.ok()
 }

@@ -16,7 +16,7 @@ use super::recent_uploads::NewParts;
 use crate::partition::Partition;
 
 /// The size at which an object is closed. One batch may exceed it.
-pub(crate) const OBJECT_BYTES: u32 = 32 << 20;
+pub const OBJECT_BYTES: u32 = 32 << 20;
 
 /// A partition's share of a round.
 pub(super) struct Target {
@@ -46,7 +46,7 @@ pub(super) struct Packing {
 }
 
 /// A new id. The store sees no name twice, so it needs no conditional write.
-pub(crate) fn new_object_id(sweep: u32) -> ObjectId {
+pub fn new_object_id(sweep: u32) -> ObjectId {
     let (high, low) = uuid::Uuid::new_v4().as_u64_pair();
     ObjectId { sweep, random: high ^ low }
 }
@@ -114,7 +114,7 @@ fn producers(log: &Log, before: &[u8], batches: &[u8]) -> Result<Bytes, String> 
 }
 
 /// Lays manifests into objects, one after the other. Returns the objects, and the place of each manifest.
-pub(crate) fn pack_manifests(
+pub fn pack_manifests(
     sweep: u32,
     manifests: impl Iterator<Item = Bytes>,
 ) -> (Vec<(ObjectId, Vec<Bytes>)>, Vec<Extent>) {

@@ -8,6 +8,7 @@ use ahash::AHashMap;
 use bytes::Bytes;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Aborted, CHUNK_BYTES, Entry, Folder, LayoutError, PartIndex, Walk};
+use weir_config::key;
 use weir_protocol::bucket::Extent;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_protocol::records::batch::batches;
@@ -17,7 +18,6 @@ use super::Tiering;
 use super::cache::Need;
 use super::loader::{Asker, Loader, Miss};
 use super::store::is_of_object;
-use crate::config::key;
 use crate::partition::{Partition, PartitionKey};
 
 /// The most that is read ahead of a consumer, in bytes and in requests. With 50 ms until the first byte and 90 MB/s on a

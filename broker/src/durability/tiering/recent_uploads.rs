@@ -1,4 +1,4 @@
-//! The last uploads of one partition. They tell `backup::lost` the objects that a pointer has come to need, so a leader does
+//! The last uploads of one partition. They tell `copies/backup/lost` the objects that a pointer has come to need, so a leader does
 //! not read back the manifests and pages that it has just written. Pure.
 //!
 //! An upload is noted before its commit, and counts only if a pointer's manifest descends from it.

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use futures_util::stream::{self, StreamExt};
 use tokio::time::{sleep, timeout};
 use weir_bucket::layout::Walk;
+use weir_config::key;
 use weir_controller::decide::{PointerChange, PointerMove};
 use weir_private::bucket_usage::BucketUsage;
 use weir_protocol::clock::now_ms;
@@ -20,7 +21,6 @@ use weir_storage::retention_hold::RetentionHold;
 use super::decide::{Draft, Expiry};
 use super::loader::Asker;
 use super::{Lag, Tiering, WholeLog, on_disk, pointer_move};
-use crate::config::key;
 use crate::partition::decide::tier::uploaded;
 use crate::partition::{Partition, PartitionKey};
 

@@ -20,7 +20,7 @@ use super::{OBJECT_BYTES, Tiering, is_lost, new_object_id, pack_manifests};
 use crate::partition::PartitionKey;
 
 /// The most swaps of one pointer for one change.
-pub(crate) const MAX_SWAPS: u32 = 8;
+pub const MAX_SWAPS: u32 = 8;
 
 /// Delay before the second swap, in which this broker learns the new pointer. It grows with each attempt.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -186,7 +186,7 @@ impl Tiering {
 }
 
 /// Whether a swap that has failed may succeed from the current pointer: that had moved, or the controller did not answer.
-pub(crate) fn is_worth_another_swap(error: &ApiError) -> bool {
+pub fn is_worth_another_swap(error: &ApiError) -> bool {
     matches!(error.code, ErrorCode::InvalidUpdateVersion | ErrorCode::RequestTimedOut)
 }
 

@@ -17,7 +17,7 @@ use super::figures::Requests;
 use crate::process::troubles::Troubles;
 
 /// A bucket with connections of its own.
-pub(crate) struct Store {
+pub struct Store {
     bucket: Bucket,
     cluster_id: Arc<str>,
     figures: Arc<Figures>,
@@ -33,7 +33,7 @@ pub(crate) struct Store {
 
 /// A broker's right to the bucket, as its last look there has found it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub enum Standing {
     /// It has not looked yet, or the bucket lacks the cluster's objects. A directory whose volume is not mounted would take
     /// records, and lose them.
     #[default]
@@ -71,12 +71,12 @@ impl Store {
     }
 
     /// The name of an object of this cluster.
-    pub(crate) fn name(&self, folder: Folder, object: ObjectId) -> String {
+    pub fn name(&self, folder: Folder, object: ObjectId) -> String {
         folder.name(&self.cluster_id, object)
     }
 
     /// The bucket itself, for code that also runs during a restore at the start. Its requests are not counted.
-    pub(crate) fn bucket(&self) -> &Bucket {
+    pub fn bucket(&self) -> &Bucket {
         &self.bucket
     }
 
@@ -86,25 +86,25 @@ impl Store {
     }
 
     /// Whether the objects that this broker writes are encrypted.
-    pub(crate) fn encrypts(&self) -> bool {
+    pub fn encrypts(&self) -> bool {
         self.bucket.encrypts()
     }
 
-    pub(crate) fn standing(&self) -> Standing {
+    pub fn standing(&self) -> Standing {
         *self.standing.lock()
     }
 
-    pub(crate) fn set_standing(&self, standing: Standing) {
+    pub fn set_standing(&self, standing: Standing) {
         *self.standing.lock() = standing;
     }
 
     /// Whether this broker may write and delete objects.
-    pub(crate) fn is_own(&self) -> bool {
+    pub fn is_own(&self) -> bool {
         matches!(self.standing(), Standing::Own | Standing::Proved)
     }
 
     /// Whether this broker may drop segments because they are in the bucket.
-    pub(crate) fn is_proved(&self) -> bool {
+    pub fn is_proved(&self) -> bool {
         self.standing() == Standing::Proved && self.opens_all_keys.load(Ordering::Acquire)
     }
 
@@ -116,7 +116,7 @@ impl Store {
     }
 
     /// Stores the ring keys again that have left the bucket. Asks nothing without a master key.
-    pub(crate) async fn replace_lost_keys(&self) -> Result<(), BucketError> {
+    pub async fn replace_lost_keys(&self) -> Result<(), BucketError> {
         if self.encrypts() {
             self.noted(&self.figures.lists, self.bucket.replace_lost_keys().await, |()| 0)
         } else {
@@ -129,16 +129,16 @@ impl Store {
     }
 
     /// Whether another cluster owns the bucket, and may delete what this one needs.
-    pub(crate) fn is_superseded(&self) -> bool {
+    pub fn is_superseded(&self) -> bool {
         self.standing() == Standing::Foreign
     }
 
-    pub(crate) async fn put(&self, name: &str, content: Vec<Bytes>) -> Result<(), BucketError> {
+    pub async fn put(&self, name: &str, content: Vec<Bytes>) -> Result<(), BucketError> {
         let bytes = content.iter().map(|piece| piece.len() as u64).sum();
         self.noted(&self.figures.puts, self.bucket.put(name, content).await, |()| bytes)
     }
 
-    pub(crate) async fn get_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
+    pub async fn get_range(&self, name: &str, range: Range<u64>) -> Result<Bytes, BucketError> {
         self.noted(&self.figures.gets, self.bucket.get_range(name, range).await, |bytes| bytes.len() as u64)
     }
 
@@ -147,22 +147,22 @@ impl Store {
     }
 
     /// Whether this broker can read the start of an object. A failure is no trouble of the store: it may lack the key.
-    pub(crate) async fn can_read(&self, name: &str) -> bool {
+    pub async fn can_read(&self, name: &str) -> bool {
         let read = self.bucket.get_range(name, 0..1).await;
         self.figures.gets.count(read.as_ref().ok().map(|bytes| bytes.len() as u64));
         read.is_ok()
     }
 
-    pub(crate) async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
+    pub async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
         self.noted(&self.figures.gets, self.bucket.get(name).await, |bytes| bytes.len() as u64)
     }
 
-    pub(crate) async fn list_folder(&self, path: &str) -> Result<Vec<Listed>, BucketError> {
+    pub async fn list_folder(&self, path: &str) -> Result<Vec<Listed>, BucketError> {
         self.noted(&self.figures.lists, self.bucket.list(path).await, |_| 0)
     }
 
     /// The objects of a folder, sorted, without any that this cluster has not named.
-    pub(crate) async fn list(&self, folder: Folder) -> Result<Vec<ObjectId>, BucketError> {
+    pub async fn list(&self, folder: Folder) -> Result<Vec<ObjectId>, BucketError> {
         let path = folder.path(&self.cluster_id);
         let prefix = format!("{path}/");
         let id_of = move |object: Listed| ObjectId::parse(object.name.strip_prefix(&prefix)?);
@@ -181,7 +181,7 @@ impl Store {
         self.noted(&self.figures.lists, self.bucket.fold(path, empty, add).await, |_| 0)
     }
 
-    pub(crate) async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
+    pub async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
         let outcome = self.bucket.delete(names).await;
         self.figures.deletes.count(outcome.is_ok().then_some(0));
         match &outcome {
@@ -214,7 +214,7 @@ impl Store {
     }
 
     /// Whether the last request has failed, which is on the node's list of troubles.
-    pub(crate) fn is_failing(&self) -> bool {
+    pub fn is_failing(&self) -> bool {
         self.is_failing.load(Ordering::Relaxed)
     }
 
@@ -272,11 +272,11 @@ impl Store {
 const OBJECT_TROUBLE: &str = "bucket object";
 
 /// Whether an object will never be read again, not even by a later release.
-pub(crate) fn is_lost(error: &BucketError) -> bool {
+pub fn is_lost(error: &BucketError) -> bool {
     matches!(error, BucketError::Missing { .. } | BucketError::Damaged { .. })
 }
 
 /// Whether the store has answered, and the fault lies in one object.
-pub(crate) fn is_of_object(error: &BucketError) -> bool {
+pub fn is_of_object(error: &BucketError) -> bool {
     matches!(error, BucketError::Missing { .. } | BucketError::Damaged { .. } | BucketError::Newer { .. })
 }

@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 use weir_bucket::BucketError;
 use weir_bucket::layout::{Folder, Manifest};
+use weir_config::{Copying, key};
 use weir_controller::decide::PointerChange;
 use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::backoff::Backoff;
@@ -25,7 +26,6 @@ use super::loader::Asker;
 use super::packing::{OBJECT_BYTES, Packed, Packing, Target, pack_manifests};
 use super::store::{is_lost, is_of_object};
 use super::{QUOTA_BURST_MS, Tiering, on_disk, pointer_move};
-use crate::config::{Copying, key};
 use crate::partition::Partition;
 use crate::partition::decide::Throttle;
 
@@ -54,7 +54,7 @@ const TROUBLE: &str = "bucket uploads";
 
 /// The reason why a round did not end.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum UploadError {
+pub enum UploadError {
     #[error(transparent)]
     Store(#[from] BucketError),
     #[error("{0}")]
@@ -66,7 +66,7 @@ pub(crate) enum UploadError {
 }
 
 /// The state between rounds. A round holds its lock.
-pub(crate) struct Uploader {
+pub struct Uploader {
     quota: Throttle,
     last_round: Instant,
     /// The bytes that producers had sent before that round.
@@ -77,7 +77,7 @@ pub(crate) struct Uploader {
 }
 
 /// No upload moves a pointer of this broker while this exists.
-pub(crate) type Paused<'a> = MutexGuard<'a, Uploader>;
+pub type Paused<'a> = MutexGuard<'a, Uploader>;
 
 impl Default for Uploader {
     fn default() -> Self {
@@ -113,7 +113,7 @@ pub(super) async fn run(tiering: Arc<Tiering>) {
 
 impl Tiering {
     /// Uploads what is committed now. A partition that does not get on is no failure: `weir health` names it.
-    pub(crate) async fn upload_now(self: &Arc<Self>) -> Result<(), UploadError> {
+    pub async fn upload_now(self: &Arc<Self>) -> Result<(), UploadError> {
         match self.uploader.lock().await.round(self).await {
             Err(UploadError::Other(_)) => Ok(()),
             outcome => outcome,
@@ -121,7 +121,7 @@ impl Tiering {
     }
 
     /// Waits for the end of a round, and starts no other until the result is dropped.
-    pub(crate) async fn pause_uploads(&self) -> Paused<'_> {
+    pub async fn pause_uploads(&self) -> Paused<'_> {
         self.uploader.lock().await
     }
 

@@ -27,23 +27,23 @@ use crate::partition::{Partition, PartitionError, Read, ReadFailure, Reader};
 
 /// The log of a partition, over disk and bucket.
 #[derive(Clone, Copy)]
-pub(crate) struct WholeLog<'a> {
+pub struct WholeLog<'a> {
     partition: &'a Partition,
     tiering: Option<&'a Arc<Tiering>>,
 }
 
 /// The offsets of a whole log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct LogOffsets {
-    pub(crate) start: Offset,
+pub struct LogOffsets {
+    pub start: Offset,
     pub(crate) last_stable: Offset,
-    pub(crate) high_watermark: Offset,
-    pub(crate) end: Offset,
+    pub high_watermark: Offset,
+    pub end: Offset,
 }
 
 /// The records that a reader asks for.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct ReadRequest {
+pub struct ReadRequest {
     pub(crate) from: Offset,
     /// The read stops before this offset, and before the end of what the reader may see.
     pub(crate) upper: Offset,
@@ -62,14 +62,14 @@ pub(crate) struct ReadRequest {
 impl ReadRequest {
     /// About `max_bytes` from `from` on, and at least one batch.
     #[inline]
-    pub(crate) fn new(from: Offset, believed: LeaderEpoch, reader: Reader, max_bytes: u32) -> Self {
+    pub fn new(from: Offset, believed: LeaderEpoch, reader: Reader, max_bytes: u32) -> Self {
         let upper = Offset(i64::MAX);
         Self { from, upper, needed_end: upper, believed, reader, max_bytes, min_one: true, access: Access::MayWait }
     }
 }
 
 /// The outcome of a read. Each has the log's offsets, and the aborted transactions among its batches.
-pub(crate) enum WholeRead {
+pub enum WholeRead {
     /// The batches are a slice of a segment, if there are any.
     Disk(Read),
     /// The offset is only in the bucket.
@@ -77,7 +77,7 @@ pub(crate) enum WholeRead {
 }
 
 /// The bucket's part in a read.
-pub(crate) enum FromBucket {
+pub enum FromBucket {
     /// Empty if the first batch is larger than the reader's limit.
     Batches(Bytes),
     /// The batches are on their way. Requests that wait on the partition are woken when they have come.
@@ -97,7 +97,7 @@ pub(crate) type Position = (Offset, Option<LeaderEpoch>);
 
 impl<'a> WholeLog<'a> {
     #[inline]
-    pub(crate) fn new(partition: &'a Partition, tiering: Option<&'a Arc<Tiering>>) -> Self {
+    pub fn new(partition: &'a Partition, tiering: Option<&'a Arc<Tiering>>) -> Self {
         Self { partition, tiering }
     }
 
@@ -106,7 +106,7 @@ impl<'a> WholeLog<'a> {
         Ok(self.partition.log_as_leader(believed)?.1)
     }
 
-    pub(crate) fn offsets(self) -> Result<LogOffsets, PartitionError> {
+    pub fn offsets(self) -> Result<LogOffsets, PartitionError> {
         let log = self.partition.log()?;
         Ok(LogOffsets {
             start: self.partition.log_start(log.log_start_offset()),
@@ -119,7 +119,7 @@ impl<'a> WholeLog<'a> {
     /// Reads from the disk or from the bucket, and never waits for the bucket. A follower gets
     /// OFFSET_MOVED_TO_TIERED_STORAGE instead of the bucket's records.
     #[inline]
-    pub(crate) fn read(self, request: ReadRequest) -> Result<WholeRead, ReadFailure> {
+    pub fn read(self, request: ReadRequest) -> Result<WholeRead, ReadFailure> {
         let ReadRequest { from, upper, believed, reader, max_bytes, min_one, access, .. } = request;
         match self.partition.read_on_disk(from..upper, believed, reader, max_bytes, min_one, access) {
             Ok(read) => Ok(WholeRead::Disk(read)),
@@ -189,7 +189,7 @@ impl<'a> WholeLog<'a> {
     }
 
     /// The leader epoch of the last record; `None` if the log is empty.
-    pub(crate) fn last_epoch(self) -> Result<Option<LeaderEpoch>, PartitionError> {
+    pub fn last_epoch(self) -> Result<Option<LeaderEpoch>, PartitionError> {
         let log = self.partition.log()?;
         let on_disk = log.newest_epochs(1)?.pop().filter(|_| log.log_start_offset() < log.log_end_offset());
         Ok(on_disk.map(|entry| entry.epoch).or_else(|| {
@@ -213,7 +213,7 @@ impl<'a> WholeLog<'a> {
 
     /// Does [`Self::end_of_epoch_now`] for a consumer. It waits for the bucket until `remote.fetch.max.wait.ms` after
     /// `began`, and then fails with OFFSET_NOT_AVAILABLE. Its requests go on, so the next call gets further.
-    pub(crate) async fn end_of_epoch(
+    pub async fn end_of_epoch(
         self,
         believed: LeaderEpoch,
         asked: LeaderEpoch,
@@ -303,7 +303,7 @@ impl<'a> WholeLog<'a> {
 
     /// The offset below which the log is final: it cannot be truncated or start over there. That of a partition which is
     /// not tiered ends soon after a restore.
-    pub(crate) fn final_end(self) -> Offset {
+    pub fn final_end(self) -> Offset {
         self.partition.pointer().map_or(Offset(0), |pointer| pointer.end.offset)
     }
 

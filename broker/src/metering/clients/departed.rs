@@ -13,7 +13,7 @@ const SHOWN_MS: i64 = 3_600_000;
 
 /// The clients, in the order in which they left.
 #[derive(Default)]
-pub(crate) struct Departed(VecDeque<Client>);
+pub struct Departed(VecDeque<Client>);
 
 impl Departed {
     pub(crate) fn add(&mut self, mut client: Client) {
@@ -29,7 +29,7 @@ impl Departed {
         self.0.push_back(client.clone());
     }
 
-    pub(crate) fn list(&self, now_ms: i64) -> Vec<Client> {
+    pub fn list(&self, now_ms: i64) -> Vec<Client> {
         self.0.iter().filter(|it| now_ms - it.last_request_ms < SHOWN_MS).cloned().collect()
     }
 }

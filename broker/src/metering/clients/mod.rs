@@ -1,4 +1,4 @@
-//! Keeps the facts behind the list of clients. `api/cluster/clients.rs` gathers them, and only when it is asked.
+//! Keeps the facts behind the list of clients. `node/api/cluster/clients.rs` gathers them, and only when it is asked.
 //!
 //! | file | owns |
 //! |---|---|
@@ -21,8 +21,8 @@ pub(crate) type Errand = Box<dyn FnOnce() + Send>;
 
 /// The part that the threads of a broker share.
 #[derive(Default)]
-pub(crate) struct Clients {
+pub struct Clients {
     /// The way to each thread that has served a request, by its name. A thread that replaces a held one has the same.
     pub(crate) threads: Mutex<BTreeMap<String, mpsc::Sender<Errand>>>,
-    pub(crate) departed: Mutex<Departed>,
+    pub departed: Mutex<Departed>,
 }

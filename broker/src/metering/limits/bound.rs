@@ -4,7 +4,7 @@ use weir_protocol::quota::QuotaKey;
 
 /// A limit that can hold a client back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Bound {
+pub enum Bound {
     ClusterIn,
     ClusterOut,
     Requests,
@@ -22,7 +22,7 @@ pub(crate) enum Bound {
 
 impl Bound {
     /// Every limit, in the order of declaration: first the [`Bound::OF_CLUSTER`] that are configuration keys.
-    pub(crate) const ALL: [Self; 13] = [
+    pub const ALL: [Self; 13] = [
         Self::ClusterIn,
         Self::ClusterOut,
         Self::Requests,
@@ -39,10 +39,10 @@ impl Bound {
     ];
 
     /// Number of limits of the cluster.
-    pub(crate) const OF_CLUSTER: usize = Self::TenantIn as usize;
+    pub const OF_CLUSTER: usize = Self::TenantIn as usize;
 
     /// The configuration key, or the name of the quota.
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::ClusterIn => "serverless.limit.cluster.bytes.in",
             Self::ClusterOut => "serverless.limit.cluster.bytes.out",

@@ -17,18 +17,18 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use weir_config::Settings;
+use weir_config::broker_keys::broker_key;
+use weir_config::in_metadata::layers;
+use weir_config::serverless::ENABLE;
 use weir_controller::autoscale::Claims;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::record::ConfigResourceType;
 use weir_protocol::ids::BrokerId;
 
-use crate::config::Settings;
-use crate::config::broker_keys::broker_key;
-use crate::config::in_metadata::layers;
-use crate::config::serverless::ENABLE;
 use crate::metering::quota::Throttles;
 use crate::metering::usage::Usage;
-pub(crate) use bound::Bound;
+pub use bound::Bound;
 use bound::Shared;
 use partition::PartitionRate;
 pub(crate) use partition::{MeteredPartition, PartitionRates};
@@ -48,7 +48,7 @@ const GROUPS_CLAIM: &str = "groups";
 
 /// The limits of a node in serverless mode.
 #[derive(Debug)]
-pub(crate) struct Limits {
+pub struct Limits {
     id: BrokerId,
     settings: Settings,
     epoch: Instant,
@@ -65,7 +65,7 @@ pub(crate) struct Limits {
     groups_elsewhere: AtomicU64,
     /// By [`Bound`].
     throttles: [Throttles; Bound::ALL.len()],
-    pub(crate) usage: Usage,
+    pub usage: Usage,
 }
 
 /// The bytes of the busiest partition.
@@ -125,7 +125,7 @@ impl Limits {
     }
 
     /// A limit of the cluster; `None` for none.
-    pub(crate) fn value(&self, bound: Bound) -> Option<u64> {
+    pub fn value(&self, bound: Bound) -> Option<u64> {
         u64::try_from(self.values.get(bound as usize)?.load(Ordering::Relaxed)).ok()
     }
 
@@ -138,7 +138,7 @@ impl Limits {
     }
 
     /// Whether the clients of a partition have used more than one of its limits allows so far.
-    pub(crate) fn is_in_debt(&self, rates: &PartitionRates, now: Instant) -> bool {
+    pub fn is_in_debt(&self, rates: &PartitionRates, now: Instant) -> bool {
         let now_ns = self.nanos(now);
         let is_in_debt = |of: &PartitionRate, bound| {
             of.rate.set(self.rate(bound), now_ns);
@@ -148,7 +148,7 @@ impl Limits {
     }
 
     /// The waits and refusals that a limit has caused.
-    pub(crate) fn throttles(&self, bound: Bound) -> &Throttles {
+    pub fn throttles(&self, bound: Bound) -> &Throttles {
         &self.throttles[bound as usize]
     }
 
@@ -158,7 +158,7 @@ impl Limits {
     }
 
     /// Ends a round, and returns the claims for this broker's report. To be called once a second.
-    pub(crate) fn end_round(&self, others_claims: Arc<Claims>, groups: u64, now: Instant) -> Claims {
+    pub fn end_round(&self, others_claims: Arc<Claims>, groups: u64, now: Instant) -> Claims {
         let began = std::mem::replace(&mut *self.round_began.lock(), now);
         let round_ms = (now.saturating_duration_since(began).as_millis() as u64).max(1);
         self.round.fetch_add(1, Ordering::Relaxed);

@@ -10,15 +10,15 @@ use super::rate::Rate;
 
 /// A partition, as limits and usage see it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct MeteredPartition<'a> {
+pub struct MeteredPartition<'a> {
     pub(crate) topic_id: TopicId,
     pub(crate) topic: &'a Arc<str>,
-    pub(crate) rates: &'a PartitionRates,
+    pub rates: &'a PartitionRates,
 }
 
 /// The two rates of a partition. Each takes over the current limit when it is used.
 #[derive(Debug, Default)]
-pub(crate) struct PartitionRates {
+pub struct PartitionRates {
     pub(super) bytes_in: PartitionRate,
     pub(super) bytes_out: PartitionRate,
 }

@@ -13,7 +13,7 @@ use super::{Bound, Limits, Shared};
 
 impl Limits {
     /// Each limit of the cluster, with this broker's figure of its use.
-    pub(crate) fn uses(&self, image: &MetadataImage) -> Vec<(Bound, LimitUse)> {
+    pub fn uses(&self, image: &MetadataImage) -> Vec<(Bound, LimitUse)> {
         let of_tenants = |shared| Some(self.tenants.lock().all().map(|tenant| tenant.used(shared)).sum());
         let partitions = || image.topics().filter(|it| !is_internal(&it.name)).map(|it| it.partition_count() as u64);
         let used = |bound| match bound {
@@ -36,7 +36,7 @@ impl Limits {
     }
 
     /// The limits, and the tenants that are not idle.
-    pub(crate) fn present_use(&self, image: &MetadataImage) -> PresentUse {
+    pub fn present_use(&self, image: &MetadataImage) -> PresentUse {
         let limits = self.uses(image).into_iter().map(|(bound, used)| (bound.name().to_owned(), used)).into_map();
         let (tenants, now_ns) = (self.tenants.lock(), self.nanos(Instant::now()));
         let active = tenants.all().filter(|tenant| !tenant.is_idle(now_ns)).map(|tenant| {
@@ -54,7 +54,7 @@ impl Limits {
     }
 
     /// The time in milliseconds for which each limit has made each tenant wait, where it has.
-    pub(crate) fn waits_of_tenants(&self) -> Vec<(Arc<str>, Bound, u64)> {
+    pub fn waits_of_tenants(&self) -> Vec<(Arc<str>, Bound, u64)> {
         let tenants = self.tenants.lock();
         let all = tenants.all().flat_map(|it| Bound::ALL.map(|bound| (&it.principal, bound, it.waited_ms(bound))));
         all.filter(|(_, _, time_ms)| *time_ms > 0).map(|(who, bound, time_ms)| (who.clone(), bound, time_ms)).collect()

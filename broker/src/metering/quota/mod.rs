@@ -12,13 +12,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use weir_config::{Key, Settings, key};
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::quota::{Account, Accounts, QuotaWindow, throttle_time_ms};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::quota::QuotaKey;
 use weir_quorum::{Controller, MetadataPublisher};
 
-use crate::config::{Key, Settings, key};
 use crate::metering::limits::Limits;
 use crate::net::AddressRate;
 pub(crate) use connection::{ClientAccounts, ConnectionAccounts};
@@ -28,7 +28,7 @@ const NO_QUOTAS: u64 = 0;
 
 /// The quotas of a node's clients.
 #[derive(Debug)]
-pub(crate) struct Quotas {
+pub struct Quotas {
     /// Names the current quotas, or is [`NO_QUOTAS`]. It changes only under the lock of `accounts`.
     generation: AtomicU64,
     /// Number of changes, from which generations are taken.
@@ -40,24 +40,24 @@ pub(crate) struct Quotas {
     /// By key.
     throttles: [Throttles; QuotaKey::ALL.len()],
     /// The limits, in serverless mode.
-    pub(crate) limits: Option<Arc<Limits>>,
+    pub limits: Option<Arc<Limits>>,
 }
 
 /// The waits that one kind of quota has caused.
 #[derive(Debug, Default)]
-pub(crate) struct Throttles {
-    pub(crate) count: AtomicU64,
-    pub(crate) time_ms: AtomicU64,
+pub struct Throttles {
+    pub count: AtomicU64,
+    pub time_ms: AtomicU64,
 }
 
 /// The window with this number of samples, of so many seconds each.
-pub(crate) fn window(settings: &Settings, samples: Key<u32>, seconds: Key<u64>) -> QuotaWindow {
+pub fn window(settings: &Settings, samples: Key<u32>, seconds: Key<u64>) -> QuotaWindow {
     QuotaWindow { samples: settings.get(samples), sample: Duration::from_secs(settings.get(seconds)) }
 }
 
 impl Quotas {
     /// Quotas that follow the metadata of `controller`.
-    pub(crate) fn follow(controller: &Controller, id: BrokerId, settings: &Settings) -> Arc<Self> {
+    pub fn follow(controller: &Controller, id: BrokerId, settings: &Settings) -> Arc<Self> {
         let window = window(settings, key!("quota.window.num"), key!("quota.window.size.seconds"));
         let limits = Limits::of(id, settings).inspect(|limits| limits.configure(&controller.image()));
         let first_generation = if limits.is_some() { NO_QUOTAS + 1 } else { NO_QUOTAS };
@@ -75,12 +75,12 @@ impl Quotas {
     }
 
     /// The waits that quotas with this key have caused.
-    pub(crate) fn throttles(&self, key: QuotaKey) -> &Throttles {
+    pub fn throttles(&self, key: QuotaKey) -> &Throttles {
         &self.throttles[key as usize]
     }
 
     /// Reads the accounts, under their lock.
-    pub(crate) fn inspect<R>(&self, read: impl FnOnce(&Accounts) -> R) -> R {
+    pub fn inspect<R>(&self, read: impl FnOnce(&Accounts) -> R) -> R {
         read(&self.accounts.lock())
     }
 

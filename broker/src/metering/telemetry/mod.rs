@@ -4,7 +4,7 @@
 //! 2. If metrics are wanted, its connection keeps an `instance`, which holds it to the interval. Otherwise nothing is kept.
 //! 3. A push is unpacked and read on the thread `weir-telemetry`: `protobuf` and `otlp` find its points, and `report` makes
 //!    series of them.
-//! 4. `reports` has the last report of each connection, until that ends. `observe/metrics/clients.rs` shows them.
+//! 4. `reports` has the last report of each connection, until that ends. `node/observe/metrics/clients.rs` shows them.
 
 mod instance;
 mod otlp;
@@ -13,7 +13,7 @@ mod report;
 mod reports;
 mod subscriptions;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -25,7 +25,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use crate::process::lazy_thread::LazyThread;
 pub(crate) use instance::Instance;
-pub(crate) use report::{Label, Report, Series};
+pub use report::{Label, Report, Series};
 use reports::Reports;
 use subscriptions::Subscriptions;
 pub(crate) use subscriptions::{Client, Wanted};
@@ -34,13 +34,13 @@ pub(crate) use subscriptions::{Client, Wanted};
 const MAX_WAITING_PUSHES: usize = 128;
 
 /// The telemetry of a broker's clients.
-pub(crate) struct Telemetry {
+pub struct Telemetry {
     /// `telemetry.max.bytes`.
     pub(crate) max_bytes: usize,
     pub(crate) subscriptions: Subscriptions,
-    pub(crate) reports: Reports,
-    pub(crate) pushes: AtomicU64,
-    pub(crate) refused_pushes: AtomicU64,
+    pub reports: Reports,
+    pub pushes: AtomicU64,
+    pub refused_pushes: AtomicU64,
     thread: LazyThread,
     waiting: Arc<Semaphore>,
 }
@@ -55,7 +55,7 @@ pub(crate) struct Push {
 
 impl Telemetry {
     /// No clients and no thread yet.
-    pub(crate) fn new(max_bytes: usize) -> Self {
+    pub fn new(max_bytes: usize) -> Self {
         Self {
             max_bytes,
             subscriptions: Subscriptions::default(),

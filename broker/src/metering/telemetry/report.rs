@@ -32,29 +32,29 @@ const RESERVED_LABELS: [&str; 7] =
     ["client_id", "client_instance_id", "software_name", "software_version", "user", "job", "instance"];
 
 /// The name and the value of a label.
-pub(crate) type Label = (String, String);
+pub type Label = (String, String);
 
 /// A series of one client.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Series {
+pub struct Series {
     /// That of a counter ends with `_total`.
-    pub(crate) name: String,
+    pub name: String,
     /// By name.
-    pub(crate) labels: Vec<Label>,
+    pub labels: Vec<Label>,
 }
 
 /// The content of a push.
 #[derive(Debug)]
-pub(crate) struct Report {
+pub struct Report {
     /// The labels of all its series.
-    pub(crate) identity: [Label; 2],
+    pub identity: [Label; 2],
     /// The client's software and user, and its own attributes, such as its group.
-    pub(crate) description: Vec<Label>,
-    pub(crate) series: BTreeMap<Series, f64>,
-    pub(super) instance_id: Uuid,
-    pub(super) interval: Duration,
+    pub description: Vec<Label>,
+    pub series: BTreeMap<Series, f64>,
+    pub instance_id: Uuid,
+    pub interval: Duration,
     /// Number of wanted points that are not among the series.
-    pub(super) dropped: usize,
+    pub dropped: usize,
 }
 
 impl Report {

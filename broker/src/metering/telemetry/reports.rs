@@ -22,10 +22,10 @@ const MIN_LIFE: Duration = Duration::from_secs(60);
 
 /// The reports of a broker's clients.
 #[derive(Default)]
-pub(crate) struct Reports {
+pub struct Reports {
     table: Mutex<Table>,
     /// Series that were pushed and are not shown, counted at each push.
-    pub(crate) dropped_series: AtomicU64,
+    pub dropped_series: AtomicU64,
 }
 
 #[derive(Default)]
@@ -37,7 +37,7 @@ struct Table {
 
 impl Reports {
     /// Replaces the report of a connection.
-    pub(crate) fn insert(&self, connection: u64, report: Report, now: Instant) {
+    pub fn insert(&self, connection: u64, report: Report, now: Instant) {
         let mut table = self.table.lock();
         table.remove(connection);
         if !table.has_room_for(&report) {
@@ -60,7 +60,7 @@ impl Reports {
     }
 
     /// The report of each client. Of one that has pushed over several connections, that of the newest counts.
-    pub(crate) fn current(&self, now: Instant) -> Vec<Arc<Report>> {
+    pub fn current(&self, now: Instant) -> Vec<Arc<Report>> {
         let mut table = self.table.lock();
         table.expire(now);
         let mut by_instance = BTreeMap::new();

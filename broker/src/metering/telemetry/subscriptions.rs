@@ -10,12 +10,11 @@ use arc_swap::ArcSwap;
 use regex::Regex;
 use siphasher::sip::SipHasher13;
 use uuid::Uuid;
+use weir_config::client_metrics_keys::{MATCHED_BY, parse_pattern};
+use weir_config::definition::list;
 use weir_controller::image::{MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
 use weir_storage::identity::format_uuid;
-
-use crate::config::client_metrics_keys::{MATCHED_BY, parse_pattern};
-use crate::config::definition::list;
 
 /// The default of `interval.ms`. As in Kafka, no client gets a longer one.
 const DEFAULT_INTERVAL: Duration = Duration::from_secs(300);

@@ -28,13 +28,13 @@ fn attributes(number: u8, pairs: &[(&str, &str)]) -> Vec<u8> {
     pairs.iter().flat_map(|it| field(number, &pair(it))).collect()
 }
 
-pub(crate) fn gauge(name: &str, value: f64, labels: &[(&str, &str)]) -> Vec<u8> {
+fn gauge(name: &str, value: f64, labels: &[(&str, &str)]) -> Vec<u8> {
     let point = [&[4 << 3 | 1][..], &value.to_le_bytes(), &attributes(7, labels)].concat();
     [field(1, name.as_bytes()), field(5, &field(1, &point))].concat()
 }
 
 /// A monotonic sum. Its `temporality` is 1 for deltas, and 2 for totals.
-pub(crate) fn sum(name: &str, value: i64, temporality: u8) -> Vec<u8> {
+fn sum(name: &str, value: i64, temporality: u8) -> Vec<u8> {
     let point = [&[6 << 3 | 1][..], &value.to_le_bytes()].concat();
     [field(1, name.as_bytes()), field(7, &[field(1, &point), vec![2 << 3, temporality, 3 << 3, 1]].concat())].concat()
 }
@@ -59,7 +59,7 @@ fn wanted(prefix: &str) -> Wanted {
     Wanted { subscription_id: 7, prefixes: [prefix.to_owned()].into(), interval: INTERVAL }
 }
 
-pub(crate) fn report(instance: u128, metrics: &[Vec<u8>]) -> Report {
+fn report(instance: u128, metrics: &[Vec<u8>]) -> Report {
     Report::read(&client(instance), &wanted("*"), &metrics_data(metrics)).unwrap()
 }
 

@@ -10,9 +10,9 @@ use weir_protocol::ids::TopicId;
 
 /// The logs of a topic that a broker leads at some moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Stored {
+pub struct Stored {
     pub(crate) partitions: u64,
-    pub(crate) bytes: u64,
+    pub bytes: u64,
 }
 
 /// A topic's figures for one interval.

@@ -21,7 +21,7 @@ use traffic::{Pair, Traffic};
 
 /// The usage of one broker.
 #[derive(Debug)]
-pub(crate) struct Usage {
+pub struct Usage {
     id: BrokerId,
     traffic: Mutex<Traffic>,
     leaderships: Mutex<Leaderships>,
@@ -49,22 +49,22 @@ impl Usage {
     }
 
     /// The bytes in and out of each principal and topic.
-    pub(crate) fn traffic(&self) -> Vec<(Pair, [u64; 2])> {
+    pub fn traffic(&self) -> Vec<(Pair, [u64; 2])> {
         self.traffic.lock().totals()
     }
 
     /// The time for which this broker has led each topic's partitions, in milliseconds.
-    pub(crate) fn partition_times(&self, now_ms: i64) -> BTreeMap<Arc<str>, u64> {
+    pub fn partition_times(&self, now_ms: i64) -> BTreeMap<Arc<str>, u64> {
         self.leaderships.lock().totals(now_ms)
     }
 
     /// The start of the interval that no record covers yet.
-    pub(crate) fn open_since_ms(&self) -> i64 {
+    pub fn open_since_ms(&self) -> i64 {
         *self.start_ms.lock()
     }
 
     /// Ends the open interval, and returns its records.
-    pub(crate) fn end_interval(&self, stored: &BTreeMap<Arc<str>, Stored>, now_ms: i64) -> Vec<UsageRecord> {
+    pub fn end_interval(&self, stored: &BTreeMap<Arc<str>, Stored>, now_ms: i64) -> Vec<UsageRecord> {
         let start_ms = std::mem::replace(&mut *self.start_ms.lock(), now_ms).min(now_ms);
         let interval = UsageRecord { broker: self.id.get(), start_ms, end_ms: now_ms, ..UsageRecord::default() };
         let of_traffic = |((principal, topic), [bytes_in, bytes_out]): (Pair, [u64; 2])| {

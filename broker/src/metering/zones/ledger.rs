@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use weir_private::cost::{BucketRequests, Flow};
 
 /// The length of a period.
-pub(crate) const PERIOD: Duration = Duration::from_secs(15 * 60);
+pub const PERIOD: Duration = Duration::from_secs(15 * 60);
 /// The periods before the present one that are kept.
 const PAST_PERIODS: usize = 4;
 /// The number of flows in a period from which new ones lose their client.
@@ -30,11 +30,11 @@ struct Period {
 }
 
 /// The sum of all periods.
-pub(crate) struct Window {
-    pub(crate) length: Duration,
-    pub(crate) requests: BucketRequests,
+pub struct Window {
+    pub length: Duration,
+    pub requests: BucketRequests,
     /// A flow is listed once for each period that has it.
-    pub(crate) flows: Vec<(Flow, u64)>,
+    pub flows: Vec<(Flow, u64)>,
 }
 
 impl Ledger {

@@ -18,15 +18,15 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use weir_private::cost::{BucketRequests, Cause, Flow};
 
-use crate::config::BrokerConfig;
-pub(crate) use ledger::PERIOD;
+pub use ledger::PERIOD;
 use ledger::{Ledger, Window};
 pub(crate) use naming::ClientZone;
+use weir_config::BrokerConfig;
 
 /// A broker's zone, and its traffic with the others.
-pub(crate) struct ZoneMeter {
+pub struct ZoneMeter {
     /// `broker.rack`. Without it nothing is counted.
-    pub(crate) own: Option<Arc<str>>,
+    pub own: Option<Arc<str>>,
     /// `listener.zone.map`.
     pub(crate) of_listeners: BTreeMap<String, String>,
     totals: [[Arc<AtomicU64>; 2]; Cause::ALL.len()],
@@ -49,7 +49,7 @@ impl Tally {
 }
 
 impl ZoneMeter {
-    pub(crate) fn new(config: &BrokerConfig) -> Self {
+    pub fn new(config: &BrokerConfig) -> Self {
         Self {
             own: config.rack.as_deref().filter(|zone| !zone.is_empty()).map(Arc::from),
             of_listeners: config.listener_zones.clone(),
@@ -60,7 +60,7 @@ impl ZoneMeter {
     }
 
     /// The bytes since the start that have crossed zones for certain, or those that may have.
-    pub(crate) fn total(&self, cause: Cause, is_certain: bool) -> &Arc<AtomicU64> {
+    pub fn total(&self, cause: Cause, is_certain: bool) -> &Arc<AtomicU64> {
         &self.totals[cause as usize][usize::from(is_certain)]
     }
 
@@ -74,13 +74,13 @@ impl ZoneMeter {
     }
 
     /// `requests` are the broker's totals.
-    pub(crate) fn begin_period(&self, requests: BucketRequests) {
+    pub fn begin_period(&self, requests: BucketRequests) {
         self.ledger.lock().begin_period(Instant::now(), requests);
         self.period.fetch_add(1, Ordering::Release);
     }
 
     /// The traffic of the periods that are kept. `requests` are the broker's totals.
-    pub(crate) fn window(&self, requests: BucketRequests) -> Window {
+    pub fn window(&self, requests: BucketRequests) -> Window {
         self.ledger.lock().window(Instant::now(), requests)
     }
 }

@@ -18,10 +18,10 @@ use std::time::Duration;
 use ahash::AHashMap;
 use parking_lot::{Condvar, Mutex};
 use uuid::Uuid;
+use weir_config::effective::Layers;
 use weir_protocol::error_code::ErrorCode;
 use weir_storage::manager::{LogManager, MoveError, Moving};
 
-use crate::config::effective::Layers;
 use crate::partition::{Partition, PartitionError};
 
 /// The setting that limits the copy rate; without it there is no limit.
@@ -31,13 +31,13 @@ const COPY_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 const TURN_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The copy rate in the current settings, in bytes a second.
-pub(crate) fn copy_bytes_per_second(layers: Layers<'_>) -> u64 {
+pub fn copy_bytes_per_second(layers: Layers<'_>) -> u64 {
     let dynamic = [layers.broker, layers.cluster].into_iter().find_map(|set| set.get(COPY_RATE)).map(|value| &**value);
     dynamic.or(layers.settings.set(COPY_RATE)).and_then(|text| text.parse().ok()).unwrap_or(u64::MAX)
 }
 
 /// Moves between log directories.
-pub(crate) struct LogDirMoves {
+pub struct LogDirMoves {
     shared: Arc<Shared>,
     movers: Mutex<AHashMap<Uuid, Mover>>,
 }
@@ -67,7 +67,7 @@ struct Queue {
 }
 
 impl LogDirMoves {
-    pub(crate) fn new(logs: Arc<LogManager>, bytes_per_second: u64) -> Self {
+    pub fn new(logs: Arc<LogManager>, bytes_per_second: u64) -> Self {
         let shared = Shared {
             logs,
             bytes_per_second: AtomicU64::new(bytes_per_second),
@@ -84,7 +84,7 @@ impl LogDirMoves {
     }
 
     /// Starts to move a replica to a directory. If the replica already lies there, a move elsewhere is cancelled.
-    pub(crate) fn begin(&self, partition: &Arc<Partition>, to: Uuid) -> Result<(), PartitionError> {
+    pub fn begin(&self, partition: &Arc<Partition>, to: Uuid) -> Result<(), PartitionError> {
         // A move needs an existing log.
         partition.log()?;
         let name = partition.topic_partition();
@@ -102,7 +102,7 @@ impl LogDirMoves {
     }
 
     /// Resumes the moves that a stop or a crash interrupted.
-    pub(crate) fn resume(&self, partitions: impl Iterator<Item = Arc<Partition>>) {
+    pub fn resume(&self, partitions: impl Iterator<Item = Arc<Partition>>) {
         let moving: AHashMap<_, _> = self.shared.logs.moves().into_iter().collect();
         if moving.is_empty() {
             return;
@@ -139,7 +139,7 @@ impl LogDirMoves {
 
     /// Stops copying; interrupted moves start again after the next start. Does not wait for a disk that does not
     /// answer.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         {
             let _locked = self.shared.lock.lock();
             self.shared.stops.store(true, Ordering::Release);

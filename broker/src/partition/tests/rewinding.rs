@@ -1,12 +1,12 @@
 //! A follower of a link's copy misses a rewind: its next fetch arrives when the leader has copied other records.
 
+use weir_config::CopiedBy;
 use weir_controller::record::{BucketPointer, BucketPointerRecord, Drill, DroppedTail, PointerEnd, PointerStart};
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::config::LocalRetention;
 
 use super::following::catch_up;
 use super::world::*;
-use crate::config::CopiedBy;
 use crate::partition::{Fetched, Start};
 
 const SOURCE_EPOCHS: [LeaderEpoch; 2] = [LeaderEpoch(0), LeaderEpoch::NONE];

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 use uuid::Uuid;
+use weir_config::TopicConfig;
 use weir_controller::image::{MetadataDelta, MetadataImage};
 use weir_controller::record::{
     MetadataRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
@@ -16,7 +17,6 @@ use weir_storage::config::LogConfig;
 use weir_storage::log::ReadUpperBound;
 use weir_storage::manager::{Assignment, LogManager, LogManagerConfig};
 
-use crate::config::TopicConfig;
 use crate::partition::decide::{
     FetchedPartition, FollowerFetch, FollowerState, FollowerStep, Pulse, Restart, RoleChange, RollCall,
 };

@@ -21,7 +21,7 @@ use crate::peers::{other_metadata_than, usable_until};
 impl Peers {
     /// Opens a socket to the broker at `address`, for `client` or else for this node's principal. No other address
     /// than that of a broker in service gets the node's credentials.
-    pub(crate) async fn open(
+    pub async fn open(
         &self,
         controller: Arc<Controller>,
         address: &Address,

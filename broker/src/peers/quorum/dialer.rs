@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpStream;
+use weir_config::{Settings, key};
 use weir_controller::liveness::DialOutcome;
 use weir_quorum::{BrokerDialer, LivenessConfig, PeerFuture};
 
-use crate::config::{Settings, key};
-
 /// The controller's liveness settings.
-pub(crate) fn liveness_config(settings: &Settings) -> LivenessConfig {
+pub fn liveness_config(settings: &Settings) -> LivenessConfig {
     let session_timeout_ms = settings.number(key!("broker.session.timeout.ms")).unsigned_abs();
     LivenessConfig {
         session_timeout: Duration::from_millis(session_timeout_ms),

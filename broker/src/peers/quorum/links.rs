@@ -54,7 +54,7 @@ pub(crate) enum Lane {
 }
 
 /// Connections to controllers. All of them run on one runtime.
-pub(crate) struct PeerLinks {
+pub struct PeerLinks {
     /// The settings for the first of `controller.listener.names`, and for every endpoint that `others` lacks.
     config: ClientConfig,
     /// The settings for further listeners, by name.
@@ -63,7 +63,7 @@ pub(crate) struct PeerLinks {
 }
 
 impl PeerLinks {
-    pub(crate) fn new(tls: Option<TlsConfig>, login: Option<Login>) -> Self {
+    pub fn new(tls: Option<TlsConfig>, login: Option<Login>) -> Self {
         let mut config = ClientConfig::new(Vec::new());
         (config.tls, config.login) = (tls, login);
         config.connect_timeout = CONNECT_TIMEOUT;
@@ -74,7 +74,7 @@ impl PeerLinks {
 
     /// Dials the endpoints of `listener` with `tls` and no login. While a cluster moves to another controller listener,
     /// some controllers are reached at the old one and some at the new.
-    pub(crate) fn add_listener(&mut self, listener: &str, tls: Option<TlsConfig>) {
+    pub fn add_listener(&mut self, listener: &str, tls: Option<TlsConfig>) {
         self.others.insert(listener.to_owned(), ClientConfig { tls, login: None, ..self.config.clone() });
     }
 

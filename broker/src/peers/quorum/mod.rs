@@ -21,9 +21,10 @@ mod session;
 mod session_calls;
 mod transport;
 
-pub(crate) use dialer::liveness_config;
-pub(crate) use links::{Lane, PeerLinks};
+pub use dialer::liveness_config;
+pub(crate) use links::Lane;
+pub use links::PeerLinks;
 pub(crate) use listener::ControllerListener;
-pub(crate) use session::Sessions;
-pub(crate) use session_calls::SessionCalls;
-pub(crate) use transport::TcpPeerTransport;
+pub use session::Sessions;
+pub use session_calls::SessionCalls;
+pub use transport::TcpPeerTransport;

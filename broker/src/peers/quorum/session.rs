@@ -29,7 +29,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Sessions with controllers. All of them run on the controller's runtime, and end with it.
-pub(crate) struct Sessions {
+pub struct Sessions {
     member: RaftNodeId,
     links: Arc<PeerLinks>,
     service: PeerService,
@@ -38,13 +38,13 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    pub(crate) fn new(member: RaftNodeId, links: Arc<PeerLinks>, service: PeerService) -> Arc<Self> {
+    pub fn new(member: RaftNodeId, links: Arc<PeerLinks>, service: PeerService) -> Arc<Self> {
         Arc::new(Self { member, links, service, open: Mutex::default() })
     }
 
     /// Keeps sessions with the controllers at these endpoints, and no others. Must be called on the controller's
     /// runtime.
-    pub(crate) fn keep(self: &Arc<Self>, endpoints: impl IntoIterator<Item = ControllerEndpoint>) {
+    pub fn keep(self: &Arc<Self>, endpoints: impl IntoIterator<Item = ControllerEndpoint>) {
         let wanted = endpoints.into_iter().map(|it| ((it.host.clone(), it.port), it)).into_map();
         let before = std::mem::replace(&mut *self.open.lock(), wanted.keys().cloned().into_set());
         wanted.into_iter().filter(|(at, _)| !before.contains(at)).for_each(|(_, endpoint)| self.begin(&endpoint));
@@ -67,7 +67,7 @@ impl Sessions {
 
     /// Keeps sessions with the `configured` controllers and all current members, as they join, move and leave, while
     /// `controller` runs.
-    pub(crate) async fn follow(self: Arc<Self>, configured: Vec<ControllerEndpoint>, controller: Weak<Controller>) {
+    pub async fn follow(self: Arc<Self>, configured: Vec<ControllerEndpoint>, controller: Weak<Controller>) {
         while let Some(controller) = controller.upgrade() {
             let quorum = controller.describe_quorum();
             drop(controller);

@@ -94,7 +94,7 @@ impl TakenCall {
 
 /// The waiting calls of every member that fetches them.
 #[derive(Default)]
-pub(crate) struct SessionCalls {
+pub struct SessionCalls {
     members: Mutex<BTreeMap<RaftNodeId, Arc<Member>>>,
     next_id: AtomicI64,
 }

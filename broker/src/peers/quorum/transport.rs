@@ -18,7 +18,7 @@ use super::session_calls::SessionCalls;
 
 /// Carries calls to peers: over this node's links, or, for a peer that cannot be dialled, over the sessions that it
 /// opened.
-pub(crate) struct TcpPeerTransport {
+pub struct TcpPeerTransport {
     links: Arc<PeerLinks>,
     sessions: Arc<SessionCalls>,
     /// The sessions that this node opens itself, if it has no controller listener.
@@ -26,12 +26,12 @@ pub(crate) struct TcpPeerTransport {
 }
 
 impl TcpPeerTransport {
-    pub(crate) fn new(links: Arc<PeerLinks>, sessions: Arc<SessionCalls>) -> Self {
+    pub fn new(links: Arc<PeerLinks>, sessions: Arc<SessionCalls>) -> Self {
         Self { links, sessions, own_sessions: OnceLock::new() }
     }
 
     /// Sets the sessions over which this node is called.
-    pub(crate) fn set_own_sessions(&self, sessions: &Arc<Sessions>) {
+    pub fn set_own_sessions(&self, sessions: &Arc<Sessions>) {
         // Called once, by the start.
         let _ = self.own_sessions.set(Arc::downgrade(sessions));
     }

@@ -64,11 +64,17 @@ fn with_quiet_openraft(filter: &str) -> String {
     }
 }
 
-/// Extends a filter's level for a crate to the crate that is a part of it to an operator. The part's own directive, if the
+/// Extends a filter's level for a crate to the crates that are parts of it to an operator. A part's own directive, if the
 /// filter has one, comes later and wins.
 fn with_nested_crates(filter: &str) -> String {
-    const PARTS: [(&str, &str); 3] =
-        [("weir_broker", "weir_coordinator"), ("weir_controller", "weir_quorum"), ("weir_services", "weir_console")];
+    const PARTS: [(&str, &str); 6] = [
+        ("weir_broker", "weir_config"),
+        ("weir_broker", "weir_coordinator"),
+        ("weir_broker", "weir_copies"),
+        ("weir_broker", "weir_node"),
+        ("weir_controller", "weir_quorum"),
+        ("weir_services", "weir_console"),
+    ];
     let inherited = PARTS.iter().filter_map(|(whole, part)| {
         let levels = filter.split(',').filter_map(|directive| directive.trim().strip_prefix(whole));
         let level = levels.rev().find(|level| level.is_empty() || level.starts_with('='))?;

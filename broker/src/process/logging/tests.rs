@@ -99,6 +99,9 @@ fn a_line_is_cut_where_it_is_too_long() {
 #[test]
 fn the_level_of_a_crate_holds_for_its_parts() {
     assert_eq!(with_nested_crates("weir_controller"), "weir_quorum,weir_controller");
-    assert_eq!(with_nested_crates("warn,weir_broker=debug"), "weir_coordinator=debug,warn,weir_broker=debug");
+    assert_eq!(
+        with_nested_crates("warn,weir_broker=debug"),
+        "weir_config=debug,weir_coordinator=debug,weir_copies=debug,weir_node=debug,warn,weir_broker=debug"
+    );
     assert_eq!(with_nested_crates("weir_broker::net=debug"), "weir_broker::net=debug");
 }

@@ -4,6 +4,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use uuid::Uuid;
+use weir_config::Settings;
 use weir_controller::record::TopicRecord;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::api_versions_response::ApiVersion;
@@ -13,7 +14,6 @@ use weir_protocol::request::RequestHeader;
 use weir_protocol::response;
 
 use super::*;
-use crate::config::Settings;
 use crate::partition::tests::world::*;
 use crate::peers::brokers::tests::peers_of;
 use crate::replication::ReplicaSettings;

@@ -21,7 +21,7 @@ use weir_protocol::ids::BrokerId;
 
 use super::Operation;
 use crate::process::troubles::Troubles;
-pub(crate) use queue::Backlog;
+pub use queue::Backlog;
 use queue::Queue;
 
 /// The most bytes of one text in an event. Clients choose these texts.
@@ -31,7 +31,7 @@ const MAX_SEEN: usize = 1024;
 
 /// The kinds of event, as `audit.log.events` names them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// A login with SASL or a certificate, successful or not.
     Login,
     /// An operation that was denied; once for each connection, operation and resource.
@@ -67,24 +67,24 @@ impl Kind {
 
 /// One event. Fields that are `None` are left out.
 #[derive(Debug, Default)]
-pub(crate) struct Event<'a> {
-    pub(crate) is_allowed: bool,
-    pub(crate) principal: Option<&'a str>,
-    pub(crate) client: Option<SocketAddr>,
-    pub(crate) listener: Option<&'a str>,
-    pub(crate) client_id: Option<&'a str>,
+pub struct Event<'a> {
+    pub is_allowed: bool,
+    pub principal: Option<&'a str>,
+    pub client: Option<SocketAddr>,
+    pub listener: Option<&'a str>,
+    pub client_id: Option<&'a str>,
     /// The API of the request, or the mechanism of the login.
-    pub(crate) via: Option<&'a str>,
-    pub(crate) operation: Option<&'a str>,
-    pub(crate) resource_type: Option<&'a str>,
-    pub(crate) resource: Option<&'a str>,
+    pub via: Option<&'a str>,
+    pub operation: Option<&'a str>,
+    pub resource_type: Option<&'a str>,
+    pub resource: Option<&'a str>,
     /// The content of a change, or the cause of a failed login.
-    pub(crate) detail: Option<&'a str>,
+    pub detail: Option<&'a str>,
 }
 
 /// The audit log of one node. The default records nothing.
 #[derive(Debug, Default)]
-pub(crate) struct Audit {
+pub struct Audit {
     node: BrokerId,
     /// By the number of the kind; `None` for a kind that is not recorded.
     rates: [Option<Mutex<Rate>>; Kind::ALL.len()],
@@ -94,7 +94,7 @@ pub(crate) struct Audit {
     /// `audit.log.topic`.
     topic: Option<String>,
     /// Events that did not reach a destination.
-    pub(crate) dropped: AtomicU64,
+    pub dropped: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -146,12 +146,12 @@ impl Audit {
     }
 
     /// The topic of the events, which only nodes may change.
-    pub(crate) fn topic(&self) -> Option<&str> {
+    pub fn topic(&self) -> Option<&str> {
         self.topic.as_deref()
     }
 
     /// Records an event, or counts it as dropped.
-    pub(crate) fn record(&self, kind: Kind, event: &Event<'_>) {
+    pub fn record(&self, kind: Kind, event: &Event<'_>) {
         let Some(rate) = &self.rates[kind as usize] else { return };
         let is_change = kind == Kind::Change;
         let per_second = if is_change { u32::MAX } else { self.max_events_per_second };
@@ -168,7 +168,7 @@ impl Audit {
     }
 
     /// Waits a moment for the destinations to store the events that are queued.
-    pub(crate) fn flush(&self) {
+    pub fn flush(&self) {
         self.queues.iter().for_each(Queue::drain);
     }
 

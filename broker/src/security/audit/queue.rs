@@ -35,9 +35,9 @@ pub(super) struct Queue {
 
 /// The end of the task that writes them.
 #[derive(Debug)]
-pub(crate) struct Backlog {
+pub struct Backlog {
     setting: &'static str,
-    pub(crate) lines: UnboundedReceiver<Bytes>,
+    pub lines: UnboundedReceiver<Bytes>,
     waiting: Arc<AtomicUsize>,
     troubles: Troubles,
 }
@@ -76,14 +76,14 @@ impl Queue {
 
 impl Backlog {
     /// Notes that the destination has stored `lines`, and empties them.
-    pub(crate) fn on_stored(&self, lines: &mut Vec<Bytes>) {
+    pub fn on_stored(&self, lines: &mut Vec<Bytes>) {
         self.troubles.clear(self.setting);
         self.waiting.fetch_sub(lines.len(), Ordering::Release);
         lines.clear();
     }
 
     /// Tells the log and `weir health` that the destination takes no events.
-    pub(crate) fn on_failure(&self, cause: &dyn std::fmt::Display) {
+    pub fn on_failure(&self, cause: &dyn std::fmt::Display) {
         let trouble = Trouble {
             facts: Facts::default(),
             severity: Severity::Problem,

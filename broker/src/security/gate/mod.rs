@@ -314,7 +314,7 @@ fn refused(header: &RequestHeader, refusal: Refusal, mechanism: Mechanism, is_re
 }
 
 /// Counts a login, and tells the log and the audit log of it.
-pub(crate) fn note_login(
+pub fn note_login(
     security: &Security,
     connection: &ConnectionContext,
     via: &str,

@@ -22,9 +22,9 @@ const PROCESSORS_PER_HASH: usize = 4;
 
 /// The state of one node. Random keys are made at the first login, so a node without logins seeds no generator.
 #[derive(Debug)]
-pub(crate) struct Credentials {
+pub struct Credentials {
     /// `sasl.scram.first.credentials`.
-    pub(crate) first: Vec<UserScramCredentialRecord>,
+    pub first: Vec<UserScramCredentialRecord>,
     /// The key from which made-up salts follow.
     decoy_key: OnceLock<Secret>,
     /// The key of `right_passwords`, which leaves this process never.

@@ -12,13 +12,13 @@ use super::{Attempt, Identity, ListenerLogins, Refusal, oauth, plain};
 
 /// A way to log in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scheme {
+pub enum Scheme {
     Basic,
     Bearer,
 }
 
 impl Scheme {
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Basic => "Basic",
             Self::Bearer => "Bearer",
@@ -26,19 +26,19 @@ impl Scheme {
     }
 
     /// The schemes that `listener` takes.
-    pub(crate) fn offered(listener: &ListenerLogins) -> impl Iterator<Item = Self> {
+    pub fn offered(listener: &ListenerLogins) -> impl Iterator<Item = Self> {
         let has_passwords = listener.mechanisms.iter().any(|it| matches!(it.0, Mechanism::Plain | Mechanism::Scram(_)));
         let bearer = listener.offers(Mechanism::OAuthBearer).then_some(Self::Bearer);
         has_passwords.then_some(Self::Basic).into_iter().chain(bearer)
     }
 
     /// The scheme and the credentials in `header`, if `listener` takes that scheme.
-    pub(crate) fn of<'a>(header: &'a [u8], listener: &ListenerLogins) -> Option<(Self, &'a str)> {
+    pub fn of<'a>(header: &'a [u8], listener: &ListenerLogins) -> Option<(Self, &'a str)> {
         let (name, credentials) = str::from_utf8(header).ok()?.split_once(' ')?;
         Some((Self::offered(listener).find(|scheme| scheme.name().eq_ignore_ascii_case(name))?, credentials.trim()))
     }
 
-    pub(crate) async fn check(self, attempt: &Attempt<'_>, credentials: &str) -> Result<Identity, Refusal> {
+    pub async fn check(self, attempt: &Attempt<'_>, credentials: &str) -> Result<Identity, Refusal> {
         match self {
             Self::Bearer => oauth::identify(attempt, credentials).await,
             Self::Basic => {
@@ -53,7 +53,7 @@ impl Scheme {
 
 impl Attempt<'_> {
     /// Checks the password of a header or of the console's form.
-    pub(crate) async fn check_password(&self, user: &str, password: &str) -> Result<Identity, Refusal> {
+    pub async fn check_password(&self, user: &str, password: &str) -> Result<Identity, Refusal> {
         if !Scheme::offered(self.listener).any(|scheme| scheme == Scheme::Basic) {
             return Err(Refusal::new("no mechanism of the listener has passwords"));
         }

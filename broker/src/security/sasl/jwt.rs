@@ -19,7 +19,7 @@ use super::{Identity, Refusal};
 
 /// The demands on a token's claims.
 #[derive(Clone, Debug)]
-pub(crate) struct TokenRules {
+pub struct TokenRules {
     pub(crate) audience: Audience,
     /// `sasl.oauthbearer.expected.issuer`.
     pub(crate) issuer: Option<String>,

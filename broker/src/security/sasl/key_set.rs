@@ -53,7 +53,7 @@ pub(crate) struct Refresh {
 
 /// The keys, and the state of reading them.
 #[derive(Debug)]
-pub(crate) struct KeySet {
+pub struct KeySet {
     source: KeySource,
     refresh: Refresh,
     keys: ArcSwap<Keys>,
@@ -79,7 +79,7 @@ impl KeySet {
     }
 
     /// Reads the keys before the first login needs them, on a thread that ends by itself.
-    pub(crate) fn prefetch(self: Arc<Self>) -> std::io::Result<()> {
+    pub fn prefetch(self: Arc<Self>) -> std::io::Result<()> {
         let runtime = one_thread_runtime()?;
         let thread = std::thread::Builder::new().name("weir-token-keys".into());
         thread.spawn(move || runtime.block_on(self.renew(|_| false))).map(drop)

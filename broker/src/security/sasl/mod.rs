@@ -34,39 +34,39 @@ use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret};
 
 use super::{DelegationTokens, SealingKey};
 pub(crate) use credentials::Credentials;
-pub(crate) use http::Scheme;
+pub use http::Scheme;
 pub(crate) use jwt::{Audience, TokenRules};
 pub(crate) use key_set::{KeySet, KeySource, Refresh};
-pub(crate) use stored_login::StoredLogin;
+pub use stored_login::StoredLogin;
 
 /// The most characters of a name that a refusal keeps.
 const MAX_SHOWN_NAME_CHARS: usize = 128;
 
 /// Everything that a node checks logins with.
 #[derive(Debug)]
-pub(crate) struct Logins {
+pub struct Logins {
     pub(crate) node: BrokerId,
     /// The listeners that use SASL, by name.
-    pub(crate) listeners: HashMap<String, ListenerLogins>,
-    pub(crate) credentials: Credentials,
-    pub(crate) delegation_tokens: Option<DelegationTokens>,
+    pub listeners: HashMap<String, ListenerLogins>,
+    pub credentials: Credentials,
+    pub delegation_tokens: Option<DelegationTokens>,
     /// The key of access keys' secrets.
-    pub(crate) sealing_key: Option<SealingKey>,
+    pub sealing_key: Option<SealingKey>,
     /// `connection.failed.authentication.delay.ms`.
-    pub(crate) failure_delay: Duration,
+    pub failure_delay: Duration,
 }
 
 /// The settings of one listener.
 #[derive(Debug, Default)]
-pub(crate) struct ListenerLogins {
+pub struct ListenerLogins {
     /// The enabled mechanisms, each with its `connections.max.reauth.ms`.
     pub(crate) mechanisms: Vec<(Mechanism, Option<Duration>)>,
     /// The hashes of the passwords in the JAAS line of PLAIN, by user.
-    pub(crate) plain_users: HashMap<String, Secret>,
+    pub plain_users: HashMap<String, Secret>,
     /// The SCRAM login with which this node dials the listener on other nodes. It holds for them too while the metadata
     /// has no such user, because nodes must reach each other before there is any metadata.
     pub(crate) own_scram_login: Option<OwnLogin>,
-    pub(crate) tokens: Option<(Arc<KeySet>, TokenRules)>,
+    pub tokens: Option<(Arc<KeySet>, TokenRules)>,
     /// `sasl.iam.hosts`.
     pub(crate) iam_hosts: Vec<String>,
 }
@@ -82,7 +82,7 @@ pub(crate) struct OwnLogin {
 
 impl Logins {
     /// Whether this node logs in as the user of `change`, and with another password than the change leaves.
-    pub(crate) fn contradicts_own_login(&self, change: &CredentialChange) -> bool {
+    pub fn contradicts_own_login(&self, change: &CredentialChange) -> bool {
         let own = self.listeners.values().filter_map(|listener| listener.own_scram_login.as_ref());
         let Some(mechanism) = change.mechanism else { return false };
         // Any mechanism counts, because a command that sets a password for both must not succeed in part.
@@ -109,15 +109,15 @@ impl ListenerLogins {
 }
 
 /// The circumstances of one message.
-pub(crate) struct Attempt<'a> {
-    pub(crate) logins: &'a Logins,
-    pub(crate) listener: &'a ListenerLogins,
-    pub(crate) listener_name: &'a str,
+pub struct Attempt<'a> {
+    pub logins: &'a Logins,
+    pub listener: &'a ListenerLogins,
+    pub listener_name: &'a str,
     /// The address that the client has reached.
-    pub(crate) local_address: IpAddr,
+    pub local_address: IpAddr,
     /// `None` while the node has not read the metadata.
-    pub(crate) image: Option<&'a MetadataImage>,
-    pub(crate) now_ms: i64,
+    pub image: Option<&'a MetadataImage>,
+    pub now_ms: i64,
 }
 
 /// A login in progress.
@@ -147,16 +147,16 @@ pub(crate) enum Step {
 
 /// A client that has proved who it is.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Identity {
-    pub(crate) user: String,
+pub struct Identity {
+    pub user: String,
     /// The time at which its token expires, in milliseconds since 1970.
-    pub(crate) expires_ms: Option<i64>,
-    pub(crate) is_by_delegation_token: bool,
-    pub(crate) stored: Option<StoredLogin>,
+    pub expires_ms: Option<i64>,
+    pub is_by_delegation_token: bool,
+    pub stored: Option<StoredLogin>,
 }
 
 impl Identity {
-    pub(crate) fn of(user: impl Into<String>) -> Self {
+    pub fn of(user: impl Into<String>) -> Self {
         Self { user: user.into(), expires_ms: None, is_by_delegation_token: false, stored: None }
     }
 
@@ -172,9 +172,9 @@ impl Identity {
 
 /// A failed login.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub struct Refusal {
     /// The cause, for the operator.
-    pub(crate) reason: String,
+    pub reason: String,
     /// The text for the client; `None` for Kafka's general one.
     pub(crate) told: Option<String>,
     /// The start of the name that the client claimed, if a user of that name exists. Any other text may be a password
@@ -183,7 +183,7 @@ pub(crate) struct Refusal {
 }
 
 impl Refusal {
-    pub(crate) fn new(reason: impl Into<String>) -> Self {
+    pub fn new(reason: impl Into<String>) -> Self {
         Self { reason: reason.into(), told: None, user: None }
     }
 

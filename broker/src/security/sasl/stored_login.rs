@@ -7,7 +7,7 @@ use weir_protocol::sasl::{ScramCredential, ScramMechanism};
 
 /// A login with a password of the JAAS line, or with an OAuth token, has none.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum StoredLogin {
+pub enum StoredLogin {
     Password(ScramMechanism, Arc<ScramCredential>),
     /// A password of this node's settings that the metadata lack: a first credential, or the node's own login. Each node
     /// salts it differently, so the credential that is stored next stands for it.
@@ -22,7 +22,7 @@ pub(crate) enum StoredLogin {
 
 impl StoredLogin {
     /// Whether the entry of `user` is deleted or replaced.
-    pub(crate) fn is_revoked(&self, image: &MetadataImage, user: &str) -> bool {
+    pub fn is_revoked(&self, image: &MetadataImage, user: &str) -> bool {
         let accounts = image.accounts();
         match self {
             Self::Password(mechanism, credential) => accounts.credential(user, *mechanism) != Some(credential),

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use weir_config::{BrokerConfig, ConfigError, Key, ListenerConfig, SecurityProtocol, Settings, Text, host_name, key};
 use weir_controller::image::MetadataImage;
 use weir_coordinator::CONSUMER_OFFSETS;
 use weir_protocol::acl::{self, AUTHORISERS, AddressRange, STANDARD_AUTHORISER, WILDCARD_PRINCIPAL};
@@ -10,9 +11,6 @@ use weir_quorum::ConfiguredVoters;
 
 use super::listener::{Dialled, own_login};
 use super::{non_empty, wrong};
-use crate::config::host_name;
-use crate::config::{BrokerConfig, ConfigError, Key, ListenerConfig, Settings, Text, key};
-use crate::net::SecurityProtocol;
 use crate::process::StartError;
 use crate::security::tls as tls_settings;
 use crate::security::{AclAuthoriser, Asker, Authoriser, Operation, Principal, Resource, Security};
@@ -55,7 +53,7 @@ fn super_users(settings: &Settings) -> impl Iterator<Item = &str> {
 
 /// Checks that controllers with this node's settings would take its calls. The calls between voters come before any ACL is
 /// read, so only a super user's are taken. A voter that is alone needs none, and its brokers repeat theirs.
-pub(crate) fn check_controller_principal(config: &BrokerConfig, security: &Security) -> Result<(), StartError> {
+pub fn check_controller_principal(config: &BrokerConfig, security: &Security) -> Result<(), StartError> {
     if config.quorum.is_none() || !config.roles.controller {
         return Ok(());
     }
@@ -84,7 +82,7 @@ fn is_at(listener: &ListenerConfig, host: &str, port: u16) -> bool {
 
 /// Checks that brokers with this node's settings would let it replicate. A node that is a cluster by itself dials no
 /// broker, and is refused only if no client at all could do anything.
-pub(crate) fn check_broker_principal(
+pub fn check_broker_principal(
     config: &BrokerConfig,
     security: &Security,
     image: &MetadataImage,

@@ -11,13 +11,13 @@
 use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use weir_config::{BrokerConfig, ConfigError, Key, Settings, Text, key};
 use weir_controller::record::UserScramCredentialRecord;
 use weir_protocol::sasl::{Mechanism, ScramCredential, ScramMechanism, Secret, scram};
 
 use super::wrong;
-use crate::config::{BrokerConfig, ConfigError, Key, Settings, Text, key};
 
-pub(crate) const KEY: Key<Text> = key!("sasl.scram.first.credentials");
+pub const KEY: Key<Text> = key!("sasl.scram.first.credentials");
 const FORM: &str = "is not of the form SCRAM-SHA-512=[name=NAME,password=PASSWORD]";
 
 /// The credentials of the setting, and those of `kafka-storage format` for which the setting has none.
@@ -29,7 +29,7 @@ pub(super) fn read(config: &BrokerConfig) -> Result<Vec<UserScramCredentialRecor
 }
 
 /// Reads a text that is one credential, in which a password may have a `]`. The error repeats nothing of the text.
-pub(crate) fn parse_credential(text: &str) -> Result<UserScramCredentialRecord, &'static str> {
+pub fn parse_credential(text: &str) -> Result<UserScramCredentialRecord, &'static str> {
     let mut rest = text.trim();
     let credential = next(&mut rest, |value| value.find(',').or(value.rfind(']')))?;
     if rest.is_empty() { Ok(credential) } else { Err(FORM) }

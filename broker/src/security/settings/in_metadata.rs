@@ -1,13 +1,13 @@
 //! The check of a controller's settings against the metadata.
 
+use weir_config::encryption::KEY_FILE;
+use weir_config::{BrokerConfig, ConfigError};
 use weir_controller::image::MetadataImage;
 
 use super::wrong;
-use crate::config::encryption::KEY_FILE;
-use crate::config::{BrokerConfig, ConfigError};
 
 /// Stops a controller without a master key whose brokers all have one. A broker's registration is refused instead.
-pub(crate) fn check_master_key(config: &BrokerConfig, image: &MetadataImage) -> Result<(), ConfigError> {
+pub fn check_master_key(config: &BrokerConfig, image: &MetadataImage) -> Result<(), ConfigError> {
     let is_encrypted = image.broker_count() > 0 && image.brokers().all(|broker| broker.has_master_key());
     if !is_encrypted || config.is_encrypted() || config.declines_encryption() {
         return Ok(());

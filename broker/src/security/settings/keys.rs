@@ -4,12 +4,11 @@
 use std::path::Path;
 use std::time::Duration;
 
+use weir_config::{ConfigError, Key, Settings, Text, key};
 use weir_protocol::sasl::jaas::{self, LoginModule};
 use weir_protocol::sasl::{Mechanism, Secret};
 
 use super::{jaas_file, non_empty, wrong};
-use crate::config::{ConfigError, Settings};
-use crate::config::{Key, Text, key};
 
 pub(super) const JAAS: &str = "sasl.jaas.config";
 pub(super) const JAAS_FILE: Key<Text> = key!("sasl.jaas.location");

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use weir_client::Login;
+use weir_config::definition::list;
+use weir_config::{BrokerConfig, ConfigError, Key, SecurityProtocol, Settings, Text, key};
 use weir_protocol::sasl::{Mechanism, ScramMechanism};
 
 use super::keys::{JAAS, Keys, file_path};
 use super::tokens::{self, KEYS_URL};
 use super::wrong;
-use crate::config::definition::list;
-use crate::config::{BrokerConfig, ConfigError, Key, Settings, Text, key};
-use crate::net::SecurityProtocol;
 use crate::process::troubles::Troubles;
 use crate::security::sasl::{ListenerLogins, OwnLogin};
 
@@ -19,14 +18,14 @@ const ALTERNATIVES: &str = "SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or 
 
 /// The listeners that a node dials on other nodes.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Dialled {
+pub enum Dialled {
     Brokers,
     Controllers,
 }
 
 impl Dialled {
     /// The name and the protocol of that listener; `None` if this node dials none.
-    pub(crate) fn listener(self, config: &BrokerConfig) -> Option<(&str, SecurityProtocol)> {
+    pub fn listener(self, config: &BrokerConfig) -> Option<(&str, SecurityProtocol)> {
         let quorum = config.quorum.as_ref()?;
         match self {
             Self::Controllers => Some((&quorum.listener_name, quorum.protocol)),
@@ -113,7 +112,7 @@ pub(super) fn logins(
 }
 
 /// The login with which this node dials other nodes; `None` if their listener has no SASL.
-pub(crate) fn own_login(config: &BrokerConfig, dialled: Dialled) -> Result<Option<Login>, ConfigError> {
+pub fn own_login(config: &BrokerConfig, dialled: Dialled) -> Result<Option<Login>, ConfigError> {
     const TOKEN_URL: Key<Text> = key!("sasl.oauthbearer.token.endpoint.url");
     let Some((listener, _)) = dialled.listener(config).filter(|(_, protocol)| protocol.uses_sasl()) else {
         return Ok(None);

@@ -26,26 +26,28 @@ use std::io::Read;
 use std::time::Duration;
 
 use weir_client::TlsConfig;
+use weir_config::definition::list;
+use weir_config::{BrokerConfig, ConfigError, Settings, key, secrets};
 use weir_controller::decide::check_topic_name;
 use weir_protocol::sasl::{Mechanism, Secret};
 
-use crate::config::definition::list;
-use crate::config::{BrokerConfig, ConfigError, Settings, key, secrets};
 use crate::process::troubles::Troubles;
 use crate::security::audit::{Audit, AuditSettings, Backlog, Kind};
 use crate::security::sasl::{Credentials, Logins};
 use crate::security::{DelegationTokens, SealingKey, Security};
-pub(crate) use authoriser::{check_broker_principal, check_controller_principal, has_rights_of_a_node};
-pub(crate) use first_credentials::{KEY as FIRST_CREDENTIALS_KEY, parse_credential};
-pub(crate) use in_metadata::check_master_key;
-pub(crate) use listener::{Dialled, own_login};
+pub use authoriser::check_broker_principal;
+pub use authoriser::check_controller_principal;
+pub(crate) use authoriser::has_rights_of_a_node;
+pub use first_credentials::{KEY as FIRST_CREDENTIALS_KEY, parse_credential};
+pub use in_metadata::check_master_key;
+pub use listener::{Dialled, own_login};
 use weir_coordinator::is_internal;
 
 /// The longest key file that is read.
 const MAX_KEY_FILE_BYTES: u64 = 1024;
 
 /// The security of a node, and the audit events that its broker writes to a topic.
-pub(crate) fn security(config: &BrokerConfig, troubles: &Troubles) -> Result<(Security, Option<Backlog>), ConfigError> {
+pub fn security(config: &BrokerConfig, troubles: &Troubles) -> Result<(Security, Option<Backlog>), ConfigError> {
     let settings = &config.settings;
     let sealing_key = sealing_key(settings)?;
     let decoy_key = sealing_key.as_ref().map(|key| key.derived("salts of unknown users"));

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use weir_client::http::{http_url, system_authorities};
 use weir_client::{SslKeys, TlsConfig};
+use weir_config::definition::list;
+use weir_config::http_client::proxies;
+use weir_config::{ConfigError, Key, Text, key};
 use weir_private::troubles::{Facts, Severity, Trouble};
 
 use super::keys::{JAAS, Keys, file_path};
-use crate::config::definition::list;
-use crate::config::http_client::proxies;
-use crate::config::{ConfigError, Key, Text, key};
 use crate::process::troubles::Troubles;
 use crate::security::sasl::{Audience, KeySet, KeySource, Refresh, TokenRules};
 

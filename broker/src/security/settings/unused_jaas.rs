@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use weir_config::BrokerConfig;
 use weir_protocol::ordered::Ordered;
 use weir_protocol::sasl::Mechanism;
 use weir_protocol::sasl::jaas::{self, LoginModule};
@@ -11,7 +12,6 @@ use weir_protocol::sasl::jaas::{self, LoginModule};
 use super::keys::{JAAS, JAAS_FILE, Keys, read_jaas_file};
 use super::listener::{Dialled, dialled_keys};
 use super::{jaas_file, non_empty};
-use crate::config::BrokerConfig;
 use crate::security::sasl::Logins;
 
 const ONLY_PLAIN: &str = "only PLAIN takes users from options user_NAME, and SCRAM's come from `weir user` or \

@@ -1,7 +1,8 @@
 //! The reasons why a listener's TLS settings cannot be used.
 
-use crate::config::ConfigError;
-use crate::config::providers::LookupError;
+use weir_config::ConfigError;
+use weir_config::providers::LookupError;
+
 use crate::net::TlsConfigError;
 use crate::process::StartError;
 

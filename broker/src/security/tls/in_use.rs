@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use weir_client::TlsConfig;
+use weir_config::effective::Layers;
 
 use super::error::Fault;
 use super::flaws::Trial;
 use super::nodes::Nodes;
 use super::peers;
 use super::source::{Loaded, Source, Uses};
-use crate::config::effective::Layers;
 use crate::net::TlsServerConfig;
 
 /// Time after which settings that were not taken are tried again although nothing has changed. The file may have been

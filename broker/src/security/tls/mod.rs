@@ -34,15 +34,15 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use weir_client::{TlsConfig, TrustStore};
+use weir_config::effective::Layers;
+use weir_config::in_metadata::layers;
+use weir_config::{BrokerConfig, SecurityProtocol, Settings};
 use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
 use weir_protocol::clock::now_ms;
 use weir_quorum::{Controller, MetadataPublisher};
 
-use crate::config::effective::Layers;
-use crate::config::in_metadata::layers;
-use crate::config::{BrokerConfig, Settings};
-use crate::net::{SecurityProtocol, TlsServerConfig};
+use crate::net::TlsServerConfig;
 use crate::process::troubles::Troubles;
 use crate::security::Security;
 use crate::security::sealed_settings;
@@ -70,7 +70,7 @@ pub(crate) fn own_name(settings: &Settings, listener: &str) -> Result<Option<Str
 }
 
 /// The TLS settings of all listeners of a node, and of its connections to other nodes.
-pub(crate) struct Certificates {
+pub struct Certificates {
     nodes: Nodes,
     troubles: Troubles,
     /// Not under the lock, because the controller's thread must not wait for a disk or for another node.
@@ -100,11 +100,11 @@ struct State {
 
 /// The state of the certificates, for metrics and for the console's sessions.
 #[derive(Debug, Default)]
-pub(crate) struct Status {
+pub struct Status {
     /// The first expiry in seconds since 1970, by listener and store.
-    pub(crate) expiries: BTreeMap<(String, &'static str), i64>,
+    pub expiries: BTreeMap<(String, &'static str), i64>,
     /// Whether older settings are in use because the present ones were not taken, by listener.
-    pub(crate) failed: BTreeMap<String, bool>,
+    pub failed: BTreeMap<String, bool>,
     /// The trust stores in use, by listener.
     pub(crate) trust_stores: BTreeMap<String, Arc<TrustStore>>,
 }
@@ -117,7 +117,7 @@ impl std::fmt::Debug for Certificates {
 
 impl Certificates {
     /// No listener yet.
-    pub(crate) fn new(config: &BrokerConfig, security: &Arc<Security>, troubles: &Troubles) -> Arc<Self> {
+    pub fn new(config: &BrokerConfig, security: &Arc<Security>, troubles: &Troubles) -> Arc<Self> {
         Arc::new(Self {
             nodes: Nodes { config: config.clone(), security: security.clone(), controller: OnceLock::new() },
             troubles: troubles.clone(),
@@ -129,7 +129,7 @@ impl Certificates {
     }
 
     /// The settings with which `listener` accepts connections. They follow later changes.
-    pub(crate) fn accepting(
+    pub fn accepting(
         self: &Arc<Self>,
         listener: &str,
         protocol: SecurityProtocol,
@@ -139,7 +139,7 @@ impl Certificates {
     }
 
     /// The settings for dialling a listener of this name on other nodes. They follow later changes.
-    pub(crate) fn dialling(
+    pub fn dialling(
         self: &Arc<Self>,
         listener: &str,
         protocol: SecurityProtocol,
@@ -150,7 +150,7 @@ impl Certificates {
 
     /// Takes the settings that were changed in an earlier run, and follows the metadata from now on. Only later changes
     /// are tried on the other nodes: those of an earlier run were tried then.
-    pub(crate) fn join(self: &Arc<Self>, controller: &Arc<Controller>) {
+    pub fn join(self: &Arc<Self>, controller: &Arc<Controller>) {
         if self.are_used() {
             controller.subscribe(Box::new(Follower(self.clone())));
             self.reload(&mut self.state.lock(), Duration::ZERO);
@@ -163,13 +163,13 @@ impl Certificates {
         !self.status.load().failed.is_empty()
     }
 
-    pub(crate) fn status(&self) -> Arc<Status> {
+    pub fn status(&self) -> Arc<Status> {
         self.status.load_full()
     }
 
     /// Checks that the listeners that `keys` concern would take `set` as this node's own settings. Reads files, and asks
     /// other nodes.
-    pub(crate) fn check(&self, set: &ResourceConfigs, keys: &[Arc<str>]) -> Result<(), TlsSettingsError> {
+    pub fn check(&self, set: &ResourceConfigs, keys: &[Arc<str>]) -> Result<(), TlsSettingsError> {
         let changed = Changed { own: self.opened(set), cluster: self.changed.load().cluster.clone() };
         let is_concerned = |used: &&InUse| {
             let prefix = format!("listener.name.{}.ssl.", used.listener.to_ascii_lowercase());

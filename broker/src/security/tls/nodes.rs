@@ -3,10 +3,9 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use weir_client::Address;
+use weir_config::{BrokerConfig, host_name};
 use weir_quorum::{ConfiguredVoters, Controller};
 
-use crate::config::BrokerConfig;
-use crate::config::host_name;
 use crate::security::settings::{Dialled, has_rights_of_a_node};
 use crate::security::{Principal, Security};
 

@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use weir_client::x509::Certificate;
 use weir_client::{Identity, SslKeys, StoreFault, TlsConfig, TrustStore};
+use weir_config::broker_keys::broker_key;
+use weir_config::effective::Layers;
+use weir_config::providers::{self, LookupError};
+use weir_config::{ConfigError, key};
 
 use super::error::Fault;
 use super::expiry::Expiries;
 use super::principal_rules::PrincipalRules;
-use crate::config::broker_keys::broker_key;
-use crate::config::effective::Layers;
-use crate::config::providers::{self, LookupError};
-use crate::config::{ConfigError, key};
 use crate::net::{ClientAuth, NameMapping, TlsServerConfig, TlsSettings};
 
 const CLIENT_AUTH: &str = "ssl.client.auth";

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
 use weir_admin::queues::readers;
-use weir_broker::config::topic_keys::{TOPIC_KEYS, UNLISTED_TOPIC_KEYS};
 use weir_client::{Admin, one_thread_runtime};
+use weir_config::topic_keys::{TOPIC_KEYS, UNLISTED_TOPIC_KEYS};
 
 use super::{ConfigFile, ConnectionOptions};
 

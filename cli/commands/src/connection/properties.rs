@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
-use weir_broker::config::properties;
+use weir_config::properties;
 use weir_protocol::ordered::Ordered;
 
 use crate::error::{CommandError, Failure};

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use weir_admin::finding::some;
-use weir_broker::config::{Settings, key};
-use weir_broker::server::Node;
 use weir_client::host::Owner;
 use weir_client::{Admin, Client, ClientConfig};
+use weir_config::{Settings, key};
+use weir_node::server::Node;
 use weir_protocol::acl;
 use weir_services::Services;
 

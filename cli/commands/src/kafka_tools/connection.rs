@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use clap::Args;
 use tokio::time::Instant;
-use weir_broker::config::properties::{self, Property};
 use weir_client::{Client, ClientConfig, ClientError};
+use weir_config::properties::{self, Property};
 
 use super::ToolError;
 use crate::connection::{self, Properties};

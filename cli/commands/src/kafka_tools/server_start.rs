@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::Parser;
-use weir_broker::config::BrokerConfig;
+use weir_config::BrokerConfig;
 use weir_services::NewConsole;
 
 use super::{Words, daemon, parse};

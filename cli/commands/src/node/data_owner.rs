@@ -11,8 +11,8 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use weir_broker::config::BrokerConfig;
-use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
+use weir_config::BrokerConfig;
+use weir_config::kafka_images::DEFAULTS_VARIABLE;
 
 /// The user of apache/kafka and cp-kafka, who gets directories that belong to nobody but root.
 const DEFAULT_OWNER: Owner = Owner { user: 1000, group: 0 };

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use weir_broker::config::kafka_images::{DEFAULTS_VARIABLE, KAFKA_OPTS, is_image_variable};
-use weir_broker::config::{ENVIRONMENT_PREFIX, Settings, SettingsWarning};
+use weir_config::kafka_images::{DEFAULTS_VARIABLE, KAFKA_OPTS, is_image_variable};
+use weir_config::{ENVIRONMENT_PREFIX, Settings, SettingsWarning};
 
 /// The sources of a node's configuration.
 #[derive(Debug, Args)]

@@ -3,9 +3,9 @@
 
 use std::net::{SocketAddr, TcpListener};
 
-use weir_broker::config::{Settings, key};
 use weir_broker::net::BindError;
 use weir_broker::process::StartError;
+use weir_config::{Settings, key};
 
 /// Distance from the taken port to the first one that is tried. The ports just above Kafka's often serve other
 /// listeners.

@@ -12,8 +12,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use uuid::Uuid;
-use weir_broker::config::kafka_images::DEFAULTS_VARIABLE;
-use weir_broker::config::{BrokerConfig, ENVIRONMENT_PREFIX, Settings, serverless};
+use weir_config::kafka_images::DEFAULTS_VARIABLE;
+use weir_config::{BrokerConfig, ENVIRONMENT_PREFIX, Settings, serverless};
 
 /// The source of this module's lines in the log.
 const LOG_TARGET: &str = "weir::serve";

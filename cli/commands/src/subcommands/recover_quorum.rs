@@ -1,8 +1,8 @@
 //! `weir recover-quorum`: the last resort after the majority of the controllers is lost for good.
 
 use clap::Args;
-use weir_broker::config::BrokerConfig;
-use weir_broker::server::recover_quorum;
+use weir_config::BrokerConfig;
+use weir_node::server::recover_quorum;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::ordered::Ordered;
 

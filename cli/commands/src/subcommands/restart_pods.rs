@@ -2,10 +2,10 @@
 
 use clap::Args;
 use tokio::signal::unix::{SignalKind, signal};
-use weir_broker::config::BrokerConfig;
 use weir_broker::process::logging::{self, LogFormat};
-use weir_broker::serverless::provisioner::restart_outdated_pods;
 use weir_client::one_thread_runtime;
+use weir_config::BrokerConfig;
+use weir_node::serverless::provisioner::restart_outdated_pods;
 
 use crate::node::NodeOptions;
 use crate::terminal;

@@ -11,10 +11,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use uuid::Uuid;
-use weir_broker::config::catalog::Catalog;
 use weir_broker::partition::decide::{
     Candidate, FetchedPartition, FollowerFetch, FollowerStep, IsrProposal, LocalLog, Restart, RollCall,
 };
+use weir_config::catalog::Catalog;
 use weir_controller::decide::{
     AlteredPartition, AssignReplicasToDirsRequest, ConfigCatalog, LogReport, LogState, ReplicaDirectory,
     ReportLogsRequest, awaits_reports,

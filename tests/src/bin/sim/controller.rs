@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use uuid::Uuid;
-use weir_broker::config::catalog::Catalog;
+use weir_config::catalog::Catalog;
 use weir_controller::decide::{
     AlterPartitionRequest, BrokerHeartbeatRequest, Context, ControllerRequest, ControllerResponse, Defaults,
     ElectLeaderlessRequest, FenceBrokerRequest, FullLogDirs, LogReport, PartitionIsrChange, RegisterBrokerRequest,

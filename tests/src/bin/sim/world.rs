@@ -11,8 +11,8 @@ use std::sync::{Arc, LazyLock};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
-use weir_broker::config::Settings;
-use weir_broker::config::catalog::Catalog;
+use weir_config::Settings;
+use weir_config::catalog::Catalog;
 use weir_controller::image::DIRECTORY_UNASSIGNED;
 use weir_protocol::ids::BrokerId;
 

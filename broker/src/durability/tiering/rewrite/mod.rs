@@ -19,6 +19,8 @@ use std::time::Duration;
 
 use ahash::AHashSet;
 use tokio::time::Instant;
+use weir_config::in_metadata::topic_config;
+use weir_config::key;
 use weir_controller::image::MetadataImage;
 use weir_controller::record::BucketPointer;
 use weir_protocol::bucket::ObjectId;
@@ -27,8 +29,6 @@ use weir_protocol::clock::now_ms;
 use super::splice::{Edit, SpliceError};
 use super::sweep::{Sparse, contents, survey};
 use super::{Tiering, is_of_object};
-use crate::config::in_metadata::topic_config;
-use crate::config::key;
 use crate::partition::PartitionKey;
 use batch::{Batch, Move};
 use merges::Merges;

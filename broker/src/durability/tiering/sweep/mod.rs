@@ -104,13 +104,13 @@ impl Tiering {
     }
 
     /// The sizes as of this broker's last sweep, unless another broker sweeps by now.
-    pub(crate) fn swept_space(&self) -> Option<Space> {
+    pub fn swept_space(&self) -> Option<Space> {
         let (sweep, space) = (*self.figures.space.lock())?;
         (self.node.image().bucket().state().sweep <= sweep.saturating_add(1)).then_some(space)
     }
 
     /// Lists the cluster's objects. Only the sweep knows which of them are kept. Runs on [`Self::runtime`].
-    pub(crate) async fn present_space(&self) -> Result<Space, BucketError> {
+    pub async fn present_space(&self) -> Result<Space, BucketError> {
         let data = listing::totals(self, &self.path(Folder::Data)).await?;
         let manifests = listing::totals(self, &self.path(Folder::Manifests)).await?;
         self.space(data, manifests, self.swept_space().and_then(|space| space.kept_bytes)).await

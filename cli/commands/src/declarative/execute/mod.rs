@@ -6,9 +6,9 @@ mod link;
 use std::collections::BTreeMap;
 
 use weir_admin::moves::replication::ReplicationChange;
-use weir_broker::config::broker_keys::broker_key;
-use weir_broker::config::definition::Update;
 use weir_client::{Admin, ClientError, ConfigChange, NewTopic, TopicSelector};
+use weir_config::broker_keys::broker_key;
+use weir_config::definition::Update;
 use weir_protocol::acl::Acl;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::sasl::{ScramMechanism, Secret};

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use weir_admin::access::acls::{self, Fault, Selection};
 use weir_admin::access::quotas::{self, OwnerFault};
 use weir_admin::text::quantity;
-use weir_broker::config::{broker_keys, group_keys, topic_keys};
+use weir_config::{broker_keys, group_keys, topic_keys};
 use weir_controller::moves::REPLICAS_CONFIGS;
 use weir_protocol::acl::Acl;
 use weir_protocol::quota::{QuotaEntity, QuotaKey};

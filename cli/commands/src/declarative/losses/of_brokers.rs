@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use weir_admin::setting::{Setting, Source};
 use weir_admin::topics::losses::{Changes, inherited};
-use weir_broker::config::broker_keys::broker_key;
+use weir_config::broker_keys::broker_key;
 use weir_protocol::acl::{Acl, PatternType, Permission, WILDCARD};
 
 use crate::declarative::item::{Cluster, Item, Scope};

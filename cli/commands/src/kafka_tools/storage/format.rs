@@ -7,9 +7,9 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 use weir_broker::cluster::features::FEATURES;
-use weir_broker::config::BrokerConfig;
-use weir_broker::server::Formatted;
+use weir_config::BrokerConfig;
 use weir_controller::image::METADATA_VERSION_FEATURE;
+use weir_node::server::Formatted;
 use weir_quorum::ConfiguredVoters;
 use weir_storage::identity::{Owner, inspect};
 

@@ -1,7 +1,7 @@
 //! `kafka-storage info`: fails until a node's directories are formatted or used, so scripts ask it before they format.
 
-use weir_broker::config::BrokerConfig;
-use weir_broker::server::Formatted;
+use weir_config::BrokerConfig;
+use weir_node::server::Formatted;
 use weir_storage::identity::{MetaProperties, Owner, inspect};
 
 use crate::error::CommandError;

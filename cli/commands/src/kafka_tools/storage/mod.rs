@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand};
-use weir_broker::config::BrokerConfig;
+use weir_config::BrokerConfig;
 use weir_storage::identity::{format_uuid, random_uuid};
 
 use super::{ToolError, Words, options, parse};

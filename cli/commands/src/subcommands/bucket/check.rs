@@ -8,8 +8,8 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use weir_admin::finding::{Finding, Outcome, Severity, counted, some};
-use weir_broker::config::BrokerConfig;
 use weir_bucket::{Bucket, BucketConfig, BucketError, Step, TRIAL_BYTES, Trial};
+use weir_config::BrokerConfig;
 use weir_protocol::ordered::Ordered;
 use weir_storage::identity::{Owner, inspect};
 

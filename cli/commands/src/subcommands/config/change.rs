@@ -4,8 +4,8 @@ use clap::Args;
 use serde::Serialize;
 use weir_admin::setting::{Setting, Synonym, meant, settings, until_applied};
 use weir_admin::topics::min_insync;
-use weir_broker::config::serverless;
 use weir_client::{Admin, ConfigChange, ConfigResource};
+use weir_config::serverless;
 
 use crate::error::CommandError;
 use crate::input::help::examples;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use clap::Args;
 use serde::Serialize;
 use weir_admin::setting::{Setting, Source, meant, settings};
-use weir_broker::config::topic_keys::{TopicKey, UNLISTED_TOPIC_KEYS};
 use weir_client::{Admin, ConfigResource};
+use weir_config::topic_keys::{TopicKey, UNLISTED_TOPIC_KEYS};
 
 use crate::error::{CommandError, Failure};
 use crate::input::help::examples;

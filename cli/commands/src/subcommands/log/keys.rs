@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use weir_broker::config::encryption::KeySource;
+use weir_config::encryption::KeySource;
 use weir_storage::encryption::{KeyError, MasterKeys};
 use weir_storage::inspect::{Access, Target, TargetError};
 

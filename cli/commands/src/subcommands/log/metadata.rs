@@ -6,8 +6,8 @@
 
 use serde_json::{Value, json};
 use uuid::Uuid;
-use weir_broker::config::broker_keys::broker_key;
-use weir_broker::config::settings::listener_key;
+use weir_config::broker_keys::broker_key;
+use weir_config::settings::listener_key;
 use weir_controller::record::{ConfigRecord, ConfigResourceType, DecodeError, MetadataRecord, decode_change};
 use weir_protocol::records::RecordView;
 use weir_storage::identity::format_uuid;

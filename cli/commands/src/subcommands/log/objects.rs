@@ -8,11 +8,11 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use tokio::runtime::Runtime;
-use weir_broker::config::BrokerConfig;
-use weir_broker::config::encryption::key_wrap;
 use weir_bucket::layout::{Contained, HEADER_BYTES, LayoutError, Manifest, contents_range, decode_contents};
 use weir_bucket::{Bucket, BucketConfig, BucketError, FILES_FOLDER, Fault, Provider, TABLES_FOLDER};
 use weir_client::one_thread_runtime;
+use weir_config::BrokerConfig;
+use weir_config::encryption::key_wrap;
 use weir_protocol::bucket::ObjectId;
 
 use super::keys::{GIVE_KEYS, Keys};

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use serde_json::json;
 use weir_admin::text::shell::quoted;
-use weir_broker::config::encryption::KEY_FILE;
 use weir_client::Address;
+use weir_config::encryption::KEY_FILE;
 
 use super::authority::Authority;
 use super::design::{self, MASTER_KEY, NewNode, Ports, SECRETS_KEY, TRUST_STORE, folder_of};

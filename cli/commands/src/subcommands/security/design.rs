@@ -11,10 +11,9 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::Path;
 
-use weir_broker::config::ListenerConfig;
-use weir_broker::config::encryption::KEY_FILE;
-use weir_broker::net::SecurityProtocol;
 use weir_client::Address;
+use weir_config::encryption::KEY_FILE;
+use weir_config::{ListenerConfig, SecurityProtocol};
 use weir_protocol::acl::STANDARD_AUTHORISER;
 use weir_protocol::ordered::Ordered;
 

@@ -14,8 +14,8 @@ use clap::Args;
 use serde_json::json;
 use weir_admin::text::base64;
 use weir_admin::text::shell::quoted;
-use weir_broker::config::ListenerConfig;
 use weir_client::{Address, Admin};
+use weir_config::ListenerConfig;
 use weir_protocol::sasl::random_bytes;
 
 use super::authority::{Authority, NODE_PRINCIPAL};

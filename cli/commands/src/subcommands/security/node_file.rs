@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use weir_broker::config::{BrokerConfig, Settings, properties};
+use weir_config::{BrokerConfig, Settings, properties};
 
 use super::SetupError;
 

@@ -4,10 +4,9 @@
 
 use std::path::PathBuf;
 
-use weir_broker::config::effective::Source;
-use weir_broker::config::{BrokerConfig, ListenerConfig, key, serverless};
-use weir_broker::net::SecurityProtocol;
 use weir_client::{Admin, ConfigResource};
+use weir_config::effective::Source;
+use weir_config::{BrokerConfig, ListenerConfig, SecurityProtocol, key, serverless};
 use weir_quorum::ConfiguredVoters;
 
 use super::SetupError;

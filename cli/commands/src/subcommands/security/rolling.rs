@@ -10,11 +10,9 @@
 
 use std::path::Path;
 
-use weir_broker::config::ListenerConfig;
-use weir_broker::config::definition::list;
-use weir_broker::config::key;
-use weir_broker::net::SecurityProtocol;
 use weir_client::Address;
+use weir_config::definition::list;
+use weir_config::{ListenerConfig, SecurityProtocol, key};
 use weir_protocol::acl::{self, ANONYMOUS};
 use weir_protocol::ordered::Ordered;
 use weir_quorum::ConfiguredVoters;

@@ -1,8 +1,8 @@
 //! The web listener of a secured node: its port and its URL. It has the TLS and the logins of `CLIENTS_TLS`, which is the
 //! best secured listener.
 
-use weir_broker::config::ListenerConfig;
 use weir_client::Address;
+use weir_config::ListenerConfig;
 
 use super::SetupError;
 use super::design::{CLIENTS, FIRST_PORT, Ports, address, is_loopback};

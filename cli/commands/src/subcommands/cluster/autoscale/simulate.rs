@@ -9,10 +9,10 @@ use clap::Args;
 use serde::Serialize;
 use weir_admin::finding::counted;
 use weir_admin::text::{quantity, timestamp};
-use weir_broker::config::{Settings, SettingsWarning, serverless};
-use weir_broker::serverless::replayed::Shape;
+use weir_config::{Settings, SettingsWarning, serverless};
 use weir_controller::autoscale::{Limited, Replay, replay};
 use weir_controller::balance::Resource;
+use weir_node::serverless::replayed::Shape;
 
 use super::trace;
 use crate::error::CommandError;

@@ -1,7 +1,7 @@
 //! Checks of encryption at rest: the nodes without a master key, and the data that the others still hold in the clear.
 
 use weir_admin::finding::{Outcome, Severity, named};
-use weir_broker::config::encryption::{KEY, KEY_COMMAND, KEY_FILE};
+use weir_config::encryption::{KEY, KEY_COMMAND, KEY_FILE};
 use weir_private::troubles::{Facts, Kind, Trouble};
 use weir_protocol::ids::BrokerId;
 use weir_protocol::ordered::Ordered;

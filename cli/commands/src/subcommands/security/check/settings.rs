@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use weir_admin::finding::{Outcome, Severity, named};
-use weir_broker::config::definition::list;
 use weir_client::Address;
+use weir_config::definition::list;
 use weir_protocol::acl::{self, ANONYMOUS, AUTHORISERS};
 use weir_protocol::ordered::Ordered;
 

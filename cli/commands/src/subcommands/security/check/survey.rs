@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use weir_broker::config::definition::list;
-use weir_broker::config::effective::Source;
 use weir_client::{Admin, ClientError, ConfigResource};
+use weir_config::definition::list;
+use weir_config::effective::Source;
 use weir_private::accounts::{AccountsRequest, AccountsResponse};
 use weir_private::troubles::Trouble;
 use weir_protocol::acl::{Acl, AclFilter};

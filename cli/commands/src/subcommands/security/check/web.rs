@@ -1,8 +1,8 @@
 //! Checks of the web listener. It has the logins of a Kafka listener, but may be bound to more addresses than that one.
 
 use weir_admin::finding::{Outcome, Severity};
-use weir_broker::config::definition::list;
 use weir_client::http::{Url, http_url};
+use weir_config::definition::list;
 
 use super::found;
 use super::settings::{brokers, takes_anonymous};
@@ -13,7 +13,7 @@ use crate::subcommands::security::web::{LISTENER, SECURED_AS};
 const CLOSE_IT: &str =
     "name a listener with SASL_SSL in web.security.listener.name, or set web.listener=127.0.0.1:9080";
 
-/// The Kafka listener whose security the web listener has, by the rule of [`weir_broker::config::web`].
+/// The Kafka listener whose security the web listener has, by the rule of [`weir_config::web`].
 fn secured_as(settings: &BrokerSettings) -> Option<Listener> {
     let names = |key, listener: &Listener| list(settings.text(key)).any(|it| it.eq_ignore_ascii_case(&listener.name));
     let has_name = !settings.text("inter.broker.listener.name").is_empty();

@@ -8,9 +8,9 @@ use std::io;
 
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use weir_broker::config::{Settings, serverless};
-use weir_broker::serverless::replayed::Shape;
+use weir_config::{Settings, serverless};
 use weir_controller::autoscale::{TracePoint, replay};
+use weir_node::serverless::replayed::Shape;
 
 use super::Bench;
 use crate::report::{Measured, Sheet};
