@@ -89,6 +89,7 @@ pub struct StorageContext {
     tight: AtomicBool,
     /// Whether a firm hold may have kept records that a tight disk gives up.
     has_held: AtomicBool,
+    nearly_full: AtomicBool,
     full: AtomicBool,
     /// Half of the reserve is used up.
     refuses_replicas: AtomicBool,
@@ -132,6 +133,7 @@ impl StorageContext {
             offline: OnceLock::new(),
             tight: AtomicBool::new(false),
             has_held: AtomicBool::new(false),
+            nearly_full: AtomicBool::new(false),
             full: AtomicBool::new(false),
             refuses_replicas: AtomicBool::new(false),
             out_of_room: AtomicBool::new(false),
@@ -276,6 +278,15 @@ impl StorageContext {
 
     pub(crate) fn set_tight(&self, tight: bool) {
         self.tight.store(tight, Ordering::Relaxed);
+    }
+
+    /// True while the disk is about to refuse clients' appends, or does.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.nearly_full.load(Ordering::Relaxed) || self.is_full()
+    }
+
+    pub(crate) fn set_nearly_full(&self, nearly_full: bool) {
+        self.nearly_full.store(nearly_full, Ordering::Relaxed);
     }
 
     /// True while the disk is at its reserve mark: clients' appends are refused with a retriable error.

@@ -15,8 +15,8 @@ from writer import JARS, PARTITIONS
 REPLICAS = 3
 # The broker that is no controller.
 SPARE = 4
-# The share of a full disk that stays free: less than a node's reserve of 2 %.
-LEFT_FREE = 0.019
+# The share of a disk that stays free. Below 4 % its leaderships go, and below 2 % it rejects writes.
+LEFT_FREE = 0.039
 # A request to a node that has stopped is repeated after this time.
 REQUEST_TIMEOUT_S = 5
 
@@ -178,7 +178,7 @@ class Operator:
         self.cluster.weir("cluster", "balance", "--sample", 0, "--at-a-time", 100)
 
     def fill_disk(self):
-        """Lets the broker with the small disk lead a partition of each topic, and leaves it less room than its reserve."""
+        """Lets the broker with the small disk lead a partition of each topic, and nearly fills it."""
         self.begin(f"move of leaders to node {SPARE}")
         firsts = {key: it for key, it in eventually(self.partitions).items() if key[1] == 0}
         self.reassign({key: [SPARE, *[id for id in it.replicas if id != SPARE][: REPLICAS - 1]] for key, it in firsts.items()}, by_kafka=False)

@@ -33,7 +33,7 @@ pub struct BrokerHeartbeatRequest {
     /// Its log directories that take no new replicas (KIP-1066); `None` from a node that does not report them.
     #[serde(default)]
     pub cordoned_log_dirs: Option<Vec<Uuid>>,
-    /// Its log directories that refuse clients for lack of room.
+    /// Its log directories that refuse clients for lack of room, or are about to.
     #[serde(default)]
     pub full_log_dirs: Vec<Uuid>,
 }

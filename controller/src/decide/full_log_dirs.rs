@@ -1,4 +1,4 @@
-//! Log directories that refuse clients because their disks are full, as the brokers report them with each heartbeat.
+//! Log directories whose disks are full or nearly so, as the brokers report them with each heartbeat.
 //!
 //! Soft state of the active controller. It has no counterpart in Kafka. Elections choose a replica with room before one
 //! without (`election`), so that a partition stays writable while one of its in-sync replicas is. This changes only the
@@ -25,7 +25,7 @@ impl FullLogDirs {
         self.0.insert(heartbeat.broker, heartbeat.full_log_dirs.clone());
     }
 
-    /// Whether the replica would refuse records of clients if it led; `None` if its broker was not heard.
+    /// Whether the replica would soon refuse records of clients if it led; `None` if its broker was not heard.
     pub(super) fn is_full(&self, partition: &PartitionRegistration, replica: BrokerId) -> Option<bool> {
         let full = self.0.get(&replica)?;
         Some(partition.directory_of(replica).is_some_and(|directory| full.contains(&directory)))

@@ -5,9 +5,13 @@
 //! | free space | refused |
 //! |---|---|
 //! | less than ten times the reserve | nothing, but segments that are in the bucket go |
+//! | less than twice the reserve | nothing, but its leaderships are handed over |
 //! | less than the reserve | records of clients |
 //! | less than half of it | also records of leaders, except in internal topics |
 //! | less than 1 MiB | every write |
+//!
+//! A hand-over must end before the first write is refused: a producer without idempotence reorders its retries. The free space
+//! is read again before half of what is above the reserve is written, so half a reserve or more is left for the hand-over.
 //!
 //! Followers have the first half of the reserve for what their leaders have accepted: if all disks of a cluster fill at
 //! the same pace, every replica stays in sync. The second half is for internal topics, and for the files that the node
@@ -65,6 +69,11 @@ impl DiskSpace {
     pub(super) fn is_tight(&self, reserve: Reserve) -> bool {
         const RESERVES: u64 = 10;
         self.usable < self.kept_back(reserve).saturating_mul(RESERVES)
+    }
+
+    /// Whether leaderships should go to other disks, given whether they should before.
+    pub(super) fn is_nearly_full(&self, reserve: Reserve, was_nearly_full: bool) -> bool {
+        self.is_below(self.kept_back(reserve).saturating_mul(2), was_nearly_full)
     }
 
     /// Whether produce is refused, given whether it was before.
@@ -164,6 +173,15 @@ mod tests {
         let is_full = |usable, was_full| DiskSpace { total: 1_000_000, usable }.is_full(default_reserve(), was_full);
         assert_eq!([20_000, 19_999].map(|usable| is_full(usable, false)), [false, true]);
         assert_eq!([21_999, 22_000].map(|usable| is_full(usable, true)), [true, false]);
+    }
+
+    #[test]
+    fn leaderships_go_while_produce_is_still_accepted() {
+        let marks = |usable| {
+            let space = DiskSpace { total: 1_000_000, usable };
+            (space.is_nearly_full(default_reserve(), false), space.is_full(default_reserve(), false))
+        };
+        assert_eq!([40_000, 39_999, 19_999].map(marks), [(false, false), (true, false), (true, true)]);
     }
 
     #[test]

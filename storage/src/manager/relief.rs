@@ -180,6 +180,7 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
     let context = &directory.context;
     context.set_compacted_segment_bytes(space.compacted_segment_bytes());
     context.set_tight(space.is_tight(reserve));
+    context.set_nearly_full(space.is_nearly_full(reserve, context.is_nearly_full()));
     if space.has_none() {
         context.run_out_of_room();
     }

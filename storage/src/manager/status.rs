@@ -121,9 +121,9 @@ impl LogManager {
         online.map(|directory| directory.id).collect()
     }
 
-    /// The ids of the directories that refuse produce for lack of room.
-    pub fn full_directories(&self) -> Vec<Uuid> {
-        let full = self.shared.directories.iter().filter(|directory| directory.context.is_full());
+    /// The ids of the directories that refuse produce for lack of room, or are about to.
+    pub fn nearly_full_directories(&self) -> Vec<Uuid> {
+        let full = self.shared.directories.iter().filter(|directory| directory.context.is_nearly_full());
         full.map(|directory| directory.id).collect()
     }
 

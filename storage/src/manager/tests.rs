@@ -297,7 +297,7 @@ impl Node {
         self.work();
         self.pass(DISK_FULL_CHECK_MS);
         self.work();
-        assert!(self.manager().full_directories().is_empty());
+        assert!(self.manager().nearly_full_directories().is_empty());
     }
 
     fn settle(&self) {
@@ -443,7 +443,7 @@ fn a_disk_without_room_is_full_until_it_can_be_written() {
     for _ in 0..3 {
         node.pass(DISK_FULL_CHECK_MS);
         during(&[quota], || node.work());
-        assert_eq!((node.manager().full_directories().len(), node.manager().directory_troubles().len()), (1, 1));
+        assert_eq!((node.manager().nearly_full_directories().len(), node.manager().directory_troubles().len()), (1, 1));
     }
     node.work_until_there_is_room();
 }
@@ -640,7 +640,7 @@ fn the_housekeeper_wakes_for_the_first_change_after_a_rest_and_for_a_disk_withou
     assert!(alarm.wait(i64::MAX));
     let shared = &node.manager().shared;
     relief::look_at_disk(shared, &shared.directories[0]);
-    assert!(node.manager().full_directories().is_empty());
+    assert!(node.manager().nearly_full_directories().is_empty());
     assert!(alarm.wait(i64::MAX), "a disk that is full or has room again changes what is due");
     alarm.close();
     assert!(!alarm.wait(i64::MAX));
