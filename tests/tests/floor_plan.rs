@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use weir_tests::paths::repository;
 
 /// The folders of the product's crates. Each depends only on those before it.
-const CRATES: [&str; 23] = [
+const CRATES: [&str; 25] = [
     "protocol",
     "protocol/json",
     "protocol/private",
@@ -32,6 +32,8 @@ const CRATES: [&str; 23] = [
     "services/sql",
     "services",
     "services/console",
+    "cli/common",
+    "cli/records",
     "cli/commands",
     "cli",
 ];

@@ -1,4 +1,4 @@
-//! `weir serve` and every other command.
+//! `weir serve` and every other command, except those of [`weir_records`]. What they share is in [`weir_common`].
 //!
 //! Each folder imports only from the folders below it:
 //!
@@ -7,44 +7,29 @@
 //! | `kafka_tools` | Kafka's scripts, such as `kafka-topics.sh` |
 //! | `subcommands` | one module for each command of `weir` |
 //! | `declarative` | a cluster as YAML files: plans, their execution, and exports |
-//! | `admin` | what several commands ask of a cluster or do to it |
-//! | `registry` | the client of a schema registry |
-//! | `connection` | which cluster a command talks to, and how |
 //! | `node` | what commands need that run on a node itself |
-//! | `process` | the async runtime, signals and children |
-//! | `input` | what users write: shared options and prompts |
-//! | `output` | what users see: tables and JSON |
-//! | `error` | why a command failed, and what to do next |
-//! | `terminal` | colours, progress bars and hidden secrets |
+//! | `intended.rs` | the line that a user meant who typed the options of another tool |
 //!
 //! # Invariants
 //!
 //! - Only `serve`, `recover-quorum`, `log`, `bucket check` and `kafka-storage` touch a node's files. All other commands
 //!   are clients. `security` writes new files and replaces none, except in a renewal.
-//! - `connection/registry.rs` alone decides which credentials a registry gets.
 //! - No command uses another. `health` and `security check` decide in pure checks over one survey of the cluster.
 
-mod admin;
-mod connection;
 mod declarative;
-mod error;
-mod input;
+mod intended;
 mod kafka_tools;
 mod node;
-mod output;
-mod process;
 #[cfg(test)]
 mod reference;
-mod registry;
 mod subcommands;
-mod terminal;
 
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser};
+use weir_common::{admin, connection, error, input, output, process, registry, terminal};
 use weir_services::NewConsole;
 
-use input::intended;
 use subcommands::{Arguments, carry_out, completions, sql, welcome};
 use terminal::secrets;
 
@@ -84,6 +69,8 @@ pub fn run(new_console: NewConsole) -> ExitCode {
 #[cfg(test)]
 mod tests {
     use weir_admin::finding::{Finding, Outcome};
+    use weir_protocol::error_code::ErrorCode;
+    use weir_protocol::messages::ApiKey;
 
     use super::*;
 
@@ -104,6 +91,23 @@ mod tests {
             // Clap returns help as an error too.
             let wrong = parsed.err().filter(clap::Error::use_stderr);
             assert!(wrong.is_none(), "{command}: {wrong:?}");
+        }
+    }
+
+    #[test]
+    fn clap_understands_the_line_that_a_refusal_names() {
+        let refusals = [
+            (ErrorCode::TopicAuthorizationFailed, ApiKey::Metadata, "topic a-1"),
+            (ErrorCode::TopicAuthorizationFailed, ApiKey::DescribeConfigs, "topic -a"),
+            (ErrorCode::GroupAuthorizationFailed, ApiKey::JoinGroup, "group my app"),
+            (ErrorCode::ClusterAuthorizationFailed, ApiKey::CreateAcls, "the ACLs"),
+            (ErrorCode::ClusterAuthorizationFailed, ApiKey::InitProducerId, ""),
+            (ErrorCode::TransactionalIdAuthorizationFailed, ApiKey::InitProducerId, "t"),
+        ];
+        for (code, api, subject) in refusals {
+            let hint = error::refusal::hint(code, api, subject).unwrap();
+            assert!(hint.contains("`weir acl allow "), "{hint}");
+            check_commands(&hint);
         }
     }
 

@@ -13,6 +13,7 @@ use weir_admin::log_position::LogPosition;
 use weir_client::{Client, ConsumerConfig, GroupProtocol, Isolation, MemberConfig};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::ApiKey;
+use weir_records::consume::{self, GroupOptions, Plan, RecordText, Selection, TopicChoice};
 
 use super::connection::{Connection, remark_on};
 use super::topic_pattern::TopicPattern;
@@ -21,7 +22,6 @@ use crate::connection::Properties;
 use crate::error::CommandError;
 use crate::output;
 use crate::process;
-use crate::subcommands::consume::{self, GroupOptions, Plan, RecordText, Selection, TopicChoice};
 
 /// Least time between two commits, whatever `auto.commit.interval.ms` says.
 const MIN_COMMIT_INTERVAL: Duration = Duration::from_millis(100);

@@ -7,13 +7,13 @@ use clap::builder::PossibleValuesParser;
 use regex::bytes::{Regex, RegexBuilder};
 use weir_client::{Acks, ProducerConfig};
 use weir_protocol::compression::Codec;
+use weir_records::produce::{self, ConsoleLine, HeaderSeparators};
 
 use super::connection::{Connection, remark_on};
 use super::{ToolError, Words, parse};
 use crate::connection::Properties;
 use crate::error::CommandError;
 use crate::process;
-use crate::subcommands::produce::{self, ConsoleLine, HeaderSeparators};
 
 /// Properties that change where or how Kafka's producer writes.
 const WITHOUT_EFFECT: [&str; 4] =

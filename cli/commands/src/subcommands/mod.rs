@@ -6,14 +6,12 @@
 mod acl;
 mod apply;
 mod backup;
-mod bench;
 mod bucket;
 mod client;
 mod cluster;
 pub(crate) mod completions;
 mod config;
 mod console;
-pub(crate) mod consume;
 mod context;
 mod dead_letter;
 mod delivery;
@@ -24,7 +22,6 @@ mod link;
 mod log;
 mod man;
 mod partition;
-pub(crate) mod produce;
 mod queue;
 mod quota;
 mod recover_quorum;
@@ -39,6 +36,7 @@ mod user;
 pub(crate) mod welcome;
 
 use clap::{ColorChoice, CommandFactory, Parser, Subcommand};
+use weir_records::{bench, consume, produce};
 use weir_services::NewConsole;
 
 use crate::error::CommandError;

@@ -161,8 +161,6 @@ pub(crate) async fn reset(
     Ok((plan.committed, plan.offsets))
 }
 
-impl Failure for TargetError {}
-
 /// Commits all offsets, and says so if only a part of them was taken.
 async fn commit(admin: &Admin, name: &str, plan: &reset::Reset) -> Result<(), CommandError> {
     match plan.commit(admin).await {

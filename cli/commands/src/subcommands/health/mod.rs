@@ -11,12 +11,12 @@ mod tests;
 use std::time::Duration;
 
 use clap::Args;
-use weir_admin::health::{self, NoTopics, Replicas};
+use weir_admin::health::{self, Replicas};
 use weir_admin::text::quantity;
 use weir_client::Admin;
 
 use crate::connection::ClusterOptions;
-use crate::error::{CommandError, Failure};
+use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 use report::Report;
@@ -53,8 +53,6 @@ fn watch_duration(text: &str) -> Result<Duration, String> {
         Ok(duration)
     }
 }
-
-impl Failure for NoTopics {}
 
 pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
     let within = arguments.timeout;

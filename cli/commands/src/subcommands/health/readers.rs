@@ -11,7 +11,7 @@ use futures_util::future::try_join_all;
 use weir_admin::groups::positions::lag;
 use weir_admin::groups::tracked;
 use weir_admin::groups::verdict::Level;
-use weir_admin::health::{Answer, Limit, NoAnswer, Reader};
+use weir_admin::health::{Answer, Limit, Reader};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{Admin, ClientError, CommittedOffsets, GroupResults};
 use weir_private::groups::{Group, PartitionProgress, Pending, SHARE, TopicLag};
@@ -30,15 +30,6 @@ struct Observation {
     /// The committed offsets of each member, by group and member id. Without a watch, only of the other groups.
     members: BTreeMap<String, BTreeMap<String, CommittedOffsets>>,
     ends: HashMap<TopicPartition, i64>,
-}
-
-impl From<CommandError> for NoAnswer {
-    fn from(error: CommandError) -> Self {
-        match error {
-            CommandError::Client { source, .. } => Self::from(*source),
-            error => Self::Failed(error.to_string()),
-        }
-    }
 }
 
 /// The groups with members, after they were watched for as long as `watch` says.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use weir_storage::inspect::Target;
 
+use super::BadTarget;
 use super::keys::Keys;
 use crate::error::CommandError;
 use crate::input::help::examples;
@@ -26,7 +27,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), CommandError> {
         return Err(CommandError::Usage("the output is binary: redirect it into a file".to_owned()));
     }
     let unreadable = |source| CommandError::File { path: arguments.file.clone(), source };
-    let access = arguments.keys.access(&Target::find(&arguments.file)?)?;
+    let access = arguments.keys.access(&Target::find(&arguments.file).map_err(BadTarget)?)?;
     let (mut contents, mut position) = (access.open(&arguments.file).map_err(unreadable)?, 0);
     while position < contents.size() {
         let piece = contents.piece_at(position).map_err(unreadable)?;

@@ -10,6 +10,7 @@ use weir_config::encryption::KeySource;
 use weir_storage::encryption::{KeyError, MasterKeys};
 use weir_storage::inspect::{Access, Target, TargetError};
 
+use super::BadTarget;
 use crate::error::{CommandError, Failure};
 
 /// Holds the keys themselves. An option would show them in the list of processes.
@@ -45,9 +46,9 @@ impl Keys {
     pub(super) fn access(&self, target: &Target) -> Result<Access, CommandError> {
         match target.access_with(None) {
             Err(TargetError::Key { source: KeyError::Missing { .. }, .. }) => {
-                Ok(target.access_with(self.get()?.map(Arc::as_ref))?)
+                Ok(target.access_with(self.get()?.map(Arc::as_ref)).map_err(BadTarget)?)
             }
-            other => Ok(other?),
+            other => Ok(other.map_err(BadTarget)?),
         }
     }
 

@@ -65,12 +65,12 @@ enum Input {
 
 impl Paths {
     /// Fails at a wrong path before anything is read.
-    fn inputs(&self) -> Result<Vec<Input>, TargetError> {
+    fn inputs(&self) -> Result<Vec<Input>, BadTarget> {
         let input = |path: &PathBuf| match path.to_str().and_then(objects::Place::in_store) {
             Some(place) => Ok(Input::Objects(place)),
             None => Target::find(path)
                 .map(Input::Files)
-                .or_else(|error| objects::Place::on_disk(path).map(Input::Objects).ok_or(error)),
+                .or_else(|error| objects::Place::on_disk(path).map(Input::Objects).ok_or(BadTarget(error))),
         };
         self.paths.iter().map(input).collect()
     }
@@ -80,18 +80,22 @@ impl Paths {
     }
 }
 
-impl Failure for TargetError {
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+struct BadTarget(TargetError);
+
+impl Failure for BadTarget {
     fn hint(&self) -> Option<String> {
-        let hint = match self {
-            Self::UnknownFile(_) => {
+        let hint = match &self.0 {
+            TargetError::UnknownFile(_) => {
                 "a file needs the name that the broker gave it, such as 00000000000000000000.log; \
                  .index, .timeindex, .txnindex, .snapshot and .checkpoint are read too. \
                  An object needs its name and two folders, as in CLUSTER_ID/data/NAME"
             }
-            Self::Io { source, .. } if source.kind() == std::io::ErrorKind::PermissionDenied => remedy::AS_OWNER,
-            Self::Key { source: KeyError::Damaged, .. } => "put its meta.properties back from a copy",
-            Self::Key { .. } => keys::GIVE_KEYS,
-            Self::Io { .. } | Self::UnknownFolder(_) => {
+            TargetError::Io { source, .. } if source.kind() == std::io::ErrorKind::PermissionDenied => remedy::AS_OWNER,
+            TargetError::Key { source: KeyError::Damaged, .. } => "put its meta.properties back from a copy",
+            TargetError::Key { .. } => keys::GIVE_KEYS,
+            TargetError::Io { .. } | TargetError::UnknownFolder(_) => {
                 "name one of the broker's log.dirs, a folder in it such as orders-0, a file in that folder, or a bucket"
             }
         };

@@ -9,10 +9,10 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::tree::{self, Input, TreeOptions};
-use super::warnings;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, remark};
+use crate::registry::warnings;
 use crate::registry::{Definition, FileOptions, Registry, RegistryError, Route, Version, code, subject_candidates};
 
 #[derive(Debug, Args)]

@@ -7,10 +7,10 @@ use clap::{Args, ValueHint};
 use serde::Serialize;
 use weir_admin::schemas::{Difference, Side};
 
-use super::warnings;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
+use crate::registry::warnings;
 use crate::registry::{FileOptions, Registry, SchemaChoice, Stored, Version, subject_candidates};
 
 const LATEST: SchemaChoice = SchemaChoice::Version(Version::Latest);

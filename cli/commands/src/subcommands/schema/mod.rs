@@ -9,7 +9,6 @@ mod import;
 mod list;
 mod register;
 mod tree;
-pub(super) mod warnings;
 
 use clap::{Args, Subcommand};
 

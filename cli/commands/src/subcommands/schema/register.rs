@@ -6,10 +6,10 @@ use clap::Args;
 use serde_json::json;
 
 use super::tree::{self, Input, TreeOptions};
-use super::warnings;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format};
+use crate::registry::warnings;
 use crate::registry::{FileOptions, Registry, Version, subject_candidates};
 
 #[derive(Debug, Args)]

@@ -4,13 +4,13 @@ mod simulate;
 mod trace;
 
 use clap::{Args, Subcommand};
-use weir_admin::scaling::{self, Unexplained};
+use weir_admin::scaling;
 use weir_admin::text::timestamp;
 use weir_controller::autoscale::{BrokerStatus, Decision, Status, Use};
 use weir_controller::balance::Resource;
 
 use crate::connection::ClusterOptions;
-use crate::error::{CommandError, Failure, client_hint};
+use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, or_dash, words};
 
@@ -26,18 +26,6 @@ pub(super) struct Arguments {
 enum Action {
     /// Replay a recorded load, without a cluster, and compare the result with ideal scaling (the oracle).
     Simulate(simulate::Arguments),
-}
-
-impl Failure for Unexplained {
-    fn hint(&self) -> Option<String> {
-        match self {
-            Self::Failed(failed) => client_hint(&failed.source),
-            Self::Unanswered(_) => {
-                Some("`weir health` looks at the quorum; each of its nodes needs --mode serverless".to_owned())
-            }
-            Self::NotServerless(_) => Some("`weir serve --mode serverless` starts one that does".to_owned()),
-        }
-    }
 }
 
 pub(super) async fn run(cluster: &ClusterOptions, arguments: &Arguments) -> Result<(), CommandError> {

@@ -1,0 +1,32 @@
+//! Errors of [`weir_admin`] as those of a command.
+
+use weir_admin::groups::target::TargetError;
+use weir_admin::health::{NoAnswer, NoTopics};
+use weir_admin::scaling::Unexplained;
+
+use super::{CommandError, Failure, client_hint};
+
+impl Failure for TargetError {}
+
+impl Failure for NoTopics {}
+
+impl Failure for Unexplained {
+    fn hint(&self) -> Option<String> {
+        match self {
+            Self::Failed(failed) => client_hint(&failed.source),
+            Self::Unanswered(_) => {
+                Some("`weir health` looks at the quorum; each of its nodes needs --mode serverless".to_owned())
+            }
+            Self::NotServerless(_) => Some("`weir serve --mode serverless` starts one that does".to_owned()),
+        }
+    }
+}
+
+impl From<CommandError> for NoAnswer {
+    fn from(error: CommandError) -> Self {
+        match error {
+            CommandError::Client { source, .. } => Self::from(*source),
+            error => Self::Failed(error.to_string()),
+        }
+    }
+}
