@@ -59,7 +59,7 @@ pub struct LoginOptions {
 
 /// The mechanisms that take a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
-pub(crate) enum PasswordMechanism {
+pub enum PasswordMechanism {
     #[value(name = "SCRAM-SHA-512")]
     #[serde(rename = "SCRAM-SHA-512", alias = "scram-sha-512")]
     Scram512,
