@@ -1,6 +1,10 @@
 # shellcheck shell=bash
 # Lets the builds of the image and of the Debian package pack a binary for aarch64 on another architecture.
 
+# The libraries for arm64 that Debian's cross compiler brings.
+# shellcheck disable=SC2034 # The scripts that source this file read it.
+arm64_system=/usr/aarch64-linux-gnu
+
 # machine_of PROGRAM : the field e_machine of its ELF header.
 machine_of() { od -An -tu2 -j18 -N2 "$1" | tr -d ' '; }
 
