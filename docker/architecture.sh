@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Lets the builds of the image and of the Debian package pack a binary for aarch64 on another architecture.
+# Tells what a binary needs, and lets the builds of the image and of the Debian package pack one for aarch64 on another architecture.
 
 # The libraries for arm64 that Debian's cross compiler brings.
 # shellcheck disable=SC2034 # The scripts that source this file read it.
@@ -7,6 +7,9 @@ arm64_system=/usr/aarch64-linux-gnu
 
 # machine_of PROGRAM : the field e_machine of its ELF header.
 machine_of() { od -An -tu2 -j18 -N2 "$1" | tr -d ' '; }
+
+# glibc_of BINARY : the newest version of glibc that its symbols name.
+glibc_of() { readelf --version-info --wide "$1" | grep -oP 'Name: GLIBC_\K[0-9.]+' | sort -V | tail -n 1; }
 
 # needs_emulation BINARY : whether it is for aarch64, and this machine is not. Ends the script if the binary cannot run here.
 needs_emulation() {
