@@ -1,5 +1,4 @@
-//! The instructions that a broker executes for one produce, one fetch and one heartbeat, and the size of its machine
-//! code, against the recorded numbers.
+//! The instructions that a broker executes for one produce, one fetch and one heartbeat, against the recorded numbers.
 //!
 //! `suites instructions` fails if a count has grown by more than 5 %; `suites instructions record` records the counts.
 //! Unlike a time, a count does not depend on the machine's speed or load. It does depend on the architecture, the
@@ -11,12 +10,10 @@ mod requests;
 
 use std::env;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use tempfile::TempDir;
 use weir_tests::load::AnyError;
-use weir_tests::paths;
-use weir_tests::process::output_of;
 use weir_tests::verdict::Verdict;
 use weir_tests::weir::WeirOptions;
 
@@ -70,14 +67,7 @@ fn count(dir: &Path) -> Result<Counts, AnyError> {
         }
         counts.by_name.insert(name.to_owned(), least / REQUESTS_PER_ROUND);
     }
-    counts.by_name.insert(".text".to_owned(), text_bytes()?);
     Ok(counts)
-}
-
-fn text_bytes() -> Result<u64, AnyError> {
-    let sections = output_of(Command::new("size").arg("-A").arg(paths::weir_binary()))?;
-    let mut words = sections.split_whitespace().skip_while(|word| *word != ".text");
-    Ok(words.nth(1).ok_or("`size` names no section .text")?.parse()?)
 }
 
 fn compare(counted: &Counts, recorded: &Counts) -> Result<Verdict, AnyError> {

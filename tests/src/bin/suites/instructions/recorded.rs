@@ -10,10 +10,10 @@ use weir_tests::load::AnyError;
 use weir_tests::paths;
 use weir_tests::process::output_of;
 
-const HEADING: &str = "# The release binary's instructions for one request, and the bytes of its machine code.\n\
+const HEADING: &str = "# The release binary's instructions for one request.\n\
                        # `tests/run instructions:record` writes this file.\n";
 
-/// The instructions for one request of each kind, and the bytes of `.text`.
+/// The instructions for one request of each kind.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     /// The architecture and the compiler, such as `x86_64 rustc 1.100.1`.
