@@ -1,6 +1,7 @@
 #!/bin/bash
 # open.sh WEIR [ARCHIVE...] : starts the binary WEIR on a copy of each archive, and checks that all its data are there.
 # Prints a line for each archive, and the totals. README.md describes the archives. PYTHON names a Python with confluent-kafka.
+# The kind `services` needs duckdb on the PATH.
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 weir=$(realpath "$1"); shift
 [ $# -gt 0 ] || set -- "$here"/format-*/*.tar.xz

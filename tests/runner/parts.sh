@@ -96,7 +96,7 @@ part root root
 part archives "tar xz curl"
 part dpkg "dpkg dpkg-shlibdeps adduser unshare setpriv ip ss"
 part shell "curl jq"
-part valgrind "valgrind size"
+part valgrind valgrind
 
 part java "java javac mvn" "Apache Kafka with its clients and tools (Maven)"
 install_java() { from_maven tests/clients/java/pom.xml java && compile_java java .classes tests/clients/java/src/*.java; }
@@ -142,6 +142,9 @@ install_kubernetes() { from_conda kubernetes kubernetes-server=1.34.3 kubernetes
 
 part image "root python3 openssl chroot" "busybox (on the machine, with apt-get)"
 install_image() { has busybox || { may_use_apt && from_debian busybox; }; }
+
+part buildah "root dpkg-shlibdeps jq" "Buildah and busybox (on the machine, with apt-get)"
+install_buildah() { has buildah busybox || { may_use_apt && from_debian buildah busybox; }; }
 
 part docker root "Docker's engine and compose tool (on the machine, with apt-get)"
 install_docker() {

@@ -67,11 +67,13 @@ suite network run_faults root
 run_faults() { run_rust "$1" ${2:+"$2" "${WEIR_TESTS_SEED:-$RANDOM}" 100}; }
 
 suite crossings run_crossings
-# run_crossings NAME [MINUTES[:SEED]]
+# run_crossings NAME [MINUTES[:SEED] | OPERATION,...] : named operations get one round, on one node unless a variant needs three.
 run_crossings() {
-  local minutes seed
-  IFS=: read -r minutes seed <<<"${2:-}"
-  counted crossings with_backtrace target/debug/suites crossings ${minutes:+"$minutes"} ${seed:+--seed "$seed"}
+  local length seed options
+  IFS=: read -r length seed <<<"${2:-}"
+  options=(${length:+"$length"})
+  [[ "$length" != [a-z]* ]] || options=(0 --only "$length" --nodes 1 --mode fixed)
+  counted crossings with_backtrace target/debug/suites crossings "${options[@]}" ${seed:+--seed "$seed"}
 }
 
 # with_backtrace PROGRAM [ARGUMENT...] : after a crash, keeps the core dump and prints the stack of the faulting thread.
@@ -231,6 +233,9 @@ run_kubernetes() { counted kubernetes "$cache/python/bin/python" tests/kubernete
 suite package run_package "root dpkg"
 run_package() { counted package tests/package/run; }
 
+suite artifacts run_artifacts "buildah helm"
+run_artifacts() { PATH="$cache/kubernetes/bin:$PATH" counted artifacts tests/package/artifacts; }
+
 suite arm run_arm arm
 run_arm() { counted arm tests/arm/run "${@:2}"; }
 
@@ -260,8 +265,12 @@ run_bench() { counted bench tests/bench/run; }
 suite bench-long run_bench_long "" "applications seaweedfs"
 run_bench_long() { counted bench tests/bench/run --release all; }
 
-suite released run_released "archives python"
-run_released() { PYTHON="$cache/python/bin/python" counted released tests/released/open.sh "${WEIR_BINARY:-target/debug/weir}"; }
+# It reads a table with the DuckDB of the deliveries.
+suite released run_released "archives python deliveries"
+run_released() {
+  PATH="$cache/deliveries/duckdb_cli:$PATH" PYTHON="$cache/python/bin/python" \
+    counted released tests/released/open.sh "${WEIR_BINARY:-target/debug/weir}"
+}
 
 suite upgrade run_upgrade
 # run_upgrade NAME [BINARY] : without a binary of the previous release, builds it from the history.
