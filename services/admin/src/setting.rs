@@ -29,7 +29,7 @@ pub struct Setting {
     /// Null if it is secret, or has none.
     pub value: Option<String>,
     /// The layer that the value comes from.
-    pub source: Source,
+    pub source: ConfigSource,
     /// Whether a broker reads it only when it starts.
     pub read_only: bool,
     /// Whether its value is secret.
@@ -46,13 +46,13 @@ pub struct Synonym {
     /// Null if it is secret.
     pub value: Option<String>,
     /// The layer.
-    pub source: Source,
+    pub source: ConfigSource,
 }
 
 /// Where a value was set (Kafka: `ConfigEntry.ConfigSource`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Source {
+pub enum ConfigSource {
     /// On the topic.
     Topic,
     /// On the group.
@@ -69,7 +69,7 @@ pub enum Source {
     Unknown,
 }
 
-impl Source {
+impl ConfigSource {
     fn from_code(code: i8) -> Self {
         match code {
             1 => Self::Topic,
@@ -83,7 +83,7 @@ impl Source {
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for ConfigSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Topic => "topic",
@@ -103,12 +103,12 @@ impl From<&DescribeConfigsResourceResult> for Setting {
         let synonym = |synonym: &DescribeConfigsSynonym| Synonym {
             name: synonym.name.to_string(),
             value: synonym.value.as_ref().filter(|_| !sensitive).map(ToString::to_string),
-            source: Source::from_code(synonym.source),
+            source: ConfigSource::from_code(synonym.source),
         };
         Self {
             name: config.name.to_string(),
             value: config.value.as_ref().filter(|_| !sensitive).map(ToString::to_string),
-            source: Source::from_code(config.config_source),
+            source: ConfigSource::from_code(config.config_source),
             read_only: config.read_only,
             sensitive,
             synonyms: config.synonyms.iter().map(synonym).collect(),
@@ -158,10 +158,10 @@ impl Setting {
     /// The value that is set on `resource` itself.
     pub fn set_on(&self, resource: &ConfigResource) -> Option<&Synonym> {
         let layer = match resource {
-            ConfigResource::Topic(_) => Source::Topic,
-            ConfigResource::Broker(_) => Source::Broker,
-            ConfigResource::ClusterDefault => Source::Cluster,
-            ConfigResource::Group(_) => Source::Group,
+            ConfigResource::Topic(_) => ConfigSource::Topic,
+            ConfigResource::Broker(_) => ConfigSource::Broker,
+            ConfigResource::ClusterDefault => ConfigSource::Cluster,
+            ConfigResource::Group(_) => ConfigSource::Group,
             ConfigResource::ClientMetrics(_) => return None,
         };
         self.synonyms.iter().find(|synonym| synonym.source == layer && synonym.name == self.name)
@@ -202,7 +202,7 @@ impl Setting {
     /// The layer that the value comes from, with the name that sets it there if that is another.
     pub fn set_by(&self) -> String {
         match self.synonyms.first() {
-            Some(first) if first.name != self.name && self.source != Source::Default => {
+            Some(first) if first.name != self.name && self.source != ConfigSource::Default => {
                 format!("{} ({})", self.source, first.name)
             }
             _ => self.source.to_string(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use weir_admin::failure::Failed;
 use weir_admin::queues::readers;
-use weir_admin::setting::{Setting, Source, settings};
+use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_client::{Admin, ClientError, ConfigResource, Reassignment, TopicMetadata};
 use weir_controller::autoscale::{FLEET, SHORT_OF_DISK, STARTING_ZONES};
 use weir_controller::decide::{HELD_FEATURES, REMOVED_VOTERS};
@@ -232,9 +232,9 @@ fn is_throttle_of_move(setting: &Setting) -> bool {
 /// Adds the settings that are not inherited.
 fn add_settings(cluster: &mut Cluster, scope: &Scope, settings: Vec<Setting>) {
     let layer = match scope {
-        Scope::Cluster => Source::Cluster,
-        Scope::Topic(_) => Source::Topic,
-        Scope::Group(_) => Source::Group,
+        Scope::Cluster => ConfigSource::Cluster,
+        Scope::Topic(_) => ConfigSource::Topic,
+        Scope::Group(_) => ConfigSource::Group,
     };
     for setting in settings.into_iter().filter(|it| it.source == layer && !CONTROLLER_NOTES.contains(&&*it.name)) {
         cluster.items.insert(Item::Setting(scope.clone(), setting.name), Actual::Setting(setting.value));

@@ -53,7 +53,7 @@ pub struct Place {
 
 /// The condition of a group, with its reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Verdict {
+pub struct GroupVerdict {
     /// The condition.
     pub level: Level,
     /// The reason in words.
@@ -81,7 +81,7 @@ impl Level {
     }
 }
 
-impl Verdict {
+impl GroupVerdict {
     /// The verdict on a group. Queues and deliveries have none: they have checks of their own.
     pub fn of(group: &Group) -> Option<Self> {
         Self::within(group, None)
@@ -123,7 +123,7 @@ impl Verdict {
     }
 }
 
-fn of_worst_partition(group: &Group, patience: Option<Duration>) -> Option<Verdict> {
+fn of_worst_partition(group: &Group, patience: Option<Duration>) -> Option<GroupVerdict> {
     let patience_ms = patience.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
     let partitions = group.topics.iter().flat_map(|lag| lag.progress.iter().map(move |it| (&lag.topic, it)));
     let found = partitions.filter_map(|(topic, it)| of_partition(topic, it, group.members > 0, patience_ms));
@@ -132,12 +132,12 @@ fn of_worst_partition(group: &Group, patience: Option<Duration>) -> Option<Verdi
     Some(beside_backlog(worst, group, patience_ms.unwrap_or(LONG_MS).min(LONG_MS)))
 }
 
-fn of_state(state: &str) -> Option<Verdict> {
+fn of_state(state: &str) -> Option<GroupVerdict> {
     match state {
         "PreparingRebalance" | "CompletingRebalance" | "Assigning" | "Reconciling" => {
-            Some(Verdict::new(Level::Rebalancing, "The group is rebalancing."))
+            Some(GroupVerdict::new(Level::Rebalancing, "The group is rebalancing."))
         }
-        "NotReady" => Some(Verdict::new(
+        "NotReady" => Some(GroupVerdict::new(
             Level::Blocked,
             "The group is blocked: a topic of its topology is missing, or has the wrong partitions.",
         )),
@@ -147,7 +147,7 @@ fn of_state(state: &str) -> Option<Verdict> {
 
 /// A consumer works off one partition's fetched records before it turns to the next. So an offset that does not move proves nothing
 /// while the group makes progress with a backlog elsewhere. With several members, that backlog may be another's.
-fn beside_backlog(verdict: Verdict, group: &Group, long_ms: u64) -> Verdict {
+fn beside_backlog(verdict: GroupVerdict, group: &Group, long_ms: u64) -> GroupVerdict {
     let Some(place) = verdict.place.as_ref().filter(|_| verdict.level >= Level::MaybeStuck) else { return verdict };
     let is_backlog = |it: &PartitionProgress| {
         let least_ms = it.pace_ms.unwrap_or(0).saturating_mul(UNUSUAL).max(long_ms / 2);
@@ -163,13 +163,13 @@ fn beside_backlog(verdict: Verdict, group: &Group, long_ms: u64) -> Verdict {
     );
     if group.members <= 1 {
         let reason = format!("The group is slow: its member {facts}.");
-        return Verdict { level: Level::Slow, reason, duration_ms: group.age_ms(), ..verdict };
+        return GroupVerdict { level: Level::Slow, reason, duration_ms: group.age_ms(), ..verdict };
     }
     let reason = format!("The group {facts}. The member there is stuck, or busy with its other partitions.");
-    Verdict { level: Level::MaybeStuck, reason, ..verdict }
+    GroupVerdict { level: Level::MaybeStuck, reason, ..verdict }
 }
 
-fn without_members(group: &Group, records: u64) -> Verdict {
+fn without_members(group: &Group, records: u64) -> GroupVerdict {
     let left = format!("The group has no members, and {}.", lag_in_words(group, records));
     // The coordinator reports the progress at committed offsets for a minute after the last member has left.
     let is_just_left = group.topics.iter().flat_map(|lag| &lag.progress).any(|it| it.offset.is_some());
@@ -178,8 +178,8 @@ fn without_members(group: &Group, records: u64) -> Verdict {
     let level = if is_silent && !is_just_left { Level::Stopped } else { Level::Behind };
     let last_commit = group.silent_ms.map(|ms| format!(" Its last commit was {} ago.", span(ms))).unwrap_or_default();
     let last_member = if is_silent && is_just_left { " A member left less than a minute ago." } else { "" };
-    let verdict = Verdict::new(level, left + &last_commit + last_member);
-    Verdict { duration_ms: group.age_ms(), ..verdict }
+    let verdict = GroupVerdict::new(level, left + &last_commit + last_member);
+    GroupVerdict { duration_ms: group.age_ms(), ..verdict }
 }
 
 /// Lag counts offsets. Those of deleted records and of transaction markers are nothing to read.
@@ -189,7 +189,7 @@ fn lag_in_words(group: &Group, offsets: u64) -> String {
 }
 
 /// The verdict if no partition gives cause for one.
-fn without_finding(group: &Group, records: u64) -> Verdict {
+fn without_finding(group: &Group, records: u64) -> GroupVerdict {
     if !group.is_tracked {
         let lag = match group.age_ms() {
             _ if records == 0 => "has no lag".to_owned(),
@@ -197,7 +197,7 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
             None => format!("has {}", lag_in_words(group, records)),
         };
         let reason = format!("The group {lag} where it has committed. Its coordinator does not track its progress.");
-        return Verdict { duration_ms: group.age_ms(), ..Verdict::new(Level::Unknown, reason) };
+        return GroupVerdict { duration_ms: group.age_ms(), ..GroupVerdict::new(Level::Unknown, reason) };
     }
     if let Some(left) = group.topics.iter().find(|it| it.is_unsubscribed && it.records > Some(0)) {
         let reason = format!(
@@ -205,14 +205,14 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
              `weir group delete-offsets` removes its offsets there.",
             left.topic
         );
-        return Verdict::new(Level::Behind, reason);
+        return GroupVerdict::new(Level::Behind, reason);
     }
     if group.has_hidden_topics {
         let reason = "The whole lag is not known: the group has also read topics that you may not describe.";
-        return Verdict::new(Level::Unknown, reason);
+        return GroupVerdict::new(Level::Unknown, reason);
     }
     if let Some(reason) = group.topics.iter().find_map(doubt) {
-        return Verdict::new(Level::Unknown, reason);
+        return GroupVerdict::new(Level::Unknown, reason);
     }
     let scope = if omitted::in_group(group) { " where it has committed" } else { "" };
     let reason = match group.age_ms() {
@@ -223,7 +223,7 @@ fn without_finding(group: &Group, records: u64) -> Verdict {
         }
         None => format!("The group keeps up, with {}.", lag_in_words(group, records)),
     };
-    Verdict::new(Level::Healthy, reason)
+    GroupVerdict::new(Level::Healthy, reason)
 }
 
 /// The reason for which a small lag in a topic proves nothing.
@@ -236,7 +236,12 @@ fn doubt(lag: &TopicLag) -> Option<String> {
 }
 
 /// The verdict if the group had only this partition; `None` if that would be healthy.
-fn of_partition(topic: &str, it: &PartitionProgress, has_members: bool, patience_ms: Option<u64>) -> Option<Verdict> {
+fn of_partition(
+    topic: &str,
+    it: &PartitionProgress,
+    has_members: bool,
+    patience_ms: Option<u64>,
+) -> Option<GroupVerdict> {
     let name = format!("{topic}-{}", it.partition);
     let found = match it.pending {
         Pending::NoLeader => None,
@@ -255,7 +260,7 @@ fn of_partition(topic: &str, it: &PartitionProgress, has_members: bool, patience
     };
     let (level, reason, duration_ms) = found?;
     let place = Place { topic: topic.to_owned(), partition: it.partition, offset: it.offset };
-    Some(Verdict { level, reason, place: Some(place), duration_ms })
+    Some(GroupVerdict { level, reason, place: Some(place), duration_ms })
 }
 
 /// A level, its reason and its duration.
@@ -341,13 +346,13 @@ mod tests {
     }
 
     fn level(progress: PartitionProgress) -> Level {
-        Verdict::of(&group(progress)).unwrap().level
+        GroupVerdict::of(&group(progress)).unwrap().level
     }
 
     #[test]
     fn a_group_is_stuck_only_with_evidence() {
         assert_eq!([level(waiting(59)), level(waiting(9000))], [Level::Healthy, Level::MaybeStuck]);
-        let verdict = Verdict::of(&group(PartitionProgress { is_recommitted: true, ..waiting(420) })).unwrap();
+        let verdict = GroupVerdict::of(&group(PartitionProgress { is_recommitted: true, ..waiting(420) })).unwrap();
         assert!(verdict.reason.starts_with("The group has been stuck at offset 20 of t-0 for 7m"), "{verdict:?}");
         assert_eq!(level(PartitionProgress { pace_ms: Some(5_000), ..waiting(60) }), Level::Stuck);
     }
@@ -363,13 +368,14 @@ mod tests {
     fn a_partition_that_waits_behind_the_backlog_of_another_is_not_stuck() {
         let mut group = group(PartitionProgress { is_recommitted: true, ..waiting(420) });
         group.topics[0].progress.push(PartitionProgress { partition: 1, waited_ms: 0, ..waiting(420) });
-        assert_eq!(Verdict::of(&group).unwrap().level, Level::Slow);
-        assert_eq!(Verdict::of(&Group { members: 2, ..group }).unwrap().level, Level::MaybeStuck);
+        assert_eq!(GroupVerdict::of(&group).unwrap().level, Level::Slow);
+        assert_eq!(GroupVerdict::of(&Group { members: 2, ..group }).unwrap().level, Level::MaybeStuck);
     }
 
     #[test]
     fn the_users_patience_replaces_the_evidence() {
-        let within = |seconds| Verdict::within(&group(waiting(10)), Some(Duration::from_secs(seconds))).unwrap().level;
+        let within =
+            |seconds| GroupVerdict::within(&group(waiting(10)), Some(Duration::from_secs(seconds))).unwrap().level;
         assert_eq!([within(10), within(11)], [Level::Stuck, Level::Healthy]);
     }
 
@@ -392,7 +398,7 @@ mod tests {
             for (unanswered, beyond_end) in [(Some(1), None), (None, Some(1))] {
                 let lag = TopicLag { records: Some(0), unanswered, beyond_end, ..TopicLag::default() };
                 let group = Group { members, topics: vec![lag], ..group(waiting(0)) };
-                assert_eq!(Verdict::of(&group).unwrap().level, Level::Unknown);
+                assert_eq!(GroupVerdict::of(&group).unwrap().level, Level::Unknown);
                 assert!(omitted::in_group(&group));
             }
         }
@@ -402,6 +408,6 @@ mod tests {
     fn an_untracked_group_is_never_called_healthy() {
         let mut group = Group { is_tracked: false, ..group(waiting(1)) };
         group.topics[0].progress.clear();
-        assert_eq!(Verdict::of(&group).unwrap().level, Level::Unknown);
+        assert_eq!(GroupVerdict::of(&group).unwrap().level, Level::Unknown);
     }
 }

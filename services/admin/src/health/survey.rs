@@ -10,7 +10,7 @@ use weir_private::troubles::Trouble;
 use weir_protocol::ids::{BrokerId, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
-use crate::groups::verdict::{Level, Verdict};
+use crate::groups::verdict::{GroupVerdict, Level};
 use crate::quorum::Quorum;
 use crate::zone_risk::MinInsyncReplicas;
 
@@ -43,7 +43,7 @@ pub struct Reader {
     /// The group's id.
     pub group: String,
     /// Whether it keeps up.
-    pub verdict: Verdict,
+    pub verdict: GroupVerdict,
     /// The time for which the user has had it watched.
     pub watched: Option<Duration>,
 }
@@ -52,7 +52,7 @@ impl Reader {
     /// `None` for a queue, a delivery, or a group without members that is not stuck between two restarts.
     pub fn new(group: &Group, watched: Option<Duration>) -> Option<Self> {
         let verdict =
-            Verdict::within(group, watched).filter(|it| group.members > 0 || it.level >= Level::MaybeStuck)?;
+            GroupVerdict::within(group, watched).filter(|it| group.members > 0 || it.level >= Level::MaybeStuck)?;
         Some(Self { group: group.name.clone(), verdict, watched })
     }
 }

@@ -19,7 +19,7 @@ use super::throttle;
 use crate::brokers;
 use crate::failure::Failed;
 use crate::finding::counted;
-use crate::setting::{Setting, Source, settings};
+use crate::setting::{ConfigSource, Setting, settings};
 
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 /// Most surveys for one plan. A move of the balancer that ends during a survey looks like an operator's.
@@ -208,7 +208,7 @@ fn min_insync_replicas(settings: &[Setting], changes: &[(String, ConfigChange)])
     let value = match changes.iter().find(|(name, _)| name == MIN_INSYNC_REPLICAS) {
         Some((_, ConfigChange::Set(value))) => value,
         Some((_, ConfigChange::Delete)) => {
-            setting.synonyms.iter().find(|it| it.source != Source::Topic)?.value.as_ref()?
+            setting.synonyms.iter().find(|it| it.source != ConfigSource::Topic)?.value.as_ref()?
         }
         _ => setting.value.as_ref()?,
     };

@@ -75,9 +75,9 @@ fn elements(value: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::setting::{Source, Synonym};
+    use crate::setting::{ConfigSource, Synonym};
 
-    fn is_shown(source: Source, value: Option<&str>, change: ConfigChange) -> bool {
+    fn is_shown(source: ConfigSource, value: Option<&str>, change: ConfigChange) -> bool {
         let value = value.map(str::to_owned);
         let synonyms = vec![Synonym { name: "a".into(), value: value.clone(), source }];
         let setting = Setting { name: "a".into(), value, source, read_only: false, sensitive: false, synonyms };
@@ -87,15 +87,15 @@ mod tests {
     #[test]
     fn a_change_is_applied_when_its_own_layer_shows_it_in_any_spelling() {
         let set = |value: &str| ConfigChange::Set(value.to_owned());
-        assert!(is_shown(Source::Cluster, Some("0.5"), set("0.50")));
-        assert!(is_shown(Source::Cluster, Some("compact,delete"), set("compact, delete")));
-        assert!(is_shown(Source::Cluster, None, set("secret")));
-        assert!(!is_shown(Source::Cluster, Some("1"), set("2")));
-        assert!(!is_shown(Source::Default, Some("1"), set("1")));
-        assert!(is_shown(Source::Default, Some("1"), ConfigChange::Delete));
-        assert!(!is_shown(Source::Cluster, Some("1"), ConfigChange::Delete));
-        assert!(is_shown(Source::Cluster, Some("x,y"), ConfigChange::Append("y".into())));
-        assert!(!is_shown(Source::Cluster, Some("x,y"), ConfigChange::Subtract("y".into())));
+        assert!(is_shown(ConfigSource::Cluster, Some("0.5"), set("0.50")));
+        assert!(is_shown(ConfigSource::Cluster, Some("compact,delete"), set("compact, delete")));
+        assert!(is_shown(ConfigSource::Cluster, None, set("secret")));
+        assert!(!is_shown(ConfigSource::Cluster, Some("1"), set("2")));
+        assert!(!is_shown(ConfigSource::Default, Some("1"), set("1")));
+        assert!(is_shown(ConfigSource::Default, Some("1"), ConfigChange::Delete));
+        assert!(!is_shown(ConfigSource::Cluster, Some("1"), ConfigChange::Delete));
+        assert!(is_shown(ConfigSource::Cluster, Some("x,y"), ConfigChange::Append("y".into())));
+        assert!(!is_shown(ConfigSource::Cluster, Some("x,y"), ConfigChange::Subtract("y".into())));
         assert!(shows(&[], &ConfigResource::ClusterDefault, &[("unknown".to_owned(), set("1"))]));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::setting::{Setting, Source};
+use crate::setting::{ConfigSource, Setting};
 use crate::text::quantity::unit_ms;
 
 const BY_AGE: &str = "Records older than the retention time will be deleted.";
@@ -22,10 +22,10 @@ pub type Changes = BTreeMap<String, Option<String>>;
 
 /// The value that applies unless the topic sets one, in the unit of the topic's key. `None` if brokers do not tell it.
 pub fn inherited(setting: &Setting) -> Option<String> {
-    if setting.source != Source::Topic {
+    if setting.source != ConfigSource::Topic {
         return setting.value.clone();
     }
-    let Some(next) = setting.synonyms.iter().find(|it| it.source != Source::Topic) else {
+    let Some(next) = setting.synonyms.iter().find(|it| it.source != ConfigSource::Topic) else {
         return (setting.name == "retention.ms").then(|| DEFAULT_RETENTION_MS.to_owned());
     };
     let value = next.value.as_ref()?;
@@ -93,10 +93,11 @@ mod tests {
             Some((key, value)) => (key.to_owned(), Some(value.to_owned())),
             None => (word.to_owned(), None),
         };
-        let hour = Synonym { name: "log.retention.hours".into(), value: Some("1".into()), source: Source::Default };
+        let hour =
+            Synonym { name: "log.retention.hours".into(), value: Some("1".into()), source: ConfigSource::Default };
         let setting = |(name, value)| {
             let synonyms = vec![hour.clone()];
-            Setting { name, value, source: Source::Topic, read_only: false, sensitive: false, synonyms }
+            Setting { name, value, source: ConfigSource::Topic, read_only: false, sensitive: false, synonyms }
         };
         let settings: Vec<_> = settings.split(' ').chain(["cleanup.policy=delete"]).map(pair).map(setting).collect();
         assert_eq!(losses(&settings, &changes.split(' ').map(pair).collect()), expected);

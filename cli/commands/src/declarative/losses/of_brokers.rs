@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use weir_admin::setting::{Setting, Source};
+use weir_admin::setting::{ConfigSource, Setting};
 use weir_admin::topics::losses::{Changes, inherited};
 use weir_config::broker_keys::broker_key;
 use weir_protocol::acl::{Acl, PatternType, Permission, WILDCARD};
@@ -50,8 +50,8 @@ impl Brokers {
             return false;
         };
         let is_lossy = |settings: &[Setting]| {
-            let old = value_from(settings, &key, Source::Cluster);
-            let new = new.clone().or_else(|| value_from(settings, &key, Source::File));
+            let old = value_from(settings, &key, ConfigSource::Cluster);
+            let new = new.clone().or_else(|| value_from(settings, &key, ConfigSource::File));
             keeps_less(&key, old.as_deref(), new.as_deref())
         };
         if self.0.is_empty() { is_lossy(&[]) } else { self.0.iter().any(|it| is_lossy(it)) }
@@ -92,7 +92,8 @@ impl Brokers {
 
     /// Whether `key` is switched on at a broker, or has a value that the broker hides.
     fn may_have(&self, key: &str) -> bool {
-        let is_on = |it: &Setting| it.value.as_deref().map_or(it.source != Source::Default, |value| !is_off(value));
+        let is_on =
+            |it: &Setting| it.value.as_deref().map_or(it.source != ConfigSource::Default, |value| !is_off(value));
         self.0.is_empty() || self.0.iter().filter_map(|settings| find(settings, key)).any(is_on)
     }
 }
@@ -106,7 +107,7 @@ fn find<'a>(settings: &'a [Setting], key: &str) -> Option<&'a Setting> {
 }
 
 /// The value that a broker has for `key` from the layer `first`, or from a lower one.
-fn value_from(settings: &[Setting], key: &str, first: Source) -> Option<String> {
+fn value_from(settings: &[Setting], key: &str, first: ConfigSource) -> Option<String> {
     let own =
         |key: &str| find(settings, key)?.synonyms.iter().find(|it| it.name == key && it.source >= first)?.value.clone();
     if key != RETENTION_TIMES[0] {
@@ -136,7 +137,7 @@ fn keeps_less(key: &str, old: Option<&str>, new: Option<&str>) -> bool {
 fn is_backed_up(settings: &[Setting], changes: &Changes, of_all_topics: bool) -> bool {
     let own = |key: &str| match changes.get(key) {
         Some(value) => value.clone(),
-        None => find(settings, key).filter(|it| it.source == Source::Topic)?.value.clone(),
+        None => find(settings, key).filter(|it| it.source == ConfigSource::Topic)?.value.clone(),
     };
     let has = |(key, word): (&str, &str)| {
         own(key).or_else(|| inherited(find(settings, key)?)).is_some_and(|it| it.to_lowercase().contains(word))

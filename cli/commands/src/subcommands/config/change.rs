@@ -186,7 +186,7 @@ impl Changes {
 
 #[cfg(test)]
 mod tests {
-    use weir_admin::setting::Source;
+    use weir_admin::setting::ConfigSource;
 
     use super::*;
 
@@ -197,10 +197,10 @@ mod tests {
         let mut setting = Setting {
             name: "log.retention.ms".into(),
             value: Some("1".into()),
-            source: Source::Broker,
+            source: ConfigSource::Broker,
             read_only: false,
             sensitive: false,
-            synonyms: vec![synonym("60000", Source::Broker), synonym("86400000", Source::Cluster)],
+            synonyms: vec![synonym("60000", ConfigSource::Broker), synonym("86400000", ConfigSource::Cluster)],
         };
         let was = setting.set_on(&ConfigResource::ClusterDefault).cloned();
         let new = Some("604800000");

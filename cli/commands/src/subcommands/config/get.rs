@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
-use weir_admin::setting::{Setting, Source, meant, settings};
+use weir_admin::setting::{ConfigSource, Setting, meant, settings};
 use weir_client::{Admin, ConfigResource};
 use weir_config::topic_keys::{TopicKey, UNLISTED_TOPIC_KEYS};
 
@@ -134,7 +134,7 @@ pub(super) async fn run(
 impl Arguments {
     fn are_for(&self, setting: &Setting) -> bool {
         if self.names.is_empty() {
-            self.all || setting.source != Source::Default
+            self.all || setting.source != ConfigSource::Default
         } else {
             self.names.contains(&setting.name)
         }

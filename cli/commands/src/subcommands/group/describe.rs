@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 use weir_admin::groups::positions::Positions;
 use weir_admin::groups::tracked;
-use weir_admin::groups::verdict::Verdict;
+use weir_admin::groups::verdict::GroupVerdict;
 use weir_admin::text::quantity::rough_duration;
 use weir_client::{Admin, GroupDescription};
 use weir_protocol::clock;
@@ -64,7 +64,7 @@ struct Described {
     partitions: Vec<Partition>,
     /// Absent for queues and deliveries, and with Apache Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
-    verdict: Option<Verdict>,
+    verdict: Option<GroupVerdict>,
     /// Only in a streams group.
     #[serde(flatten)]
     topology: Option<Topology>,
@@ -153,7 +153,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let described = groups.into_iter().map(|(name, description)| {
         let address = admin.client().metadata().brokers.get(&description.coordinator).map(|it| it.address.to_string());
         let committed = committed.remove(&name).unwrap_or_default();
-        let verdict = tracked.get(&name).and_then(Verdict::of);
+        let verdict = tracked.get(&name).and_then(GroupVerdict::of);
         Described { verdict, ..Described::new(name, description, address, &committed, &logs) }
     });
     let described: Vec<_> = described.collect();

@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde::Serialize;
 use weir_admin::groups::positions::Positions;
-use weir_admin::groups::verdict::Verdict;
+use weir_admin::groups::verdict::GroupVerdict;
 use weir_admin::groups::{omitted, tracked};
 use weir_client::{Admin, GroupDescription, GroupListing, GroupResults};
 use weir_protocol::error_code::ErrorCode;
@@ -54,7 +54,7 @@ struct Listed {
     lag_is_lower_bound: bool,
     /// Absent for queues and deliveries, and with Apache Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
-    verdict: Option<Verdict>,
+    verdict: Option<GroupVerdict>,
 }
 
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
@@ -79,7 +79,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let listed = groups.into_iter().map(|(name, listing)| {
         let description = described.remove(&name).and_then(Result::ok);
         let committed = committed.remove(&name).and_then(Result::ok);
-        let verdict = tracked.get(&name).and_then(Verdict::of);
+        let verdict = tracked.get(&name).and_then(GroupVerdict::of);
         let omits = tracked.get(&name).is_some_and(omitted::in_group);
         let listed = Listed::new(name, listing, description, &committed.unwrap_or_default(), &ends);
         Listed { verdict, lag_is_lower_bound: listed.lag.is_some() && (omits || listed.lag_is_lower_bound), ..listed }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use weir_admin::finding::counted;
 use weir_admin::queues::dead_letters::{self, TOPIC_KEY};
 use weir_admin::queues::readers;
-use weir_admin::setting::{Setting, Source, settings};
+use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_admin::text::quantity;
 use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ConfigChange, ConfigResource};
@@ -177,7 +177,7 @@ impl Arguments {
     }
 
     fn changes(&self, before: &[Setting], dead_letter_topic: Option<&str>) -> Vec<(String, ConfigChange)> {
-        let is_unset = |key: &str| !before.iter().any(|it| it.name == key && it.source == Source::Group);
+        let is_unset = |key: &str| !before.iter().any(|it| it.name == key && it.source == ConfigSource::Group);
         let ms = |duration: Option<Duration>| duration.map(|it| it.as_millis().to_string());
         let values = [
             (START_KEY, is_unset(START_KEY).then(|| "earliest".to_owned())),
@@ -227,7 +227,7 @@ impl Arguments {
 /// The group's own settings that stay, except those that every queue gets. They outlive a group, as in Kafka.
 fn inherited(before: &[Setting], changes: &[(String, ConfigChange)]) -> Option<String> {
     let is_set = |key: &str| [START_KEY, COPY_KEY].contains(&key) || changes.iter().any(|(name, _)| name == key);
-    let kept = before.iter().filter(|it| it.source == Source::Group && !is_set(&it.name));
+    let kept = before.iter().filter(|it| it.source == ConfigSource::Group && !is_set(&it.name));
     let kept: Vec<_> = kept.map(|it| format!("{}={}", it.name, it.value.as_deref().unwrap_or_default())).collect();
     (!kept.is_empty()).then(|| kept.join(", "))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use weir_admin::finding::counted;
 use weir_admin::moves::Copies;
-use weir_admin::setting::{Setting, Source, settings};
+use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_admin::text::quantity;
 use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ConfigChange, ConfigResource, NewTopic};
@@ -89,7 +89,7 @@ impl TopicOptions {
 /// and the broker adds the room.
 async fn letter_limit(admin: &Admin, topic: &str, of_letters: &str) -> Option<i32> {
     let bytes = |setting: Setting| setting.value?.parse::<i32>().ok();
-    let own = limit_of(admin, topic).await.filter(|it| it.source == Source::Topic)?;
+    let own = limit_of(admin, topic).await.filter(|it| it.source == ConfigSource::Topic)?;
     let needed = bytes(own)?.saturating_add_unsigned(LETTER_HEADERS_BYTES);
     (limit_of(admin, of_letters).await.and_then(bytes) < Some(needed)).then_some(needed)
 }

@@ -11,7 +11,7 @@ use weir_admin::finding::counted;
 use weir_admin::queues::copies;
 use weir_admin::queues::dead_letters::{self, Owner};
 use weir_admin::queues::readers;
-use weir_admin::setting::{Setting, Source, settings};
+use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_admin::text::shell::quoted;
 use weir_admin::topics::lookup::find;
 use weir_admin::topics::restore::Undo;
@@ -106,7 +106,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             output::remark(&error.to_string());
         }
     }
-    let own = settings.into_iter().filter(|it| it.source == Source::Group);
+    let own = settings.into_iter().filter(|it| it.source == ConfigSource::Group);
     let changes: Vec<_> = own.map(|it| (it.name, ConfigChange::Delete)).collect();
     if !changes.is_empty() {
         let removed = admin.alter_configs(&group, &changes, false).await;

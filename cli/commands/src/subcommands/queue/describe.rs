@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Serialize;
 use weir_admin::finding::counted;
 use weir_admin::queues::dead_letters;
-use weir_admin::setting::{Setting, Source};
+use weir_admin::setting::{ConfigSource, Setting};
 use weir_admin::text::shell::quoted;
 use weir_client::{Admin, GroupMember};
 use weir_protocol::ordered::Ordered;
@@ -58,7 +58,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     queue_lookup::refuse_reading_bookmark(admin, name).await?;
     let group = queue_lookup::existing(admin, name).await?;
     let state = State::ask(admin, name).await;
-    let is_shown = |it: &&Setting| it.source == Source::Group || ALWAYS_SHOWN.contains(&&*it.name);
+    let is_shown = |it: &&Setting| it.source == ConfigSource::Group || ALWAYS_SHOWN.contains(&&*it.name);
     let settings: Vec<&Setting> = state.settings.iter().filter(is_shown).collect();
     let consumer = |it: GroupMember| Consumer {
         id: it.id,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use clap::Args;
 use serde::Serialize;
-use weir_admin::setting::{Setting, Source};
+use weir_admin::setting::{ConfigSource, Setting};
 use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 use weir_client::{Admin, ConfigResource, EligibleLeaders, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata};
 use weir_protocol::clock;
@@ -226,7 +226,7 @@ impl Described {
         let eligible = self.eligible();
         let id = self.topic_id.as_ref().map_or_else(String::new, |id| format!("  id {id}"));
         let mut text = format!("topic {}{id}\n\n{}", self.name, output::table(columns, rows));
-        let shown = self.configs.iter().filter(|config| all_configs || config.source == Source::Topic);
+        let shown = self.configs.iter().filter(|config| all_configs || config.source == ConfigSource::Topic);
         let rows: Vec<_> = shown.map(|it| [it.name.clone(), it.plain(), it.source.to_string()]).collect();
         if let Some(eligible) = eligible {
             text.push_str(&format!("\n\n{eligible}"));
@@ -291,7 +291,7 @@ mod tests {
             topic_id: None,
             internal: false,
             partitions: vec![partition],
-            configs: vec![config("retention.ms", Source::Topic), config("segment.ms", Source::Default)],
+            configs: vec![config("retention.ms", ConfigSource::Topic), config("segment.ms", ConfigSource::Default)],
             zone_risk: None,
         };
         let expected = "topic t\n\n\

@@ -1,7 +1,7 @@
 //! One broker: its role, its directories and its last hours; and its settings.
 
 use maud::{Html, html};
-use weir_admin::setting::{self, Setting, Source};
+use weir_admin::setting::{self, ConfigSource, Setting};
 use weir_client::host::Resource;
 use weir_client::{ConfigResource, LogDir};
 use weir_private::history::Subject;
@@ -41,8 +41,8 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Page, Problem> {
         return Ok(page(visit, id, true).content(down(id)));
     }
     let mut settings = setting::settings(&admin, &ConfigResource::Broker(id)).await?;
-    settings.sort_by_cached_key(|it| (it.source == Source::Default, it.name.clone()));
-    let source = |it: &Setting| html! { span.muted[it.source == Source::Default] { (it.source.to_string()) } };
+    settings.sort_by_cached_key(|it| (it.source == ConfigSource::Default, it.name.clone()));
+    let source = |it: &Setting| html! { span.muted[it.source == ConfigSource::Default] { (it.source.to_string()) } };
     let listing = Listing::new(visit, "settings", &settings)
         .filter(|it| format!("{} {}", it.name, it.source))
         .column(Column::text("Setting", |it: &Setting| html! { code { (text::name(&it.name)) } }))

@@ -4,7 +4,7 @@ use maud::{Html, ToHtml, html};
 use uuid::Uuid;
 use uuid::fmt::Hyphenated;
 use weir_admin::groups::omitted;
-use weir_admin::groups::verdict::{Level, Verdict};
+use weir_admin::groups::verdict::{GroupVerdict, Level};
 use weir_client::GroupMember;
 use weir_private::groups::Group;
 
@@ -42,7 +42,7 @@ pub(super) fn tone(level: Level) -> Tone {
 }
 
 /// A badge, with the reason under the pointer.
-pub(crate) fn verdict(verdict: &Verdict) -> Html {
+pub(crate) fn verdict(verdict: &GroupVerdict) -> Html {
     html! { span title=(text::sentence(&verdict.reason)) { (parts::badge(tone(verdict.level), verdict.level.name())) } }
 }
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use maud::{Html, ToHtml, html};
-use weir_admin::groups::verdict::{Level, Verdict};
+use weir_admin::groups::verdict::{GroupVerdict, Level};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_private::groups::{Group, Groups};
 
@@ -16,13 +16,14 @@ use crate::visit::Visit;
 /// A group with its verdict.
 pub(crate) struct Row {
     pub(crate) group: Group,
-    pub(crate) verdict: Option<Verdict>,
+    pub(crate) verdict: Option<GroupVerdict>,
 }
 
 impl Row {
     /// Sorts the groups by urgency, and keeps the order of equals. Those without a verdict come last.
     pub(crate) fn ranked(groups: Vec<Group>) -> Vec<Self> {
-        let mut rows: Vec<_> = groups.into_iter().map(|group| Self { verdict: Verdict::of(&group), group }).collect();
+        let mut rows: Vec<_> =
+            groups.into_iter().map(|group| Self { verdict: GroupVerdict::of(&group), group }).collect();
         rows.sort_by_cached_key(|row| Reverse(row.level()));
         rows
     }

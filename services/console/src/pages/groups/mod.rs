@@ -17,7 +17,7 @@ pub(crate) mod reset;
 mod verdict;
 
 use maud::html;
-use weir_admin::groups::verdict::Verdict;
+use weir_admin::groups::verdict::GroupVerdict;
 use weir_client::host::Resource;
 use weir_private::groups::Group;
 use weir_protocol::acl::Operation;
@@ -41,7 +41,7 @@ pub(super) fn page(visit: &Visit, group: &Group, tab: &str) -> Page {
     let (label, list) = list_of(visit, group);
     let below = |segment| home(visit, group).join(segment);
     let can = |operation| visit.can_change(operation, Resource::Group(&group.name));
-    let verdict = Verdict::of(group);
+    let verdict = GroupVerdict::of(group);
     let badge = verdict.as_ref().map_or_else(|| cells::state(group), cells::verdict);
     let mut page = Page::new(&group.name)
         .below(label, list)

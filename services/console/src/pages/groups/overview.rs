@@ -6,7 +6,7 @@ use std::time::Duration;
 use maud::{Html, ToHtml, html};
 use tokio::time::timeout;
 use weir_admin::groups::omitted;
-use weir_admin::groups::verdict::{Level, Verdict};
+use weir_admin::groups::verdict::{GroupVerdict, Level};
 use weir_admin::log_position::{LogPosition, resolve};
 use weir_admin::transactions::{Barriers, Standing};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
@@ -83,7 +83,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, Problem> {
         div #verdict .stack { (details.render(visit)) }
         (stats(&found, &timeline, description.as_ref().map_or("", |it| &it.assignor)))
         (charts)
-        (parts::section("Partitions", partitions(visit, &rows, Verdict::of(group).as_ref())))
+        (parts::section("Partitions", partitions(visit, &rows, GroupVerdict::of(group).as_ref())))
         @if let Some(description) = &description {
             (parts::section("Members", cells::members(visit, &description.members, no_members(group))))
         }
@@ -170,7 +170,7 @@ fn stats(Found { group, coordinator, .. }: &Found, timeline: &Timeline, assignor
     }
 }
 
-fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&Verdict>) -> Html {
+fn partitions(visit: &Visit, rows: &[Row<'_>], verdict: Option<&GroupVerdict>) -> Html {
     let verdict_on = |row: &Row<'_>| {
         verdict.filter(|it| it.place.as_ref().is_some_and(|at| at.topic == row.topic && at.partition == row.partition))
     };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use maud::{Html, html};
-use weir_admin::groups::verdict::{Level, Place, Verdict};
+use weir_admin::groups::verdict::{GroupVerdict, Level, Place};
 use weir_client::TransactionDescription;
 use weir_private::groups::{Group, LONG_MS, PartitionLag};
 use weir_private::rebalances::Timeline;
@@ -34,7 +34,7 @@ impl Details<'_> {
     pub(super) fn render(&self, visit: &Visit) -> Html {
         let rebalances = html! { a href=(home(visit, self.group).join("rebalances")) { "See the rebalances" } };
         html! {
-            @if let Some(verdict) = Verdict::of(self.group) {
+            @if let Some(verdict) = GroupVerdict::of(self.group) {
                 @let tone = cells::tone(verdict.level);
                 @if verdict.level == Level::Rebalancing {
                     (parts::notice(tone, &self.rebalancing(), &rebalances))

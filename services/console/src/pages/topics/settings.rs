@@ -1,7 +1,7 @@
 //! The settings of a topic with their meaning and their source, its own ones first.
 
 use maud::{Html, html};
-use weir_admin::setting::{self, Setting, Source};
+use weir_admin::setting::{self, ConfigSource, Setting};
 use weir_admin::topics::min_insync;
 use weir_client::ConfigResource;
 use weir_client::host::Resource;
@@ -25,7 +25,7 @@ pub(super) async fn ask(visit: &Visit) -> Result<Vec<Setting>, Problem> {
 
 /// A warning if the topic's own `min.insync.replicas` exceeds its replicas.
 pub(super) async fn warning(visit: &Visit, settings: &[Setting]) -> Html {
-    let own = settings.iter().find(|it| it.name == min_insync::KEY && it.source == Source::Topic);
+    let own = settings.iter().find(|it| it.name == min_insync::KEY && it.source == ConfigSource::Topic);
     let topic = visit.name("topic");
     if let Some(value) = own.and_then(|it| it.value.as_deref())
         && visit.caller.may(Operation::Describe, Resource::Topic(topic))
@@ -38,14 +38,14 @@ pub(super) async fn warning(visit: &Visit, settings: &[Setting]) -> Html {
 
 pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
     let mut settings = ask(visit).await?;
-    settings.sort_by_key(|it| (it.source != Source::Topic, it.name.clone()));
+    settings.sort_by_key(|it| (it.source != ConfigSource::Topic, it.name.clone()));
     let meanings = setting::meanings(visit.client(), visit.name("topic")).await?;
     let warning = warning(visit, &settings).await;
     let meaning = |it: &Setting| meanings.get(&it.name).map_or("", String::as_str);
     let buttons = |it: &Setting| {
         let change = link(visit).join("change");
         html! {
-            @if it.source == Source::Topic {
+            @if it.source == ConfigSource::Topic {
                 a.button.small href=(change.clone().with("unset", &it.name)) { "Reset" } " "
             }
             a.button.small href=(change.with("key", &it.name)) { "Edit" }
@@ -62,7 +62,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 
 fn source(setting: &Setting) -> Html {
     html! {
-        @if setting.source == Source::Topic {
+        @if setting.source == ConfigSource::Topic {
             (parts::badge(Tone::Plain, "topic"))
             @if let Some(next) = setting.synonyms.get(1) { small { (text::plain(&setting.shown_synonym(next))) } }
         } @else {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use weir_admin::groups::verdict::{Level, Place, Verdict};
+use weir_admin::groups::verdict::{GroupVerdict, Level, Place};
 use weir_admin::health::{Contact, Reader, Survey};
 use weir_admin::quorum::{Member, Quorum};
 use weir_admin::zone_risk::min_insync_replicas;
@@ -40,7 +40,7 @@ pub(in super::super) fn voter(node: i32, lag: i64, silent_ms: i64) -> Member {
 /// A group whose verdict is about offset 20 of `orders-0`.
 pub(in super::super) fn reader(group: &str, level: Level, seconds: u64) -> Reader {
     let place = Some(Place { topic: "orders".to_owned(), partition: 0, offset: Some(20) });
-    let verdict = Verdict { level, reason: "A reason.".to_owned(), place, duration_ms: Some(seconds * 1000) };
+    let verdict = GroupVerdict { level, reason: "A reason.".to_owned(), place, duration_ms: Some(seconds * 1000) };
     Reader { group: group.to_owned(), verdict, watched: None }
 }
 
