@@ -3,7 +3,6 @@
 pub mod answers;
 mod copies;
 pub mod deliveries;
-pub mod ends;
 pub mod links;
 pub mod lost;
 pub mod moving;

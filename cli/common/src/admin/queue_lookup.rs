@@ -1,11 +1,11 @@
 //! Finds queues by name, and their dead-letter topics.
 
+use weir_admin::groups::lookup;
 use weir_admin::queues::{bookmark, dead_letters, readers};
 use weir_admin::setting::settings;
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_admin::text::shell::quoted;
 use weir_client::{Admin, ConfigResource, GroupDescription};
-use weir_protocol::error_code::ErrorCode;
 
 use super::topic_lookup;
 use crate::error::{CommandError, Failure};
@@ -50,11 +50,10 @@ impl Failure for QueueError {
 
 /// The share group of this name, if there is one. A group of another type is an error.
 pub async fn find(admin: &Admin, name: &str) -> Result<Option<GroupDescription>, CommandError> {
-    match admin.describe_groups_of_any_type(&[name]).await.remove(name).transpose() {
+    match lookup::find(admin, name).await {
         Ok(Some(GroupDescription { group_type, .. })) if group_type != "share" => {
             Err(QueueError::OtherType { name: name.to_owned(), group_type }.into())
         }
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(None),
         found => found.map_err(|error| CommandError::client(format!("find queue {name}"), error)),
     }
 }

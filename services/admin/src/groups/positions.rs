@@ -1,13 +1,11 @@
 //! How far groups are in their partitions. A share group has start offsets and tells its own lag; every other group has
 //! committed offsets.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use weir_client::{Admin, CommittedOffsets, GroupResults, ShareOffsets};
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
-
-use super::markers::before_markers;
 
 /// The positions of one group.
 #[derive(Debug, Default)]
@@ -15,20 +13,18 @@ pub struct Positions {
     /// The committed offset, or the first unfinished record.
     pub offsets: CommittedOffsets,
     shared: Option<ShareOffsets>,
-    /// The partitions in which only transaction markers follow the committed offset.
-    before_markers: HashSet<TopicPartition>,
 }
 
 impl From<CommittedOffsets> for Positions {
     fn from(offsets: CommittedOffsets) -> Self {
-        Self { offsets, ..Self::default() }
+        Self { offsets, shared: None }
     }
 }
 
 impl From<ShareOffsets> for Positions {
     fn from(shared: ShareOffsets) -> Self {
         let starts = shared.iter().filter_map(|(partition, it)| Some((partition.clone(), it.start_offset?)));
-        Self { offsets: starts.into_map(), shared: Some(shared), ..Self::default() }
+        Self { offsets: starts.into_map(), shared: Some(shared) }
     }
 }
 
@@ -42,30 +38,17 @@ impl Positions {
         shared.chain(others).into_map()
     }
 
-    /// Lets the lag be 0 where only transaction markers are left: no consumer gets those, and many never commit past them.
-    pub async fn pass_markers(admin: &Admin, groups: Vec<&mut Self>, ends: &HashMap<TopicPartition, i64>) {
-        let committed = groups.iter().filter(|group| group.shared.is_none()).flat_map(|group| group.offsets.clone());
-        let behind = committed.filter(|(partition, offset)| ends.get(partition) > Some(offset)).into_set();
-        let found = before_markers(admin.client(), behind).await;
-        for group in groups {
-            let passed = group.offsets.clone().into_iter().filter(|place| found.contains(place));
-            group.before_markers = passed.map(|(partition, _)| partition).collect();
-        }
+    pub(super) fn is_share(&self) -> bool {
+        self.shared.is_some()
     }
 
     /// The records of a partition that the group has not finished. An offset beyond the end has no known lag.
-    pub fn lag(&self, partition: &TopicPartition, ends: &HashMap<TopicPartition, i64>) -> Option<i64> {
+    pub(super) fn lag(&self, partition: &TopicPartition, ends: &HashMap<TopicPartition, i64>) -> Option<i64> {
         match &self.shared {
             Some(shared) => shared.get(partition)?.lag,
-            None if self.before_markers.contains(partition) => Some(0),
             None => Some(ends.get(partition)? - self.offsets.get(partition)?).filter(|lag| *lag >= 0),
         }
     }
-}
-
-/// The number of records from `committed` to the end. It is 0 for a topic that was created anew and is still shorter.
-pub fn lag(committed: i64, end: i64) -> i64 {
-    (end - committed).max(0)
 }
 
 #[cfg(test)]

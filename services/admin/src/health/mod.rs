@@ -4,10 +4,11 @@
 //! questions ──► survey ──► checks ──► findings
 //! ```
 //!
-//! Only `questions` talks to the cluster, all brokers at once and for a bounded time. The checks are pure.
+//! Only `questions` and `readers` talk to the cluster, all brokers at once and for a bounded time. The checks are pure.
 
 pub mod checks;
 mod questions;
+pub mod readers;
 mod survey;
 
 pub use questions::{Limit, NoTopics, Replicas, Rights, ask};

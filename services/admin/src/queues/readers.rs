@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use weir_client::{Admin, ClientError};
 use weir_private::groups::{BOOKMARK_SUFFIX, TOPIC_BOOKMARK_SUFFIX};
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ordered::Ordered;
 
 use super::bookmark;
 use super::dead_letters::Owner;
 use super::share_offsets::share_offsets;
 use crate::failure::Failed;
+use crate::groups::lookup::if_exists;
 
 /// The topics of each group.
 pub type Readers = BTreeMap<String, BTreeSet<Arc<str>>>;
@@ -78,8 +78,5 @@ pub async fn other_groups(admin: &Admin, names: &[String]) -> Result<Readers, Fa
 }
 
 fn unless_deleted<T>(group: &str, answer: Result<T, ClientError>) -> Result<Option<T>, Failed> {
-    match answer {
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(None),
-        answer => answer.map(Some).map_err(|error| Failed::new(format!("find the topics of group {group}"), error)),
-    }
+    if_exists(answer).map_err(|error| Failed::new(format!("find the topics of group {group}"), error))
 }

@@ -3,14 +3,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use weir_admin::groups::lag::{assigned, ends};
+use weir_admin::groups::lookup::if_exists;
 use weir_client::{Admin, GroupDescription, GroupMember, WholeOffsets};
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
 use super::table::table;
 use super::{print_error, quoted};
-use crate::admin::ends::ends;
 use crate::error::CommandError;
 use crate::output;
 use crate::subcommands::group::TopicPartitions;
@@ -28,12 +28,9 @@ type Groups = BTreeMap<String, GroupDescription>;
 pub(super) async fn find(admin: &Admin, names: &[&str]) -> Result<Groups, CommandError> {
     let mut groups = Groups::new();
     for (name, group) in admin.describe_groups(names).await {
-        match group {
-            Ok(group) => drop(groups.insert(name, group)),
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
-                print_error(&format!("Consumer group {} does not exist.", quoted(&name)))?;
-            }
-            Err(error) => return Err(CommandError::client(format!("describe group {name}"), error)),
+        match if_exists(group).map_err(|error| CommandError::client(format!("describe group {name}"), error))? {
+            Some(group) => drop(groups.insert(name, group)),
+            None => print_error(&format!("Consumer group {} does not exist.", quoted(&name)))?,
         }
     }
     Ok(groups)
@@ -56,8 +53,8 @@ pub(super) async fn offsets(admin: &Admin, groups: &Groups, verbose: bool) -> Re
         let offsets = offsets.map_err(failed)?;
         committed.insert(name, offsets);
     }
-    let assigned = groups.values().flat_map(|group| &group.members).flat_map(|member| &member.partitions);
-    let partitions = committed.values().flat_map(WholeOffsets::keys).chain(assigned).into_set();
+    let partitions =
+        committed.values().flat_map(WholeOffsets::keys).chain(groups.values().flat_map(assigned)).into_set();
     let ends = ends(admin, &partitions).await?;
     let mut columns = vec![
         ("GROUP", 15),

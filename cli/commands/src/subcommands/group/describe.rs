@@ -1,32 +1,26 @@
 //! `weir group describe`: members, and how far the group is in each partition, in records and in time.
-//!
-//! The lag in time is the age of the first record that is not consumed, which is read for it. It is 0 at the end of a
-//! partition, and unknown if that record has no timestamp or may not be read.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Args;
-use futures_util::future::join_all;
 use serde::Serialize;
+use weir_admin::groups::lag::{Lags, PartitionPosition, assigned};
+use weir_admin::groups::lookup::if_exists;
 use weir_admin::groups::positions::Positions;
 use weir_admin::groups::tracked;
 use weir_admin::groups::verdict::GroupVerdict;
 use weir_admin::text::quantity::rough_duration;
 use weir_client::{Admin, GroupDescription};
-use weir_protocol::clock;
-use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::TopicPartition;
+use weir_private::groups::SHARE;
 use weir_protocol::ordered::Ordered;
 
 use super::lookup;
 use super::topology::Topology;
-use crate::admin::ends::ends;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::output::{self, Format, numbers, words};
-use weir_private::groups::SHARE;
 
 /// Show whether a group is stuck, slow or healthy, its members, and its offset and lag in each partition.
 #[derive(Debug, Args)]
@@ -61,7 +55,7 @@ struct Described {
     coordinator_address: Option<String>,
     members: Vec<Member>,
     /// Partitions that a member reads or that have a committed offset.
-    partitions: Vec<Partition>,
+    partitions: Vec<PartitionPosition>,
     /// Absent for queues and deliveries, and with Apache Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<GroupVerdict>,
@@ -86,31 +80,6 @@ struct Member {
     member_type: Option<&'static str>,
 }
 
-#[derive(Debug, Serialize)]
-struct Partition {
-    topic: String,
-    partition: i32,
-    /// In a share group, the first unfinished record.
-    committed_offset: Option<i64>,
-    /// Null if the partition is deleted, or has no leader.
-    end_offset: Option<i64>,
-    /// Records from the committed offset to the end; in a share group, the unfinished ones among them.
-    lag: Option<i64>,
-    /// Age of the first record that is not consumed; 0 at the end, null if it is not known.
-    lag_ms: Option<i64>,
-    /// Null in a share group, which has `member_ids` instead.
-    member_id: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    member_ids: Option<Vec<String>>,
-}
-
-/// Facts about partitions that the group does not know.
-struct Logs {
-    ends: HashMap<TopicPartition, i64>,
-    /// The age of the record at each committed offset that is not at the end.
-    ages_ms: HashMap<(TopicPartition, i64), i64>,
-}
-
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let names = if arguments.all {
         let listed = admin.list_groups().await.map_err(|error| CommandError::client("list the groups", error))?;
@@ -118,20 +87,14 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     } else {
         arguments.names.clone()
     };
-    let names = names.iter().map(String::as_str).into_set();
-    let names: Vec<&str> = names.into_iter().collect();
+    let names = Vec::from_iter(names.iter().map(String::as_str).into_set());
     let mut failures = Vec::new();
     let mut groups = BTreeMap::new();
     for (name, description) in admin.describe_groups_of_any_type(&names).await {
-        match description {
-            Ok(description) => {
-                groups.insert(name, description);
-            }
-            // Some are deleted meanwhile.
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) && arguments.all => {}
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {
-                failures.push(lookup::unknown(admin, &name).await);
-            }
+        match if_exists(description) {
+            Ok(Some(description)) => drop(groups.insert(name, description)),
+            Ok(None) if arguments.all => {}
+            Ok(None) => failures.push(lookup::unknown(admin, &name).await),
             Err(error) => failures.push(CommandError::client(format!("describe group {name}"), error)),
         }
     }
@@ -139,22 +102,17 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let mut committed = BTreeMap::new();
     for (name, offsets) in Positions::ask(admin, types).await {
         match offsets {
-            Ok(offsets) => {
-                committed.insert(name, offsets);
-            }
-            Err(error) => {
-                failures.push(CommandError::client(format!("get the offsets of group {name}"), error));
-            }
+            Ok(offsets) => drop(committed.insert(name, offsets)),
+            Err(error) => failures.push(CommandError::client(format!("get the offsets of group {name}"), error)),
         }
     }
-    let logs = Logs::ask(admin, &groups, &committed, &mut failures).await;
-    Positions::pass_markers(admin, committed.values_mut().collect(), &logs.ends).await;
+    let assigned = Vec::from_iter(groups.values().flat_map(assigned));
+    let lags = Lags::ask(admin, committed, &assigned).await.with_times(admin).await;
     let tracked = tracked::ask(admin.client(), &names).await;
     let described = groups.into_iter().map(|(name, description)| {
         let address = admin.client().metadata().brokers.get(&description.coordinator).map(|it| it.address.to_string());
-        let committed = committed.remove(&name).unwrap_or_default();
         let verdict = tracked.get(&name).and_then(GroupVerdict::of);
-        Described { verdict, ..Described::new(name, description, address, &committed, &logs) }
+        Described { verdict, ..Described::new(name, description, address, &lags) }
     });
     let described: Vec<_> = described.collect();
     match format {
@@ -165,75 +123,13 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             output::print(&tables.join("\n\n"))?;
         }
     }
+    failures.extend(lags.failure.map(CommandError::from));
     CommandError::all(failures)
 }
 
-impl Logs {
-    async fn ask(
-        admin: &Admin,
-        groups: &BTreeMap<String, GroupDescription>,
-        committed: &BTreeMap<String, Positions>,
-        failures: &mut Vec<CommandError>,
-    ) -> Self {
-        let assigned = groups.values().flat_map(|group| &group.members).flat_map(|member| &member.partitions);
-        let partitions = committed.values().flat_map(|it| it.offsets.keys()).chain(assigned).into_set();
-        let ends = ends(admin, &partitions).await.unwrap_or_else(|error| {
-            failures.push(error);
-            HashMap::new()
-        });
-        let now_ms = clock::now_ms();
-        let behind =
-            committed.values().flat_map(|it| &it.offsets).filter(|(it, at)| ends.get(it) > Some(at)).into_set();
-        let times = behind.into_iter().map(async |(partition, offset)| {
-            ((partition.clone(), *offset), admin.client().record_time(partition, *offset).await)
-        });
-        let (mut ages_ms, mut failure) = (HashMap::new(), None);
-        for (next, time_ms) in join_all(times).await {
-            match time_ms {
-                Ok(Some(time_ms)) => {
-                    ages_ms.insert(next, now_ms.saturating_sub(time_ms).max(0));
-                }
-                Ok(None) => {}
-                // A user who may describe a topic may not always read it.
-                Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {}
-                Err(error) => failure = failure.or(Some(error)),
-            }
-        }
-        failures.extend(failure.map(|error| CommandError::client("read the times of the next records", error)));
-        Self { ends, ages_ms }
-    }
-}
-
 impl Described {
-    fn new(
-        name: String,
-        group: GroupDescription,
-        coordinator_address: Option<String>,
-        positions: &Positions,
-        logs: &Logs,
-    ) -> Self {
-        let (committed, is_share) = (&positions.offsets, group.group_type == SHARE);
-        let mut readers: BTreeMap<&TopicPartition, Vec<String>> = BTreeMap::new();
-        for member in &group.members {
-            member.partitions.iter().for_each(|it| readers.entry(it).or_default().push(member.id.clone()));
-        }
-        let known = readers.keys().copied().chain(committed.keys()).into_set();
-        let partition = |it: &TopicPartition| {
-            let (committed, end) = (committed.get(it).copied(), logs.ends.get(it).copied());
-            let (lag, ids) = (positions.lag(it, &logs.ends), readers.get(it).cloned().unwrap_or_default());
-            let age_ms = committed.and_then(|offset| logs.ages_ms.get(&(it.clone(), offset)).copied());
-            Partition {
-                topic: it.topic.to_string(),
-                partition: it.partition.get(),
-                committed_offset: committed,
-                end_offset: end,
-                lag,
-                lag_ms: if lag == Some(0) { Some(0) } else { age_ms },
-                member_id: ids.last().filter(|_| !is_share).cloned(),
-                member_ids: is_share.then_some(ids),
-            }
-        };
-        let partitions = known.into_iter().map(partition).collect();
+    fn new(name: String, group: GroupDescription, coordinator_address: Option<String>, lags: &Lags) -> Self {
+        let partitions = lags.of(&name, Some(&group)).partitions;
         let member = |it: weir_client::GroupMember| Member {
             id: it.id,
             instance_id: it.instance_id,
@@ -300,7 +196,7 @@ impl Described {
             numbers("TIME LAG"),
             if is_share { numbers("MEMBERS") } else { words("MEMBER") },
         ];
-        let row = |it: &Partition| {
+        let row = |it: &PartitionPosition| {
             let behind = it.lag_ms.map(|ms| rough_duration(Duration::from_millis(ms.unsigned_abs())));
             let [committed, end, lag] = [it.committed_offset, it.end_offset, it.lag].map(output::or_dash);
             let count = it.member_ids.as_ref().map(|ids| ids.len().to_string());
@@ -334,7 +230,7 @@ impl Described {
 #[cfg(test)]
 mod tests {
     use weir_client::{CommittedOffsets, GroupMember};
-    use weir_protocol::ids::BrokerId;
+    use weir_protocol::ids::{BrokerId, TopicPartition};
 
     use super::*;
 
@@ -362,12 +258,13 @@ mod tests {
             streams: None,
         };
         let committed = CommittedOffsets::from([(partition(0), 4), (partition(1), 9), (partition(2), 5)]);
-        let logs = Logs {
-            ends: HashMap::from([(partition(0), 10), (partition(1), 9), (partition(3), 7)]),
-            ages_ms: HashMap::from([((partition(0), 4), 7_384_000)]),
+        let lags = Lags {
+            positions: [("my group".to_owned(), committed.into())].into(),
+            ends: [(partition(0), 10), (partition(1), 9), (partition(3), 7)].into(),
+            ages_ms: [((partition(0), 4), 7_384_000)].into(),
+            ..Lags::default()
         };
-        let described =
-            Described::new("my group".to_owned(), group, Some("10.0.0.9:9092".to_owned()), &committed.into(), &logs);
+        let described = Described::new("my group".to_owned(), group, Some("10.0.0.9:9092".to_owned()), &lags);
         let expected = "group my group\nStable, type classic, assignor range, coordinator 1 at 10.0.0.9:9092\n\n\
                         TOPIC  PARTITION  COMMITTED  END  LAG  TIME LAG  MEMBER\n\
                         t              0          4   10    6     2h 3m  app-1\n\

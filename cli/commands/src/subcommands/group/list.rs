@@ -1,25 +1,22 @@
 //! `weir group list`. Asks each coordinator for all of its groups together, and each leader for all ends together, so
 //! that the number of requests hardly grows with the number of groups.
 
-use std::collections::HashMap;
-
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use serde::Serialize;
+use weir_admin::groups::lag::{Lags, assigned};
 use weir_admin::groups::positions::Positions;
 use weir_admin::groups::verdict::GroupVerdict;
 use weir_admin::groups::{omitted, tracked};
-use weir_client::{Admin, GroupDescription, GroupListing, GroupResults};
+use weir_client::{Admin, GroupResults};
+use weir_private::groups::SHARE;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
-use crate::admin::ends::ends;
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
 use crate::output::{self, Format, numbers, words};
-use weir_private::groups::SHARE;
 
 /// The states of groups by Kafka's names (`GroupState`).
 pub(crate) const STATES: [&str; 8] =
@@ -64,25 +61,29 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let (mut described, tracked) =
         tokio::join!(admin.describe_groups_of_any_type(&names), tracked::ask(admin.client(), &names));
     let types = groups.iter().map(|(name, it)| (name.as_str(), it.group_type.as_deref() == Some(SHARE)));
-    let mut committed = Positions::ask(admin, types).await;
+    let committed = Positions::ask(admin, types).await;
     let mut failures: Vec<_> = unanswered("members", &described).into_iter().collect();
     failures.extend(unanswered("offsets", &committed));
-    let mut partitions = committed.values().flatten().flat_map(|it| it.offsets.keys()).into_set();
+    let committed = committed.into_iter().filter_map(|(name, positions)| Some((name, positions.ok()?))).into_map();
     // An assignment may also name topics that the user may not describe.
-    let topics = partitions.iter().map(|it| it.topic.clone()).into_set();
-    partitions.extend(described.values().flatten().flat_map(assigned).filter(|it| topics.contains(&it.topic)));
-    let ends = ends(admin, &partitions).await.unwrap_or_else(|error| {
-        failures.push(error);
-        HashMap::new()
-    });
-    Positions::pass_markers(admin, committed.values_mut().flatten().collect(), &ends).await;
+    let topics = committed.values().flat_map(|it| it.offsets.keys()).map(|it| &it.topic).into_set();
+    let assigned = described.values().flatten().flat_map(assigned);
+    let assigned = Vec::from_iter(assigned.filter(|it| topics.contains(&it.topic)));
+    let lags = Lags::ask(admin, committed, &assigned).await;
     let listed = groups.into_iter().map(|(name, listing)| {
         let description = described.remove(&name).and_then(Result::ok);
-        let committed = committed.remove(&name).and_then(Result::ok);
-        let verdict = tracked.get(&name).and_then(GroupVerdict::of);
-        let omits = tracked.get(&name).is_some_and(omitted::in_group);
-        let listed = Listed::new(name, listing, description, &committed.unwrap_or_default(), &ends);
-        Listed { verdict, lag_is_lower_bound: listed.lag.is_some() && (omits || listed.lag_is_lower_bound), ..listed }
+        let lag = lags.of(&name, description.as_ref());
+        let omits = lag.is_lower_bound() || tracked.get(&name).is_some_and(omitted::in_group);
+        Listed {
+            members: description.as_ref().map(|it| it.members.len()),
+            state: description.map(|it| it.state).or(listing.state),
+            group_type: listing.group_type,
+            protocol: Some(listing.protocol_type).filter(|protocol| !protocol.is_empty()),
+            lag: lag.total(),
+            lag_is_lower_bound: omits && lag.total().is_some(),
+            verdict: tracked.get(&name).and_then(GroupVerdict::of),
+            name,
+        }
     });
     let is_wanted = |it: &Listed| {
         let is_state = |wanted: &String| it.state.as_ref().is_some_and(|state| state.eq_ignore_ascii_case(wanted));
@@ -93,6 +94,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         Format::Json => output::print_json(&listed)?,
         Format::Table => output::print(&table(&listed))?,
     }
+    failures.extend(lags.failure.map(CommandError::from));
     CommandError::all(failures)
 }
 
@@ -103,29 +105,6 @@ fn unanswered<T>(what: &str, results: &GroupResults<T>) -> Option<CommandError> 
     let failed: Vec<_> = failed.filter(|error| error.code() != Some(ErrorCode::GroupIdNotFound)).collect();
     let first = *failed.first()?;
     Some(CommandError::client(format!("get the {what} of {} groups", failed.len()), first.clone()))
-}
-
-fn assigned(group: &GroupDescription) -> impl Iterator<Item = &TopicPartition> {
-    group.members.iter().flat_map(|member| &member.partitions)
-}
-
-impl Listed {
-    fn new(
-        name: String,
-        listing: GroupListing,
-        description: Option<GroupDescription>,
-        positions: &Positions,
-        ends: &HashMap<TopicPartition, i64>,
-    ) -> Self {
-        let lags = positions.offsets.keys().filter_map(|partition| positions.lag(partition, ends));
-        let lag = lags.reduce(i64::saturating_add);
-        let is_omitted = |it: &TopicPartition| positions.lag(it, ends).is_none() && ends.get(it) > Some(&0);
-        let lag_is_lower_bound = description.iter().flat_map(assigned).chain(positions.offsets.keys()).any(is_omitted);
-        let members = description.as_ref().map(|it| it.members.len());
-        let state = description.map(|it| it.state).or(listing.state);
-        let protocol = Some(listing.protocol_type).filter(|protocol| !protocol.is_empty());
-        Self { name, state, group_type: listing.group_type, protocol, members, lag, lag_is_lower_bound, verdict: None }
-    }
 }
 
 fn table(listed: &[Listed]) -> String {
@@ -150,23 +129,7 @@ fn table(listed: &[Listed]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use weir_client::CommittedOffsets;
-
     use super::*;
-
-    #[test]
-    fn lag_is_counted_where_the_end_is_known() {
-        let partition = |index| TopicPartition::new("t", index);
-        let ends = HashMap::from([(partition(0), 10), (partition(1), 3)]);
-        let listing = GroupListing { group_type: None, protocol_type: String::new(), state: Some("Empty".to_owned()) };
-        let lag = |offsets: &[(i32, i64)]| {
-            let committed: CommittedOffsets =
-                offsets.iter().map(|(index, offset)| (partition(*index), *offset)).collect();
-            Listed::new("g".to_owned(), listing.clone(), None, &committed.into(), &ends).lag
-        };
-        assert_eq!(lag(&[(0, 4), (1, 5), (2, 0)]), Some(6), "partition 1 was created anew, 2 is deleted");
-        assert_eq!([lag(&[]), lag(&[(2, 0)])], [None, None]);
-    }
 
     #[test]
     fn what_is_unknown_is_a_dash() {

@@ -1,9 +1,9 @@
 //! Finds a group by name, and words the errors that several actions can meet.
 
+use weir_admin::groups::lookup;
 use weir_admin::queues::bookmark;
 use weir_admin::text::nearest::{did_you_mean, nearest};
 use weir_client::{Admin, GroupDescription, GroupMember};
-use weir_protocol::error_code::ErrorCode;
 
 use crate::error::{CommandError, Failure};
 use crate::input::confirm::Confirmation;
@@ -59,10 +59,7 @@ impl Failure for GroupError {
 
 /// The group of this name, if there is one.
 pub(super) async fn find(admin: &Admin, name: &str) -> Result<Option<GroupDescription>, CommandError> {
-    match admin.describe_groups_of_any_type(&[name]).await.remove(name).transpose() {
-        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(None),
-        found => found.map_err(|error| CommandError::client(format!("find group {name}"), error)),
-    }
+    lookup::find(admin, name).await.map_err(|error| CommandError::client(format!("find group {name}"), error))
 }
 
 /// Asks before `deletion`, which takes offsets from these groups. For the bookmark of a queue, a script needs `--yes` too.

@@ -1,17 +1,16 @@
 //! `weir health`: whether all is well with a cluster, and what to do if not.
 //!
-//! The survey and the checks are those of [`weir_admin::health`]. `readers` watches the groups for them, and
-//! `report` prints the findings.
+//! The survey and the checks are those of [`weir_admin::health`]. `report` prints the findings.
 
-mod readers;
 mod report;
 #[cfg(test)]
 mod tests;
 
+use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use clap::Args;
-use weir_admin::health::{self, Replicas};
+use weir_admin::health::{self, Replicas, readers};
 use weir_admin::text::quantity;
 use weir_client::Admin;
 
@@ -64,7 +63,11 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         config
     });
     let admin = Admin::new(client.await?);
-    let readers = readers::ask(&admin, within, arguments.watch_groups);
+    let readers = readers::ask(&admin, within, arguments.watch_groups, |watch| {
+        if io::stderr().is_terminal() {
+            output::remark(&format!("watching consumer groups for {}", humantime::format_duration(watch)));
+        }
+    });
     let survey = health::ask(&admin, within, &|_, _| true, Replicas::All, readers).await?;
     let report = Report::new(&survey);
     match arguments.cluster.output {

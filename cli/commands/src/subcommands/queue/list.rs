@@ -3,9 +3,9 @@
 use clap::Args;
 use futures_util::future::join_all;
 use serde::Serialize;
+use weir_admin::groups::lookup::if_exists;
 use weir_admin::queues::readers;
 use weir_client::Admin;
-use weir_protocol::error_code::ErrorCode;
 
 use super::state::{Counts, Dead, EARLY_COUNT, State};
 use crate::error::CommandError;
@@ -38,15 +38,15 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let names = readers::names(admin).await?.queues;
     let is_wanted = |name: &&str| arguments.pattern.as_ref().is_none_or(|pattern| pattern.matches(name));
     let names: Vec<&str> = names.iter().map(String::as_str).filter(is_wanted).collect();
-    let (mut queues, mut listed, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+    let mut queues = Vec::new();
+    let mut failures = Vec::new();
     for (name, group) in admin.describe_share_groups(&names).await {
-        match group {
-            Ok(group) => queues.push((name, group.members.len())),
-            // It was deleted meanwhile.
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
+        match if_exists(group) {
+            Ok(group) => queues.extend(group.map(|group| (name, group.members.len()))),
             Err(error) => failures.push(CommandError::client(format!("describe queue {name}"), error)),
         }
     }
+    let mut listed = Vec::new();
     let mut may_count_early = false;
     for queues in queues.chunks(AT_ONCE) {
         let states = join_all(queues.iter().map(|(name, _)| State::ask(admin, name))).await;

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Serialize;
+use weir_admin::groups::lag::{age_ms, record_age_ms};
 use weir_admin::queues::count::Count;
 use weir_admin::queues::dead_letters::{self, Owner};
 use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::setting::{Setting, settings};
 use weir_admin::text::quantity::rough_duration;
 use weir_client::{Admin, ConfigResource, ShareProgress};
-use weir_protocol::clock;
 use weir_protocol::ids::TopicPartition;
 
 use crate::error::CommandError;
@@ -143,18 +143,17 @@ impl State {
 
 impl Partition {
     async fn ask(admin: &Admin, partition: &TopicPartition, progress: &ShareProgress) -> Self {
-        let oldest_ms = match (progress.backlog.and_then(|it| it.oldest_ms), progress.start_offset) {
-            // A user who may describe a topic may not always read it. The age is then unknown.
+        let oldest_age_ms = match (progress.backlog.and_then(|it| it.oldest_ms), progress.start_offset) {
             (None, Some(start)) if progress.lag > Some(0) => {
-                admin.client().record_time(partition, start).await.ok().flatten()
+                record_age_ms(admin, partition, start).await.ok().flatten()
             }
-            (told, _) => told,
+            (oldest_ms, _) => oldest_ms.map(age_ms),
         };
         Self {
             topic: partition.topic.to_string(),
             partition: partition.partition.get(),
             start_offset: progress.start_offset,
-            counts: Counts::new(progress, oldest_ms.map(|ms| clock::now_ms().saturating_sub(ms).max(0))),
+            counts: Counts::new(progress, oldest_age_ms),
         }
     }
 }

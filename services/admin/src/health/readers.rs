@@ -4,25 +4,20 @@
 //! and after the watch. Both get the same verdict. A coordinator does not tell members apart, so a watch observes its groups too.
 
 use std::collections::{BTreeMap, HashMap};
-use std::io::{self, IsTerminal};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use weir_admin::groups::positions::lag;
-use weir_admin::groups::tracked;
-use weir_admin::groups::verdict::Level;
-use weir_admin::health::{Answer, Limit, Reader};
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{Admin, ClientError, CommittedOffsets, GroupResults};
 use weir_private::groups::{Group, PartitionProgress, Pending, SHARE, TopicLag};
-use weir_protocol::clock;
-use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::TopicPartition;
 use weir_protocol::ordered::Ordered;
 
-use crate::admin::ends::ends;
-use crate::error::CommandError;
-use crate::output::remark;
+use super::{Answer, Limit, Reader};
+use crate::groups::lag::{ends, record_age_ms};
+use crate::groups::lookup::if_exists;
+use crate::groups::tracked;
+use crate::groups::verdict::Level;
 
 /// The groups with members at one moment.
 struct Observation {
@@ -32,14 +27,17 @@ struct Observation {
     ends: HashMap<TopicPartition, i64>,
 }
 
-/// The groups with members, after they were watched for as long as `watch` says.
-pub(super) async fn ask(admin: &Admin, within: Duration, watch: Option<Duration>) -> Answer<Vec<Reader>> {
+/// The groups with members, after they were watched for as long as `watch` says. Calls `on_watch` when that wait begins.
+pub async fn ask(
+    admin: &Admin,
+    within: Duration,
+    watch: Option<Duration>,
+    on_watch: fn(Duration),
+) -> Answer<Vec<Reader>> {
     let before = Limit::new(within).keep(observe(admin, within, watch.is_some())).await?;
     let mut after = None;
     if let Some(watch) = watch.filter(|_| !before.tracked.is_empty() || !before.members.is_empty()) {
-        if io::stderr().is_terminal() {
-            remark(&format!("watching consumer groups for {}", humantime::format_duration(watch)));
-        }
+        on_watch(watch);
         tokio::time::sleep(watch).await;
         after = Some(Limit::new(within).keep(observe(admin, within, true)).await?);
     }
@@ -61,13 +59,13 @@ fn merged(readers: impl IntoIterator<Item = Reader>) -> Vec<Reader> {
     by_group.into_values().collect()
 }
 
-async fn observe(admin: &Admin, within: Duration, is_watch: bool) -> Result<Observation, CommandError> {
+async fn observe(admin: &Admin, within: Duration, is_watch: bool) -> Result<Observation, ClientError> {
     // A broker that hangs leaves half of the time to the others.
     let tracked = tokio::time::timeout(within / 2, tracked::ask(admin.client(), &[]));
     let (tracked, listed) = tokio::join!(tracked, admin.list_groups());
     let mut tracked = tracked.unwrap_or_default();
     tracked.retain(|_, group| group.is_tracked && Reader::new(group, None).is_some());
-    let listed = listed.map_err(|error| CommandError::client("list the groups", error))?;
+    let listed = listed?;
     let with_members = listed.iter().filter(|(_, group)| group.state.as_deref() != Some("Empty"));
     let committing = with_members.filter(|(_, group)| group.group_type.as_deref() != Some(SHARE));
     let names = committing.map(|(name, _)| name.as_str());
@@ -76,7 +74,7 @@ async fn observe(admin: &Admin, within: Duration, is_watch: bool) -> Result<Obse
         .collect();
     let members = members(admin, &names).await?;
     let partitions = members.values().flat_map(BTreeMap::values).flat_map(|offsets| offsets.keys()).into_set();
-    let ends = ends(admin, &partitions).await?;
+    let ends = ends(admin, &partitions).await.map_err(|failed| *failed.source)?;
     Ok(Observation { tracked, members, ends })
 }
 
@@ -84,9 +82,10 @@ async fn observe(admin: &Admin, within: Duration, is_watch: bool) -> Result<Obse
 async fn members(
     admin: &Admin,
     names: &[&str],
-) -> Result<BTreeMap<String, BTreeMap<String, CommittedOffsets>>, CommandError> {
+) -> Result<BTreeMap<String, BTreeMap<String, CommittedOffsets>>, ClientError> {
     let (described, committed) = tokio::join!(admin.describe_groups_of_any_type(names), admin.committed_offsets(names));
-    let (described, mut committed) = (existing(described)?, existing(committed)?);
+    let described = existing(described)?;
+    let mut committed = existing(committed)?;
     let mut groups = BTreeMap::new();
     for (group, description) in described {
         let offsets = committed.remove(&group).unwrap_or_default();
@@ -100,17 +99,11 @@ async fn members(
     Ok(groups)
 }
 
-/// The answers about groups that exist. Some were deleted since they were listed.
-fn existing<T>(answers: GroupResults<T>) -> Result<BTreeMap<String, T>, CommandError> {
+/// The answers about groups that exist.
+fn existing<T>(answers: GroupResults<T>) -> Result<BTreeMap<String, T>, ClientError> {
     let mut found = BTreeMap::new();
     for (name, answer) in answers {
-        match answer {
-            Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => {}
-            answer => {
-                let answer = answer.map_err(|error| CommandError::client(format!("get group {name}"), error))?;
-                found.insert(name, answer);
-            }
-        }
+        found.extend(if_exists(answer)?.map(|answer| (name, answer)));
     }
     Ok(found)
 }
@@ -135,22 +128,17 @@ async fn untracked(
         for (partition, offset) in offsets {
             let was_here = earlier.and_then(|it| it.get(partition)) == Some(offset);
             let has_waited = was_here && before.ends.get(partition) > Some(offset);
-            let records = after.ends.get(partition).map_or(0, |end| lag(*offset, *end));
+            let records = after.ends.get(partition).map_or(0, |end| end - offset);
             lagging.push((has_waited && !is_busy && watch.is_some(), records, partition, *offset));
         }
         let worst = lagging.into_iter().filter(|(_, records, ..)| *records > 0).max();
         let Some((has_waited, records, partition, offset)) = worst else { continue };
-        let time_ms = match admin.client().record_time(partition, offset).await {
-            // A user who may describe a topic may not always read it.
-            Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => None,
-            time_ms => time_ms?,
-        };
         // Only transaction markers may be left, and no member commits an offset for those.
-        let Some(time_ms) = time_ms else { continue };
+        let Some(age_ms) = record_age_ms(admin, partition, offset).await? else { continue };
         let progress = PartitionProgress {
             partition: partition.partition.get(),
             offset: Some(offset),
-            age_ms: Some(clock::now_ms().saturating_sub(time_ms).max(0).unsigned_abs()),
+            age_ms: Some(age_ms.unsigned_abs()),
             pending: Pending::Records,
             waited_ms: watch.filter(|_| has_waited).map_or(0, |watch| watch.as_millis() as u64),
             ..PartitionProgress::default()
@@ -169,12 +157,16 @@ async fn untracked(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::subcommands::health::tests::samples::reader;
+    use crate::groups::verdict::GroupVerdict;
 
     #[test]
     fn a_member_that_stood_still_settles_only_a_doubt_of_the_coordinator() {
-        let tracked = [reader("a", Level::MaybeStuck, 60), reader("b", Level::Blocked, 60)];
-        let watched = ["a", "b", "c"].map(|group| reader(group, Level::Stuck, 60));
+        let reader = |group: &str, level| {
+            let verdict = GroupVerdict { level, reason: String::new(), place: None, duration_ms: None };
+            Reader { group: group.to_owned(), verdict, watched: None }
+        };
+        let tracked = [reader("a", Level::MaybeStuck), reader("b", Level::Blocked)];
+        let watched = ["a", "b", "c"].map(|group| reader(group, Level::Stuck));
         let levels: Vec<_> = merged(tracked.into_iter().chain(watched)).iter().map(|it| it.verdict.level).collect();
         assert_eq!(levels, [Level::Stuck, Level::Blocked, Level::Stuck]);
     }
