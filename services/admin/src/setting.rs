@@ -21,6 +21,9 @@ use crate::failure::Failed;
 use crate::text::nearest::nearest;
 use crate::text::quantity::readable_value_of_setting;
 
+/// The key that has a topic compacted, or its old records deleted.
+pub const CLEANUP_POLICY: &str = "cleanup.policy";
+
 /// A setting with its effective value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Setting {
@@ -124,11 +127,19 @@ pub async fn settings(admin: &Admin, resource: &ConfigResource) -> Result<Vec<Se
     Ok(configs.unwrap_or_default().iter().map(Setting::from).collect())
 }
 
+/// The effective value of `key`.
+pub fn value<'a>(settings: &'a [Setting], key: &str) -> Option<&'a str> {
+    settings.iter().find(|it| it.name == key)?.value.as_deref()
+}
+
+/// Whether `policy` is one of a topic's cleanup policies.
+pub fn has_policy(settings: &[Setting], policy: &str) -> bool {
+    value(settings, CLEANUP_POLICY).is_some_and(|policies| policies.split(',').any(|it| it.trim() == policy))
+}
+
 /// Whether compaction is one of a topic's cleanup policies.
 pub async fn is_compacted(admin: &Admin, topic: &str) -> Result<bool, Failed> {
-    let settings = settings(admin, &ConfigResource::Topic(topic.to_owned())).await?;
-    let policy = settings.into_iter().find(|it| it.name == "cleanup.policy").and_then(|it| it.value);
-    Ok(policy.is_some_and(|policy| policy.contains("compact")))
+    Ok(has_policy(&settings(admin, &ConfigResource::Topic(topic.to_owned())).await?, "compact"))
 }
 
 /// The meaning of each setting of a topic, in the cluster's words (KIP-569).
@@ -254,5 +265,14 @@ mod tests {
             "did you mean retention.ms or retention.bytes instead of retention.mss?"
         );
         assert_eq!(meant(&["retention.ms", "foo", "listener.name.x.ssl.keystore.location"]), None);
+    }
+
+    #[test]
+    fn a_topic_is_compacted_if_that_is_one_of_its_policies() {
+        let is_compacted = |policy: &'static str| {
+            let config = DescribeConfigsResourceResult::default().with_name(CLEANUP_POLICY.into());
+            has_policy(&[Setting::from(&config.with_value(Some(policy.into())))], "compact")
+        };
+        assert_eq!(["compact", "delete, compact", "delete", ""].map(is_compacted), [true, true, false, false]);
     }
 }

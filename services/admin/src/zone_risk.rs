@@ -2,28 +2,24 @@
 
 use weir_client::{Metadata, PartitionMetadata, TopicMetadata};
 use weir_controller::zones::{ZoneRisk, Zones};
-use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
-/// Sources of configs that were set at run time: on the topic, for one broker or for all (Kafka:
-/// `ConfigEntry.ConfigSource`).
-const RUNTIME_CONFIG_SOURCES: std::ops::RangeInclusive<i8> = 1..=3;
+use crate::setting::{ConfigSource, Setting};
 
 /// The number of replicas that must be in sync for a write with acks=all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MinInsyncReplicas {
-    count: usize,
+    /// The value of the setting.
+    pub count: usize,
     /// Whether it was not set at run time. A default is lowered below the number of replicas, but not below 1.
     is_default: bool,
 }
 
-/// Reads `min.insync.replicas` from a topic's configs.
-pub fn min_insync_replicas(configs: &[DescribeConfigsResourceResult]) -> MinInsyncReplicas {
-    let config = configs.iter().find(|config| &*config.name == "min.insync.replicas");
-    let count = config.and_then(|config| config.value.as_ref()?.parse().ok()).unwrap_or(1);
-    MinInsyncReplicas {
-        count,
-        is_default: config.is_none_or(|config| !RUNTIME_CONFIG_SOURCES.contains(&config.config_source)),
-    }
+/// Reads `min.insync.replicas` from a topic's settings.
+pub fn min_insync_replicas(settings: &[Setting]) -> MinInsyncReplicas {
+    let setting = settings.iter().find(|it| it.name == "min.insync.replicas");
+    let count = setting.and_then(|it| it.value.as_ref()?.parse().ok()).unwrap_or(1);
+    let runtime_sources = [ConfigSource::Topic, ConfigSource::Broker, ConfigSource::Cluster];
+    MinInsyncReplicas { count, is_default: setting.is_none_or(|it| !runtime_sources.contains(&it.source)) }
 }
 
 /// The worst effect that the loss of one zone can have on the topic. Partitions with replicas on brokers that are away

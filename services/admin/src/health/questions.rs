@@ -19,6 +19,7 @@ use weir_protocol::ordered::Ordered;
 use super::survey::{Answer, Contact, NoAnswer, Reader, Survey};
 use crate::failure::reason;
 use crate::quorum::Quorum;
+use crate::setting::Setting;
 use crate::zone_risk::{MinInsyncReplicas, min_insync_replicas};
 
 /// The time that all questions share.
@@ -176,7 +177,9 @@ async fn topics(
         .collect();
     let configs = limit.keep(admin.values_on_topics(&names, &["min.insync.replicas"])).await;
     let required = configs.map(|configs| {
-        let of_topic = |name: &str| min_insync_replicas(configs.get(name).map_or(&[], Vec::as_slice));
+        let of_topic = |name: &str| {
+            min_insync_replicas(&Vec::from_iter(configs.get(name).into_iter().flatten().map(Setting::from)))
+        };
         let relevant = metadata.topics.keys().filter(|name| has_zones || names.binary_search(&&***name).is_ok());
         relevant.map(|name| (name.to_string(), of_topic(name))).into_map()
     });

@@ -15,7 +15,7 @@ use super::doubt::Doubt;
 use super::letter::Letter;
 use crate::failure::Failed;
 use crate::log_position::{self, LogPosition, PositionError};
-use crate::setting::Setting;
+use crate::setting::{self, Setting};
 
 /// The group's key that names the topic (KIP-1191).
 pub const TOPIC_KEY: &str = "errors.deadletterqueue.topic.name";
@@ -105,7 +105,7 @@ impl fmt::Display for Owner<'_> {
 
 /// The dead-letter topic in a group's settings.
 pub fn topic_in(settings: &[Setting]) -> Option<&str> {
-    settings.iter().find(|it| it.name == TOPIC_KEY)?.value.as_deref().filter(|topic| !topic.is_empty())
+    setting::value(settings, TOPIC_KEY).filter(|topic| !topic.is_empty())
 }
 
 /// The offsets that these partitions have.

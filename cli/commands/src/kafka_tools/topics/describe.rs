@@ -3,16 +3,14 @@
 use std::collections::{BTreeMap, HashMap};
 
 use clap::Args;
+use weir_admin::setting::{ConfigSource, Setting, settings};
+use weir_admin::zone_risk::min_insync_replicas;
 use weir_client::{Admin, ConfigResource, EligibleLeaders, PartitionMetadata, Reassignment, TopicMetadata};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
-use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use weir_storage::identity::format_uuid;
 
 use crate::error::CommandError;
 use crate::output;
-
-/// `config_source` of a default (Kafka: `DEFAULT_CONFIG`).
-const DEFAULT_SOURCE: i8 = 5;
 
 /// Which topics and partitions are shown.
 #[derive(Debug, Args)]
@@ -48,7 +46,7 @@ impl Shown {
 struct Topic<'a> {
     name: &'a str,
     metadata: &'a TopicMetadata,
-    configs: Vec<DescribeConfigsResourceResult>,
+    configs: Vec<Setting>,
     /// `None` if the cluster does not report them.
     eligible: Option<BTreeMap<PartitionIndex, EligibleLeaders>>,
     moves: &'a HashMap<TopicPartition, Reassignment>,
@@ -61,10 +59,10 @@ pub(super) async fn run(admin: &Admin, topics: &[(String, TopicMetadata)], shown
     let mut lines = Vec::new();
     for (name, metadata) in topics {
         let failed = |error| CommandError::client(format!("describe topic {name}"), error);
-        let configs = admin.describe_configs(&[ConfigResource::Topic(name.clone())]).await.map_err(failed)?;
-        let configs = configs.into_iter().next().map(|(_, configs)| configs).transpose().map_err(failed)?;
+        let configs = settings(admin, &ConfigResource::Topic(name.clone())).await;
+        let configs = configs.map_err(|error| failed(*error.source))?;
         let eligible = admin.eligible_leaders(name).await.map_err(failed)?;
-        let topic = Topic { name, metadata, configs: configs.unwrap_or_default(), eligible, moves: &moves };
+        let topic = Topic { name, metadata, configs, eligible, moves: &moves };
         lines.extend(topic.lines(shown));
     }
     if lines.is_empty() { Ok(()) } else { output::print(&lines.join("\n")) }
@@ -86,16 +84,13 @@ impl Topic<'_> {
 
     /// The configs that are no defaults.
     fn overrides(&self) -> String {
-        let set = self.configs.iter().filter(|config| config.config_source != DEFAULT_SOURCE);
-        let pair = |config: &DescribeConfigsResourceResult| {
-            format!("{}={}", &*config.name, config.value.as_deref().unwrap_or("null"))
-        };
+        let set = self.configs.iter().filter(|config| config.source != ConfigSource::Default);
+        let pair = |config: &Setting| format!("{}={}", config.name, config.value.as_deref().unwrap_or("null"));
         set.map(pair).collect::<Vec<_>>().join(",")
     }
 
     fn is_reported(&self, index: PartitionIndex, partition: &PartitionMetadata, shown: &Shown) -> bool {
-        let min_isr = self.configs.iter().find(|config| &*config.name == "min.insync.replicas");
-        let min_isr = min_isr.and_then(|config| config.value.as_ref()?.parse().ok()).unwrap_or(1);
+        let min_isr = min_insync_replicas(&self.configs).count;
         let in_sync = partition.isr.len();
         shown.under_replicated_partitions && in_sync < self.replication_factor(index, partition)
             || shown.unavailable_partitions && partition.leader.is_none()

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
+use weir_admin::setting::{CLEANUP_POLICY, Setting, has_policy};
 use weir_client::{Admin, CleaningAnswer, ItemResults, TopicMetadata};
 use weir_private::log_cleaning::NextPass;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_protocol::ordered::Ordered;
 
-use super::compaction::{self, CLEANUP_POLICY, Logs, Replica, size};
+use super::compaction::{self, Logs, Replica, size};
 use crate::admin::topic_lookup::find;
 use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
@@ -97,7 +98,7 @@ async fn clean(
     let topic = find(admin, name).await?;
     let configs = admin.values_on_topics(&[name], &[CLEANUP_POLICY]).await;
     let configs = configs.map_err(|error| CommandError::client(format!("get the policy of topic {name}"), error))?;
-    if !configs.get(name).is_some_and(|configs| compaction::is_compacted(configs)) {
+    if !has_policy(&Vec::from_iter(configs.values().flatten().map(Setting::from)), "compact") {
         return Err(CleanError::Policy { name: name.to_owned() }.into());
     }
     let before = if wait { compaction::ask(admin, name, &topic).await } else { Logs::new() };

@@ -12,13 +12,10 @@ use weir_client::{Admin, TopicMetadata};
 use weir_controller::balance::Resource;
 use weir_private::log_cleaning::{CleaningPass, LogCleaning, NextPass, UnreadableSegment};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
-use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 use weir_protocol::ordered::Ordered;
 
 use crate::output::{self, numbers, words};
 
-/// The setting that has a topic compacted.
-pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";
 /// Longest wait for a broker's answer.
 const PATIENCE: Duration = Duration::from_secs(5);
 
@@ -39,12 +36,6 @@ pub(super) struct CompactedLog {
     last_pass: Option<CleaningPass>,
     next_pass: NextPass,
     unreadable_segments: Vec<UnreadableSegment>,
-}
-
-/// Whether a topic with these settings is compacted.
-pub(super) fn is_compacted(configs: &[DescribeConfigsResourceResult]) -> bool {
-    let policy = configs.iter().find(|config| *config.name == *CLEANUP_POLICY).and_then(|config| config.value.as_ref());
-    policy.is_some_and(|policy| policy.split(',').any(|word| word.trim() == "compact"))
 }
 
 /// The topic's replicas on each broker.
@@ -204,14 +195,5 @@ mod tests {
     #[test]
     fn nothing_is_told_where_the_cluster_tells_nothing() {
         assert_eq!(table([(0, Some(1), &[][..])].into_iter(), NOW_MS), None);
-    }
-
-    #[test]
-    fn a_topic_is_compacted_if_that_is_one_of_its_policies() {
-        let is_compacted = |policy: &'static str| {
-            let config = DescribeConfigsResourceResult::default().with_name(CLEANUP_POLICY.into());
-            is_compacted(&[config.with_value(Some(policy.into()))])
-        };
-        assert_eq!(["compact", "delete, compact", "delete", ""].map(is_compacted), [true, true, false, false]);
     }
 }

@@ -4,7 +4,7 @@ use std::slice;
 
 use clap::Args;
 use serde::Serialize;
-use weir_admin::setting::meant;
+use weir_admin::setting::{meant, settings};
 use weir_admin::topics::min_insync;
 use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 use weir_client::{Admin, ClientError, ConfigResource, NewTopic};
@@ -130,8 +130,7 @@ async fn warn_of_zones(admin: &Admin, created: &Created) {
     if !created.created {
         return;
     }
-    let configs = admin.describe_configs(&[ConfigResource::Topic(created.name.clone())]).await;
-    let configs = configs.ok().and_then(|configs| configs.into_iter().next()?.1.ok()).unwrap_or_default();
+    let configs = settings(admin, &ConfigResource::Topic(created.name.clone())).await.unwrap_or_default();
     let metadata = admin.client().metadata();
     let topic = metadata.topics.get(&*created.name);
     if let Some(risk) = topic.and_then(|topic| zone_risk(&metadata, topic, min_insync_replicas(&configs))) {

@@ -1,10 +1,10 @@
 //! `weir topic describe`: partitions with their logs' bounds, how far they are compacted or uploaded, and configs.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use clap::Args;
 use serde::Serialize;
-use weir_admin::setting::{ConfigSource, Setting};
+use weir_admin::setting::{ConfigSource, Setting, has_policy, settings};
 use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
 use weir_client::{Admin, ConfigResource, EligibleLeaders, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata};
 use weir_protocol::clock;
@@ -62,8 +62,6 @@ struct Partition {
     tiers: Option<Tiers>,
 }
 
-/// An offset of each partition, by index.
-type Bounds = HashMap<PartitionIndex, i64>;
 /// Eligible leaders that are not in sync, by partition; `None` if the cluster does not report them.
 type Eligible = Option<BTreeMap<PartitionIndex, EligibleLeaders>>;
 
@@ -96,18 +94,15 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
 async fn describe(admin: &Admin, name: &str) -> Result<(Described, Option<CommandError>), CommandError> {
     let topic = find(admin, name).await?;
     let failed = |error| CommandError::client(format!("describe topic {name}"), error);
-    let (starts, ends, mut unanswered) = match both_bounds(admin, name, &topic).await {
+    let (starts, ends, mut unanswered) = match bounds(admin, name, &topic).await {
         Ok((starts, ends)) => (starts, ends, None),
-        Err(error) => (Bounds::new(), Bounds::new(), Some(error)),
+        Err(error) => (Listed::new(), Listed::new(), Some(error)),
     };
     let eligible = admin.eligible_leaders(name).await.map_err(failed)?;
-    let configs = admin.describe_configs(&[ConfigResource::Topic(name.to_owned())]).await.map_err(failed)?;
-    let configs = match configs.into_iter().next() {
-        Some((_, configs)) => configs.map_err(failed)?,
-        None => Vec::new(),
-    };
+    let configs = settings(admin, &ConfigResource::Topic(name.to_owned())).await;
+    let mut configs = configs.map_err(|error| failed(*error.source))?;
     let zone_risk = zone_risk(&admin.client().metadata(), &topic, min_insync_replicas(&configs));
-    let logs = if compaction::is_compacted(&configs) {
+    let logs = if has_policy(&configs, "compact") {
         compaction::ask(admin, name, &topic).await
     } else {
         compaction::Logs::new()
@@ -118,7 +113,6 @@ async fn describe(admin: &Admin, name: &str) -> Result<(Described, Option<Comman
     if tiering::is_tiered(&configs) && unanswered.is_none() {
         unanswered = add_tiers(admin, name, &topic, &mut partitions).await.err();
     }
-    let mut configs: Vec<_> = configs.iter().map(Setting::from).collect();
     configs.sort_by(|left, right| left.name.cmp(&right.name));
     let described = Described {
         name: name.to_owned(),
@@ -131,9 +125,9 @@ async fn describe(admin: &Admin, name: &str) -> Result<(Described, Option<Comman
     Ok((described, unanswered))
 }
 
-async fn both_bounds(admin: &Admin, name: &str, topic: &TopicMetadata) -> Result<(Bounds, Bounds), CommandError> {
-    let starts = bounds(admin, name, topic, OffsetSpec::Earliest).await?;
-    Ok((starts, bounds(admin, name, topic, OffsetSpec::Latest).await?))
+async fn bounds(admin: &Admin, name: &str, topic: &TopicMetadata) -> Result<(Listed, Listed), CommandError> {
+    let starts = list(admin, name, topic, OffsetSpec::Earliest).await?;
+    Ok((starts, list(admin, name, topic, OffsetSpec::Latest).await?))
 }
 
 async fn add_tiers(
@@ -152,10 +146,6 @@ async fn add_tiers(
     Ok(())
 }
 
-async fn bounds(admin: &Admin, name: &str, topic: &TopicMetadata, spec: OffsetSpec) -> Result<Bounds, CommandError> {
-    Ok(list(admin, name, topic, spec).await?.into_iter().filter_map(|(index, it)| Some((index, it.offset?))).collect())
-}
-
 /// The offsets of the partitions that have a leader to ask.
 async fn list(admin: &Admin, name: &str, topic: &TopicMetadata, spec: OffsetSpec) -> Result<Listed, CommandError> {
     let led = topic.partitions.iter().filter(|(_, partition)| partition.leader.is_some());
@@ -172,7 +162,7 @@ fn ids(brokers: &[BrokerId]) -> Vec<i32> {
 fn partition(
     index: PartitionIndex,
     metadata: &PartitionMetadata,
-    (starts, ends): (&Bounds, &Bounds),
+    (starts, ends): (&Listed, &Listed),
     eligible: &Eligible,
     logs: &compaction::Logs,
 ) -> Partition {
@@ -186,8 +176,8 @@ fn partition(
         offline_replicas: ids(&metadata.offline_replicas),
         eligible_leader_replicas: eligible.as_ref().map(|it| ids(&it.eligible)),
         last_known_elr: eligible.as_ref().map(|it| ids(&it.last_known)),
-        start_offset: starts.get(&index).copied(),
-        end_offset: ends.get(&index).copied(),
+        start_offset: starts.get(&index).and_then(|it| it.offset),
+        end_offset: ends.get(&index).and_then(|it| it.offset),
         compaction: (!logs.is_empty()).then(|| compaction::of_partition(logs, index)),
         tiers: None,
     }

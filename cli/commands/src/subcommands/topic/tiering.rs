@@ -6,10 +6,10 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use serde::Serialize;
+use weir_admin::setting::{self, Setting};
 use weir_admin::text::quantity::rough_duration;
 use weir_client::ListedOffset;
 use weir_protocol::ids::PartitionIndex;
-use weir_protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
 
 use super::compaction::size;
 use crate::output::{self, numbers, words};
@@ -41,9 +41,8 @@ pub(super) struct Row {
     pub(super) tiers: Tiers,
 }
 
-pub(super) fn is_tiered(configs: &[DescribeConfigsResourceResult]) -> bool {
-    let enable = configs.iter().find(|config| *config.name == *"remote.storage.enable");
-    enable.and_then(|config| config.value.as_ref()).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+pub(super) fn is_tiered(settings: &[Setting]) -> bool {
+    setting::value(settings, "remote.storage.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
 }
 
 impl Tiers {

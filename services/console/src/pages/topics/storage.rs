@@ -1,7 +1,7 @@
 //! The way in which a topic keeps its records: retention, compaction, the bucket, and the relay.
 
 use maud::{Html, html};
-use weir_admin::setting::Setting;
+use weir_admin::setting::{self, Setting, has_policy};
 use weir_admin::topics::compaction::{in_words, saved, soonest};
 use weir_client::host::Resource;
 use weir_private::log_cleaning::{LogCleaning, NextPass};
@@ -51,7 +51,7 @@ fn relay() -> Html {
 }
 
 pub(super) fn value<'a>(settings: &'a [Setting], key: &str) -> &'a str {
-    settings.iter().find(|it| it.name == key).and_then(|it| it.value.as_deref()).unwrap_or(NONE)
+    setting::value(settings, key).unwrap_or(NONE)
 }
 
 /// The keys `STEM.ms` and `STEM.bytes` in words; `None` if neither is a limit.
@@ -63,9 +63,8 @@ fn limits(settings: &[Setting], stem: &str) -> Option<String> {
 }
 
 fn retention(settings: &[Setting]) -> Html {
-    let policy = value(settings, "cleanup.policy");
-    let limits = limits(settings, "retention").filter(|_| policy.contains("delete"));
-    let kept = if policy.contains("compact") { "at least the last record of each key" } else { "every record" };
+    let limits = if has_policy(settings, "delete") { limits(settings, "retention") } else { None };
+    let kept = if has_policy(settings, "compact") { "at least the last record of each key" } else { "every record" };
     let until = if limits.is_some() { ", until it expires" } else { "" };
     html! {
         dl.facts {

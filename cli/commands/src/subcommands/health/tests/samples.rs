@@ -72,7 +72,7 @@ pub(in super::super) fn well() -> Survey {
         }),
         readers: Ok(Vec::new()),
         moves: Ok(BTreeMap::new()),
-        min_insync_replicas: Ok([("orders".to_owned(), min_insync_replicas(&[required]))].into()),
+        min_insync_replicas: Ok([("orders".to_owned(), min_insync_replicas(&[(&required).into()]))].into()),
     };
     survey.set("orders", vec![partition(1, &[1, 2, 3], &[1, 2, 3]), partition(2, &[2, 3, 1], &[1, 2, 3])]);
     survey
