@@ -109,7 +109,7 @@ impl Copier {
 
     /// Copies partitions into objects of their own.
     pub(super) async fn copy(mut self, store: &Store, noted: Vec<Noted>) -> Result<Self, String> {
-        self.jobs.extend(noted.into_iter().filter(|it| it.end.kind != Kind::Unsaved).map(|it| (it, None)));
+        self.enqueue(noted);
         let buffers = Arc::new(Buffers::default());
         while !self.jobs.is_empty() {
             let buffers = buffers.clone();
@@ -127,12 +127,16 @@ impl Copier {
         Ok(self)
     }
 
+    pub(super) fn enqueue(&mut self, noted: Vec<Noted>) {
+        self.jobs.extend(noted.into_iter().filter(|it| it.end.kind != Kind::Unsaved).map(|it| (it, None)));
+    }
+
     pub(super) fn finish(self) -> Done {
         Done::Copied { partitions: self.saved, failure: self.failure }
     }
 
-    /// Reads disks.
-    fn fill(&mut self, buffer: &mut BytesMut) -> CopyObject {
+    /// Copies the waiting partitions until an object is full. Reads disks.
+    pub(super) fn fill(&mut self, buffer: &mut BytesMut) -> CopyObject {
         let mut object = CopyObject::new(self.number);
         while object.size < OBJECT_BYTES
             && let Some((noted, copies)) = self.jobs.pop_front()
@@ -391,64 +395,14 @@ fn marker(batch: Bytes) -> Option<EndTransactionMarker> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-    use std::time::Duration;
-
-    use uuid::Uuid;
-    use weir_broker::partition::{Append, LocalBroker, PartitionTable, ProduceOrigin, Throttles};
-    use weir_config::TopicConfig;
-    use weir_controller::image::{MetadataDelta, MetadataImage};
-    use weir_controller::record::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord};
     use weir_protocol::compression::Codec;
-    use weir_protocol::ids::{BrokerEpoch, BrokerId, PartitionIndex};
     use weir_protocol::records::BatchBuilder;
     use weir_protocol::records::patch::set_base_offset;
     use weir_storage::config::{CleanupPolicy, LogConfig};
-    use weir_storage::manager::{Assignment, LogManager, LogManagerConfig};
 
     use super::*;
     use crate::backup::head::tests::copy;
-
-    /// The only replica of a compacted partition, and the manager of its log.
-    fn compacted_partition(dir: &Path) -> (Arc<Partition>, Arc<LogManager>) {
-        let broker = BrokerId(1);
-        let topic_id = Uuid::from_u128(7_000);
-        let mut manager = LogManagerConfig::new(vec![dir.join("data")], broker);
-        manager.background = false;
-        let logs = Arc::new(LogManager::open(manager).unwrap());
-        logs.load(&|_, _| Assignment::Stray, &|_| {});
-        let local = LocalBroker::new(broker, logs.clone(), 3_000, Throttles::new(1_000));
-        let table = PartitionTable::new(local.flushing_unreplicated(false));
-        table.set_broker_epoch(BrokerEpoch(11));
-        let registration = RegisterBrokerRecord {
-            broker,
-            is_migrating_zk_broker: false,
-            incarnation_id: Uuid::from_u128(11),
-            broker_epoch: BrokerEpoch(11),
-            endpoints: Vec::new(),
-            features: Vec::new(),
-            rack: None,
-            fenced: false,
-            in_controlled_shutdown: false,
-            log_dirs: Vec::new(),
-            cordoned_log_dirs: None,
-        };
-        let records: [MetadataRecord; 3] = [
-            registration.into(),
-            TopicRecord { name: "topic".into(), topic_id }.into(),
-            PartitionRecord::new(topic_id, PartitionIndex(0), vec![broker]).into(),
-        ];
-        let mut image = MetadataImage::default();
-        let mut delta = MetadataDelta::default();
-        for record in &records {
-            delta.apply(&mut image, record).unwrap();
-        }
-        let log = LogConfig { cleanup: CleanupPolicy { delete: false, compact: true }, ..LogConfig::default() };
-        for (partition, registration) in table.apply(&delta, &image, |_| TopicConfig::of_log(log.clone(), 2)).changed {
-            partition.take_role(registration, &image, Duration::from_secs(10)).unwrap();
-        }
-        (table.get(topic_id, PartitionIndex(0)).unwrap(), logs)
-    }
+    use crate::backup::tests::leader::{Leader, append};
 
     /// The ends of the copies that are reused in a log of epoch 1, whose offsets take 1,000 bytes each.
     fn reused(copies: &[Copied], start: i64, end: i64, keeps_since_ms: i64) -> Vec<i64> {
@@ -487,14 +441,11 @@ mod tests {
 
     #[test]
     fn an_attempt_fails_if_a_record_after_its_cut_has_replaced_one_before_it() {
-        let dir = tempfile::tempdir().unwrap();
-        let (partition, logs) = compacted_partition(dir.path());
-        for _ in 0..2 {
-            let mut batch = BatchBuilder::new(Codec::None);
-            batch.append(0, Some(b"key"), Some(b"v"), &[]).unwrap();
-            let mut batch = batch.build().unwrap().to_vec();
-            partition.append(Append { acks_all: false, ..Append::new(&mut batch, ProduceOrigin::Client, 1) }).unwrap();
-        }
+        let mut leader = Leader::new();
+        let cleanup = CleanupPolicy { delete: false, compact: true };
+        let partition = leader.add(LogConfig { cleanup, ..LogConfig::default() });
+        append(&partition, b"v");
+        append(&partition, b"v");
         let log = Arc::clone(&partition.log().unwrap());
         let failure = |cut| {
             let (offset, leader_epoch) = (Offset(cut), LeaderEpoch(0));
@@ -509,9 +460,9 @@ mod tests {
         };
         assert_eq!(failure(1), None);
         log.roll(0).unwrap();
-        logs.clean_soon(&partition.topic_partition()).unwrap();
-        logs.clean_due(0);
-        assert_eq!([1, 2].map(failure), [Some("topic-0: compaction passed the backup point".to_owned()), None]);
+        leader.logs.clean_soon(&partition.topic_partition()).unwrap();
+        leader.logs.clean_due(0);
+        assert_eq!([1, 2].map(failure), [Some("topic0-0: compaction passed the backup point".to_owned()), None]);
     }
 
     #[test]

@@ -16,20 +16,21 @@ use weir_config::in_metadata::{layers, topic_config};
 use weir_config::key;
 use weir_controller::decide::BackupsRequest;
 use weir_controller::image::MetadataImage;
-use weir_controller::record::BackupsRecord;
 use weir_private::backups::KeptFor;
 use weir_protocol::backoff::Backoff;
 use weir_protocol::bucket::ObjectId;
+use weir_protocol::clock::now_ms;
 use weir_protocol::ids::{BrokerId, Offset};
 
 use super::attempt::{Attempt, Cut, UNEXPECTED};
 use super::head::{Head, HeadName, Notes, Saved};
-use super::keeper::{self, Keeper, Written};
+use super::keeper::{Keeper, Written};
 use super::ownership::Look;
-use super::repack::{Copies, repack};
+use super::repack::repack;
 use super::requests::Purpose;
+use super::reuse::{Reusable, next_number};
 use super::steps::{Done, Report, Step};
-use super::{Backups, cut, history, inherited, pins};
+use super::{Backups, cut, history, inherited, pins, tidy};
 
 /// The time between two cuts, as a part of the upload interval. Below a half, the uploader needs no rounds of its own.
 const PERIOD: f64 = 0.45;
@@ -52,7 +53,7 @@ pub(super) async fn run(backups: Arc<Backups>) {
         let is_driver = backups.node.image().driving_broker() == Some(backups.node.id());
         if was_driver && !is_driver {
             driver = Driver::default();
-            keeper::report(&backups, &[]);
+            tidy::report(&backups, &[]);
         }
         if Instant::now() >= due || (is_driver && !was_driver) {
             began = Instant::now();
@@ -88,10 +89,7 @@ struct Driver {
     keeper: Keeper,
     /// The newest head that is known, and its content unless it is lost.
     last: Option<(HeadName, Option<Arc<Head>>)>,
-    /// The copies of the newest backup, or of failed attempts since.
-    copies: Copies,
-    /// The generation of the logs that they are of.
-    copied_in: Option<u64>,
+    reusable: Reusable,
 }
 
 /// A new backup.
@@ -114,10 +112,15 @@ impl Driver {
         backups.wanted.lock().fulfil(name.cut_ms);
         backups.attempted.send_replace(Some(Ok(name.cut_ms)));
         let pins = head.notes.as_ref().map_or(&[][..], |notes| &notes.pins);
-        if heads.last() == Some(&name)
-            && let Err(reason) =
-                self.keeper.tidy(backups, Written { heads: &heads, pins, objects: &objects, before: &before }).await
-        {
+        if heads.last() != Some(&name) {
+            return Ok(());
+        }
+        let image = &backups.node.image();
+        let retention_ms = backups.retention_ms();
+        let hold = image.deletion_hold(now_ms());
+        let written =
+            Written { heads: &heads, pins, objects: &objects, image, retention_ms, hold, now: Instant::now() };
+        if let Err(reason) = tidy::run(backups, self.keeper.tidy(written), before.bucket()).await {
             tracing::debug!(reason, "old backups stay until the next one");
         }
         Ok(())
@@ -137,9 +140,7 @@ impl Driver {
         let Cut { at_ms: cut_ms, image, reports, empty } = attempt.cut().await?;
         let name = HeadName { generation, number, cut_ms };
         let mut partitions = self.copy(attempt, name, &reports).await?;
-        partitions.retain(|saved| image.partition(saved.topic_id, saved.partition).is_some());
-        let saved: AHashSet<_> = partitions.iter().map(Saved::key).collect();
-        self.copies.retain(|key, _| saved.contains(key));
+        self.reusable.on_cut(&mut partitions, &image);
         partitions.extend(empty);
 
         let mut head = Head { image: (*image).clone(), partitions, notes: None };
@@ -208,19 +209,14 @@ impl Driver {
                 Err(BucketError::Newer { .. }) => None,
                 other => other?,
             };
-            self.copies = head.as_ref().map(copies_of).unwrap_or_default();
-            self.copied_in = Some(newest.generation);
+            self.reusable = Reusable::of(newest, head.as_ref());
             self.last = Some((newest, head.map(Arc::new)));
-        }
-        // The logs of another generation are not these, and a restore may have fallen back behind its newest head.
-        if self.copied_in.replace(generation) != Some(generation) {
-            self.copies.clear();
         }
         let listed = store.list_folder(&Folder::Copies.path(backups.cluster_id())).await?;
         let sizes: AHashMap<_, _> = listed.iter().filter_map(id_and_size).collect();
-        self.copies.retain(|_, copies| copies.iter().all(|copy| sizes.contains_key(&copy.at.object)));
+        self.reusable.on_listing(generation, &sizes);
         self.check_a_copy(backups, number).await;
-        if let Err(error) = repack(store, &mut self.copies, &sizes, number).await {
+        if let Err(error) = repack(store, &mut self.reusable.copies, &sizes, number).await {
             tracing::debug!(%error, "copies stay in objects that are partly obsolete");
         }
         Ok(sizes.into_keys().collect())
@@ -231,15 +227,16 @@ impl Driver {
         if backups.tiering.setting(key!("scrub.bucket.bytes.per.second")) == 0 {
             return;
         }
-        let all = self.copies.iter().flat_map(|(key, copies)| copies.iter().map(|copy| (*key, copy.at)));
+        let all = self.reusable.copies.iter().flat_map(|(key, copies)| copies.iter().map(|copy| (*key, copy.at)));
         let reused: Vec<_> = all.filter(|(_, at)| at.object.sweep < number - 1).collect();
-        let (Some((key, at)), store) = (fastrand::choice(reused), &backups.tiering.store) else { return };
+        let Some((key, at)) = fastrand::choice(reused) else { return };
+        let store = &backups.tiering.store;
         // Any other failure says nothing of the copy: this broker may be the last to get the master key.
         if let Err(error) = store.get_range(&store.name(Folder::Copies, at.object), at.range()).await
             && is_lost(&error)
         {
             tracing::warn!(%error, "the backups' copy of a log is damaged: the next backup copies it again");
-            self.copies.remove(&key);
+            self.reusable.copies.remove(&key);
         }
     }
 
@@ -250,11 +247,13 @@ impl Driver {
         reports: &[(BrokerId, Report)],
     ) -> Result<Vec<Saved>, String> {
         let calls = reports.iter().map(|(broker, report)| {
-            let earlier = report.ends.iter().filter_map(|end| Some((end.key, self.copies.get(&end.key)?.clone())));
+            let earlier =
+                report.ends.iter().filter_map(|end| Some((end.key, self.reusable.copies.get(&end.key)?.clone())));
             attempt.call(*broker, Step::Copy { number, cut_ms, earlier: earlier.collect() })
         });
         let calls: Vec<_> = calls.collect();
-        let (mut all, mut failed) = (Vec::new(), None);
+        let mut all = Vec::new();
+        let mut failed = None;
         for answer in join_all(calls).await {
             match answer {
                 Ok(Done::Copied { partitions, failure }) => {
@@ -264,26 +263,9 @@ impl Driver {
                 other => failed = failed.or(other.err()).or_else(|| Some(UNEXPECTED.to_owned())),
             }
         }
-        for saved in &all {
-            if saved.copies.is_empty() {
-                self.copies.remove(&saved.key());
-            } else {
-                self.copies.insert(saved.key(), saved.copies.clone());
-            }
-        }
+        self.reusable.on_copied(&all);
         failed.map_or(Ok(all), Err)
     }
-}
-
-/// A number above that of every head and every announced backup.
-fn next_number(heads: &[HeadName], known: &BackupsRecord) -> u32 {
-    let announced = known.announced.iter().chain(&known.seen).map(|id| id.number);
-    heads.iter().map(|head| head.number).chain(announced).max().map_or(1, |last| last.saturating_add(1))
-}
-
-fn copies_of(head: &Head) -> Copies {
-    let copied = head.partitions.iter().filter(|saved| !saved.copies.is_empty());
-    copied.map(|saved| (saved.key(), saved.copies.clone())).collect()
 }
 
 fn id_and_size(object: &Listed) -> Option<(ObjectId, u64)> {

@@ -276,6 +276,7 @@ impl Copied {
 
 impl Head {
     pub(super) fn encode(&self) -> Result<bytes::Bytes, EncodeError> {
+        debug_assert!(self.is_sound(), "no restore could read this head");
         let records = self.image.to_records().filter(|record| !matches!(record, MetadataRecord::BucketPointer(_)));
         let records = records.map(|record| record.encode()).collect::<Result<Vec<_>, _>>()?;
         let mut out = Writer::flexible(Vec::new());
@@ -308,10 +309,12 @@ impl Head {
         let partitions = input.array("partitions", |input| Saved::read(input, version))?;
         let notes = (version >= 1).then(|| Notes::read(&mut input)).transpose()?;
         input.finish()?;
-        if !partitions.iter().all(|it| it.is_sound() && image.partition(it.topic_id, it.partition).is_some()) {
-            return Err(LayoutError::Contradictory("a partition is impossible"));
-        }
-        Ok(Self { image, partitions, notes })
+        let head = Self { image, partitions, notes };
+        if head.is_sound() { Ok(head) } else { Err(LayoutError::Contradictory("a partition is impossible")) }
+    }
+
+    fn is_sound(&self) -> bool {
+        self.partitions.iter().all(|it| it.is_sound() && self.image.partition(it.topic_id, it.partition).is_some())
     }
 }
 

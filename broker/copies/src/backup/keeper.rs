@@ -1,29 +1,22 @@
-//! Deletes the backups that `history` does not keep and the copies that no kept one names, and tells the sweep what the kept
-//! ones reach. It is the driver's.
+//! Decides which backups and copies are deleted after a backup, and by which backups the sweep judges. Pure; `tidy` is its
+//! shell.
 //!
 //! A head that has vanished or cannot be read is no reason to delete: whatever it may name stays until it would have expired.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::time::{Duration, Instant};
 
 use ahash::AHashSet;
-use weir_broker::durability::tiering::{KEPT_BACKUPS, Reach};
+use weir_broker::durability::tiering::KEPT_BACKUPS;
 use weir_broker::partition::PartitionKey;
-use weir_bucket::BucketError;
-use weir_bucket::layout::Folder;
-use weir_controller::decide::{BackupsRequest, RestoreRequest};
-use weir_controller::image::{BucketImage, MetadataImage};
+use weir_controller::image::{BucketImage, DeletionHold, MetadataImage};
 use weir_controller::record::{BucketPointerRecord, BucketStateRecord};
-use weir_private::troubles::{Facts, Severity, Trouble};
 use weir_protocol::bucket::ObjectId;
-use weir_protocol::clock::now_ms;
 use weir_protocol::ids::TopicId;
 use weir_protocol::ordered::Ordered;
 
 use super::head::{Head, HeadName, Pin};
 use super::history::History;
-use super::{Backups, generation};
 
 /// Time after a restore in which every replica in sync has started. The pointers of untiered topics go after that.
 const RELEASE_DELAY: Duration = Duration::from_secs(10);
@@ -58,15 +51,55 @@ impl Named {
     }
 }
 
-/// A new backup, and the bucket around it.
+/// A new backup, and the bucket and the cluster around it.
+#[derive(Clone, Copy)]
 pub(super) struct Written<'a> {
-    /// All heads, with the new one as the last.
+    /// All listed heads, with the new one as the last.
     pub(super) heads: &'a [HeadName],
     pub(super) pins: &'a [Pin],
     /// The objects of copies that were there before the backup.
     pub(super) objects: &'a AHashSet<ObjectId>,
-    /// The metadata from before the backup.
-    pub(super) before: &'a MetadataImage,
+    /// The present metadata.
+    pub(super) image: &'a MetadataImage,
+    pub(super) retention_ms: i64,
+    pub(super) hold: Option<DeletionHold>,
+    pub(super) now: Instant,
+}
+
+/// A step for the shell. The first one that fails ends the tidying, so each relies on all before it.
+pub(super) enum Effect {
+    /// Ends the pointers of restored topics that are not tiered.
+    ReleaseRestored,
+    DeleteHeads(Vec<HeadName>),
+    /// Ends the loans of backups to topics that were restored before this time.
+    ReturnBorrowed {
+        before_ms: i64,
+    },
+    /// The result goes to [`Tidying::on_read`].
+    Read(HeadName),
+    /// Names the kept backups whose heads are missing or damaged.
+    Report(Vec<HeadName>),
+    /// Lets the sweep delete the settled objects that none of these pointers reaches.
+    Sweep(Vec<BucketImage>),
+    DeleteCopies(Vec<ObjectId>),
+}
+
+/// The work after one backup.
+pub(super) struct Tidying<'a> {
+    keeper: &'a mut Keeper,
+    written: Written<'a>,
+    /// `None` at the end.
+    next: Option<Stage>,
+}
+
+/// The stages in their order. Each needs the heads that the one before has read.
+#[derive(Clone, Copy)]
+enum Stage {
+    Expire,
+    RereadLost,
+    ChooseJudges,
+    Sweep,
+    DeleteCopies,
 }
 
 impl Keeper {
@@ -75,55 +108,8 @@ impl Keeper {
         self.named.insert(name, head.map(Named::of));
     }
 
-    pub(super) async fn tidy(&mut self, backups: &Backups, written: Written<'_>) -> Result<(), String> {
-        let image = backups.node.image();
-        if self.release_restored(backups, &image).await? {
-            return Ok(());
-        }
-        let Written { heads: listed, pins, objects, before } = written;
-        let heads = &Vec::from_iter(listed.iter().chain(self.named.keys()).copied().into_set());
-        let borrowed: Vec<HeadName> = image.bucket().backups().borrowed.iter().map(|it| it.backup.into()).collect();
-        let hold = image.deletion_hold(now_ms());
-        let history = History { heads, retention_ms: backups.retention_ms(), pins, borrowed: &borrowed, hold };
-        let (kept, dropped) = history.divide();
-        self.named.retain(|head, _| kept.binary_search(head).is_ok());
-        // The heads go first, so that no backup is left without its objects.
-        delete(backups, dropped.iter().map(|head| head.path(backups.cluster_id())).collect()).await?;
-        if let Some(oldest) = kept.iter().find(|head| !borrowed.contains(head))
-            && image.bucket().backups().borrowed.iter().any(|it| it.at_ms < oldest.cut_ms)
-        {
-            backups.ask_controller(BackupsRequest::Return { before_ms: oldest.cut_ms }).await?;
-        }
-        // A topic may have been restored from a backup just as that expired. Its objects are then reached by no kept one.
-        if !borrowed.iter().all(|head| kept.contains(head)) {
-            return Ok(());
-        }
-        let unread: Vec<_> = kept.iter().filter(|head| !self.named.contains_key(head)).copied().collect();
-        for &name in unread.iter().take(MAX_HEADS_READ) {
-            self.note(name, backups.read_head(name).await.map_err(|error| error.to_string())?.as_ref());
-        }
-        if unread.len() > MAX_HEADS_READ {
-            return Ok(());
-        }
-        let is_listed = |head: &HeadName| listed.binary_search(head).is_ok();
-        let lost: Vec<_> = self.lost().filter(is_listed).collect();
-        for &name in lost.iter().take(MAX_HEADS_READ) {
-            self.note(name, backups.read_head(name).await.map_err(|error| error.to_string())?.as_ref());
-        }
-        let last_lost = self.lost().last();
-        let unusable = self.named.iter().filter(|(head, named)| named.is_none() || !is_listed(head));
-        report(backups, &Vec::from_iter(unusable.map(|(head, _)| *head)));
-        if hold.is_none() && last_lost.is_none() {
-            let reached = self.judges_pointers(backups).await.map_err(|error| error.to_string())?;
-            let Some(kept) = reached else { return Ok(()) };
-            backups.tiering.on_backup(Reach { present: before.bucket().clone(), kept });
-        }
-        // The copies of a head that was lost before a hold are all that is left of it.
-        let last_held = hold.and_then(|hold| kept.iter().rfind(|head| head.cut_ms <= hold.since_ms).copied());
-        let mut garbage = garbage(objects, &self.named);
-        garbage.retain(|it| last_held.iter().chain(&last_lost).all(|head| it.sweep > head.number));
-        delete(backups, garbage.into_iter().map(|object| backups.tiering.store.name(Folder::Copies, object)).collect())
-            .await
+    pub(super) fn tidy<'a>(&'a mut self, written: Written<'a>) -> Tidying<'a> {
+        Tidying { keeper: self, written, next: Some(Stage::Expire) }
     }
 
     /// The kept heads whose content is not known.
@@ -131,45 +117,113 @@ impl Keeper {
         self.named.iter().filter(|(_, named)| named.is_none()).map(|(head, _)| *head)
     }
 
-    /// Ends the pointers of restored topics that are not tiered, once their replicas have had time to start. Returns whether
-    /// there are any: those replicas may still need the copies of the backup that was restored.
-    async fn release_restored(&mut self, backups: &Backups, image: &MetadataImage) -> Result<bool, String> {
+    /// The time for which restored topics that are not tiered have had their pointers; `None` if there are no such pointers.
+    fn restored_for(&mut self, image: &MetadataImage, now: Instant) -> Option<Duration> {
         let restored: Vec<_> = image.restored_pointers().collect();
         if restored.is_empty() {
             self.restored = None;
-            return Ok(false);
+            return None;
         }
         // A topic that was restored since gets the whole time.
         self.restored.take_if(|(known, _)| {
             let known = AHashSet::from_iter(known.iter().copied());
             !restored.iter().all(|key| known.contains(key))
         });
-        if self.restored.get_or_insert_with(|| (restored, Instant::now())).1.elapsed() >= RELEASE_DELAY {
-            generation::in_answer(backups.node.controller_client.submit(RestoreRequest::Release).await)?;
-        }
-        Ok(true)
-    }
-
-    /// The pointers of the [`judges`]. `None` if one of them turns out to be lost.
-    async fn judges_pointers(&mut self, backups: &Backups) -> Result<Option<Vec<BucketImage>>, BucketError> {
-        let judges = judges(&self.named);
-        self.pointers.retain(|head, _| judges.contains(head));
-        for name in judges {
-            if let Entry::Vacant(unread) = self.pointers.entry(name) {
-                let Some(head) = backups.read_head(name).await? else {
-                    self.named.insert(name, None);
-                    return Ok(None);
-                };
-                unread.insert(pointers_of(head));
-            }
-        }
-        Ok(Some(self.pointers.values().cloned().collect()))
+        Some(now - self.restored.get_or_insert((restored, now)).1)
     }
 }
 
-/// The backups by which the sweep judges. A settled object that a backup does not reach is reached by no later one of its
-/// generation, unless a topic is restored in between. So these are the oldest of each generation, and the first two after each
-/// restore of a topic: the pointers of the first may have been noted before it.
+impl Tidying<'_> {
+    /// The effects of the next stage; `None` at the end.
+    pub(super) fn advance(&mut self) -> Option<Vec<Effect>> {
+        let Written { heads, objects, hold, .. } = self.written;
+        let is_listed = |head: &HeadName| heads.binary_search(head).is_ok();
+        let keeper = &mut *self.keeper;
+        Some(match self.next.take()? {
+            Stage::Expire => self.expire(),
+            Stage::RereadLost => {
+                debug_assert!(heads.last().is_some_and(|newest| keeper.named.contains_key(newest)));
+                self.next = Some(Stage::ChooseJudges);
+                keeper.lost().filter(is_listed).take(MAX_HEADS_READ).map(Effect::Read).collect()
+            }
+            Stage::ChooseJudges => {
+                let unusable = keeper.named.iter().filter(|(head, named)| named.is_none() || !is_listed(head));
+                let mut effects = vec![Effect::Report(unusable.map(|(head, _)| *head).collect())];
+                self.next = Some(Stage::DeleteCopies);
+                if hold.is_none() && keeper.lost().next().is_none() {
+                    let judges = judges(&keeper.named);
+                    keeper.pointers.retain(|head, _| judges.contains(head));
+                    effects.extend(judges.into_iter().filter(|it| !keeper.pointers.contains_key(it)).map(Effect::Read));
+                    self.next = Some(Stage::Sweep);
+                }
+                effects
+            }
+            // A judge has turned out to be lost.
+            Stage::Sweep if keeper.lost().next().is_some() => return None,
+            Stage::Sweep => {
+                debug_assert!(hold.is_none(), "a hold stops the sweep");
+                debug_assert_eq!(keeper.pointers.keys().next(), keeper.named.keys().next(), "the oldest backup judges");
+                self.next = Some(Stage::DeleteCopies);
+                vec![Effect::Sweep(keeper.pointers.values().cloned().collect())]
+            }
+            Stage::DeleteCopies => vec![Effect::DeleteCopies(garbage(objects, &keeper.named, hold))],
+        })
+    }
+
+    /// Takes the result of an [`Effect::Read`]: `None` for a head that is missing or damaged.
+    pub(super) fn on_read(&mut self, name: HeadName, head: Option<Head>) {
+        self.keeper.note(name, head.as_ref());
+        if let (Some(Stage::Sweep), Some(head)) = (self.next, head) {
+            self.keeper.pointers.insert(name, pointers_of(head));
+        }
+    }
+
+    /// Deletes the heads that are not kept, and reads the kept ones. The heads go first, so that no backup is left without its
+    /// objects.
+    fn expire(&mut self) -> Vec<Effect> {
+        let Written { heads: listed, pins, image, retention_ms, hold, now, .. } = self.written;
+        // The replicas of a restored topic may still need the copies of the backup that was restored.
+        if let Some(waited) = self.keeper.restored_for(image, now) {
+            return if waited >= RELEASE_DELAY { vec![Effect::ReleaseRestored] } else { Vec::new() };
+        }
+        let named = &mut self.keeper.named;
+        let heads = &Vec::from_iter(listed.iter().chain(named.keys()).copied().into_set());
+        let loans = &image.bucket().backups().borrowed;
+        let borrowed: Vec<HeadName> = loans.iter().map(|loan| loan.backup.into()).collect();
+        let (kept, dropped) = History { heads, retention_ms, pins, borrowed: &borrowed, hold }.divide();
+        debug_assert!(kept.ends_with(&heads[heads.len().saturating_sub(KEPT_BACKUPS)..]), "the last backups stay");
+        debug_assert!(hold.is_none_or(|hold| dropped.iter().all(|head| head.cut_ms > hold.since_ms)));
+        named.retain(|head, _| kept.binary_search(head).is_ok());
+        let mut effects = vec![Effect::DeleteHeads(dropped)];
+        if let Some(oldest) = kept.iter().find(|head| !borrowed.contains(head))
+            && loans.iter().any(|loan| loan.at_ms < oldest.cut_ms)
+        {
+            effects.push(Effect::ReturnBorrowed { before_ms: oldest.cut_ms });
+        }
+        // A topic may have been restored from a backup just as that expired. Its objects are then reached by no kept one.
+        if borrowed.iter().all(|head| kept.contains(head)) {
+            let mut unread = kept.into_iter().filter(|head| !named.contains_key(head));
+            effects.extend(unread.by_ref().take(MAX_HEADS_READ).map(Effect::Read));
+            self.next = unread.next().is_none().then_some(Stage::RereadLost);
+        }
+        effects
+    }
+}
+
+/// The backups by which the sweep judges: it deletes an object only if it is settled in all of them, and reached by none.
+///
+/// A few stand for all kept ones, because a pointer comes to reach only objects that are not settled yet. So if a backup does
+/// not reach an object that is settled in it, no later backup does, and the oldest one speaks for the rest. Two events make a
+/// pointer reach settled objects again, and the backups after them must judge too:
+///
+/// - A new generation starts from any earlier backup, so the oldest backup of each generation judges.
+/// - A restored topic names the objects of an earlier backup, which may expire before the backups that have the topic. The
+///   first backup that knows of the restore judges. So does the next one, because the first may have noted its pointers just
+///   before the restore, and taken its image just after.
+///
+/// For example, backup 1 reaches an object of a topic that is then deleted, and 2 does not. The topic is restored from 1
+/// during the cut of 3, 4 reaches the object again, and the topic is deleted once more. When 1 has gone, the judges are 2, 3
+/// and 4. Without 4, the sweep would delete an object that a restore of 4 needs.
 fn judges(kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<HeadName> {
     let mut judges = Vec::new();
     let mut last = None::<(HeadName, &Named)>;
@@ -186,33 +240,6 @@ fn judges(kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<HeadName> {
     judges
 }
 
-/// Tells `weir health` of the kept backups whose heads are missing or damaged.
-pub(super) fn report(backups: &Backups, unusable: &[HeadName]) {
-    const TROUBLE: &str = "backup heads";
-    let Some(first) = unusable.first() else { return backups.node.troubles.clear(TROUBLE) };
-    let trouble = Trouble {
-        facts: Facts::default(),
-        severity: Severity::Note,
-        what: format!(
-            "The heads of {} backup(s) are missing or damaged, such as {}",
-            unusable.len(),
-            first.path(backups.cluster_id())
-        ),
-        effect: "No restore can use them. The objects that they may need stay until they would have expired."
-            .to_owned(),
-        next: "restore them from an earlier version or a copy of the bucket, and find out what deletes objects there"
-            .to_owned(),
-    };
-    backups.node.troubles.raise(TROUBLE, trouble);
-}
-
-async fn delete(backups: &Backups, names: Vec<String>) -> Result<(), String> {
-    if names.is_empty() {
-        return Ok(());
-    }
-    backups.tiering.store.delete(&names).await.map_err(|error| error.to_string())
-}
-
 /// The pointers of a backup. They were noted a moment before its image, so they count as one sweep older.
 fn pointers_of(Head { mut image, partitions, .. }: Head) -> BucketImage {
     let state = image.bucket().state();
@@ -226,12 +253,35 @@ fn pointers_of(Head { mut image, partitions, .. }: Head) -> BucketImage {
     image.bucket().clone()
 }
 
-/// The objects that no kept backup names. Those with the number of one of the last backups stay, because an attempt of
-/// another driver may still come to name them.
-fn garbage(objects: &AHashSet<ObjectId>, kept: &BTreeMap<HeadName, Option<Named>>) -> Vec<ObjectId> {
+/// The objects of copies that no backup needs. `kept` must have every head that is left in the bucket.
+///
+/// An object has the number of the attempt that wrote it, and an attempt names only its own objects, those of the newest head,
+/// and those of failed attempts since. So an object that no kept head names can be needed in three cases, and stays in them:
+///
+/// - Its number is that of one of the last [`KEPT_BACKUPS`] backups or higher, or there are not so many yet. The head of an
+///   attempt that seemed to fail, or of another driver's, may still arrive and name it.
+/// - Its number is at most that of a kept head that cannot be read. That head may name it, and may be put back.
+/// - Its number is at most that of the last head before a hold. If a head was lost before the hold, its copies are all that is
+///   left of it.
+///
+/// For example, the kept heads are 2, 5, 6 and 7, and none names the objects 1, 4 and 5. Then 1 and 4 go. If head 2 is
+/// damaged, only 4 goes.
+fn garbage(
+    objects: &AHashSet<ObjectId>,
+    kept: &BTreeMap<HeadName, Option<Named>>,
+    hold: Option<DeletionHold>,
+) -> Vec<ObjectId> {
+    if kept.len() < KEPT_BACKUPS {
+        return Vec::new();
+    }
     let settled_below = kept.keys().rev().take(KEPT_BACKUPS).map(|head| head.number).min().unwrap_or(0);
-    let named: AHashSet<_> = kept.values().flatten().flat_map(|named| &named.objects).copied().collect();
-    objects.iter().copied().filter(|object| object.sweep < settled_below && !named.contains(object)).collect()
+    let last_lost = kept.iter().rfind(|(_, named)| named.is_none()).map(|(head, _)| head.number);
+    let last_held =
+        hold.and_then(|hold| kept.keys().rfind(|head| head.cut_ms <= hold.since_ms)).map(|head| head.number);
+    let spared_up_to = last_lost.max(last_held);
+    let named: AHashSet<_> = kept.values().flatten().flat_map(|named| &named.objects).collect();
+    let is_garbage = |it: &&ObjectId| it.sweep < settled_below && Some(it.sweep) > spared_up_to && !named.contains(it);
+    objects.iter().filter(is_garbage).copied().collect()
 }
 
 #[cfg(test)]
@@ -261,6 +311,8 @@ mod tests {
             )
         };
         let kept = BTreeMap::from([(2, 2), (5, 1), (6, 3), (7, 3)].map(head));
-        assert_eq!(garbage(&(1..=8).map(object).collect(), &kept), [object(4)]);
+        assert_eq!(garbage(&(1..=8).map(object).collect(), &kept, None), [object(4)]);
+        let first = BTreeMap::from([(2, 2)].map(head));
+        assert_eq!(garbage(&(1..=2).map(object).collect(), &first, None), [], "the head 1 may still arrive");
     }
 }

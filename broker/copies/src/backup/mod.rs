@@ -21,7 +21,7 @@
 //! 4. The driver takes the image, and gives the attempt up if a leader has changed (`cut`).
 //! 5. Each broker writes the `copies` that the last backup lacks.
 //! 6. The driver announces the backup in the metadata, and writes the `head`.
-//! 7. The `keeper` deletes old backups, and lets the sweep of tiered storage run.
+//! 7. `tidy` deletes old backups and lets the sweep of tiered storage run, as the `keeper` decides.
 //!
 //! Two drivers at once only make each other's attempts fail. All of this runs on the thread `weir-bucket`; `restore` runs during
 //! a node's start.
@@ -33,11 +33,13 @@
 //! | `coverage` | which topics are copied |
 //! | `history`, `pins` | which backups are kept |
 //! | `inherited` | the defaults of topics that were in effect |
+//! | `reuse` | the copies that the next backup may name again |
 //! | `repack` | objects of copies that are partly dead |
 //! | `requests`, `commands` | backups on request and at a stop; `weir backup` |
 //!
 //! # Invariants
 //!
+//! - No object is deleted while a kept backup reaches it.
 //! - A backup has each transaction with all its markers or with none.
 //! - A cluster writes and deletes objects only while the newest backup in the bucket is one that its metadata have
 //!   announced. A broker drops no segment before it has read a backup there.
@@ -67,7 +69,11 @@ mod pins;
 mod repack;
 mod requests;
 mod restore;
+mod reuse;
 mod steps;
+#[cfg(test)]
+mod tests;
+mod tidy;
 mod topic_restore;
 
 use std::sync::Arc;

@@ -4,14 +4,14 @@
 //! in the bucket for good. The former object goes when the last backup that names it expires.
 
 use ahash::AHashMap;
+use bytes::Bytes;
 use weir_broker::durability::tiering::{OBJECT_BYTES, Store, is_of_object};
-use weir_broker::partition::PartitionKey;
 use weir_bucket::BucketError;
 use weir_bucket::layout::{CHUNK_BYTES, Folder};
-use weir_protocol::bucket::ObjectId;
+use weir_protocol::bucket::{Extent, ObjectId};
 
 use super::copies::CopyObject;
-use super::head::Copied;
+use super::reuse::Copies;
 
 /// Copies are moved in one of so many backups, and only once they are as many backups old. Most die younger.
 const PERIOD: u32 = 8;
@@ -26,8 +26,6 @@ const DEAD_FRACTION: u64 = 8;
 const MAX_OBJECTS: usize = 64;
 const MAX_BYTES: u64 = 4 * OBJECT_BYTES as u64;
 
-pub(super) type Copies = AHashMap<PartitionKey, Vec<Copied>>;
-
 /// Moves copies into new objects of the backup `number`. `sizes` has the least content of each object.
 pub(super) async fn repack(
     store: &Store,
@@ -35,60 +33,75 @@ pub(super) async fn repack(
     sizes: &AHashMap<ObjectId, u64>,
     number: u32,
 ) -> Result<(), BucketError> {
-    let chosen = choose(copies, sizes, number);
-    let mut moved: Vec<_> = copies.values_mut().flatten().filter(|copy| chosen.contains(&copy.at.object)).collect();
-    moved.sort_unstable_by_key(|copy| copy.at);
-    let mut object = CopyObject::new(number);
-    let mut places = Vec::new();
-    let groups: Vec<_> = moved.chunk_by_mut(|one, other| one.at.object == other.at.object).collect();
-    let mut groups = groups.into_iter().peekable();
-    while let Some(group) = groups.next() {
-        match store.get(&store.name(Folder::Copies, group[0].at.object)).await {
-            Ok(content) => places.extend(group.iter_mut().filter_map(|copy| {
-                let batches = content.get(copy.at.position as usize..)?.get(..copy.at.length as usize)?;
-                Some((copy, object.add(content.slice_ref(batches))))
-            })),
+    let mut repacked = Repacked::new(number);
+    let mut chosen = choose(copies, sizes, number).into_iter().peekable();
+    while let Some(live) = chosen.next() {
+        match store.get(&store.name(Folder::Copies, live[0].object)).await {
+            Ok(content) => repacked.take(&live, &content),
             // The driver finds a damaged copy by itself, and has its log copied anew.
             Err(error) if is_of_object(&error) => {}
             Err(error) => return Err(error),
         }
-        if !places.is_empty() && (object.size() >= OBJECT_BYTES || groups.peek().is_none()) {
-            let full = std::mem::replace(&mut object, CopyObject::new(number));
-            store.put(&store.name(Folder::Copies, full.id), full.pieces).await?;
-            for (copy, at) in places.drain(..) {
-                copy.at = at;
-                copy.is_encrypted = store.encrypts();
-            }
+        let size = repacked.object.size();
+        if size >= OBJECT_BYTES || (size > 0 && chosen.peek().is_none()) {
+            let full = std::mem::replace(&mut repacked, Repacked::new(number));
+            store.put(&store.name(Folder::Copies, full.object.id), full.object.pieces.clone()).await?;
+            full.on_stored(copies, store.encrypts());
         }
     }
     Ok(())
 }
 
-/// The objects whose copies the backup `number` moves, the oldest first.
-fn choose(copies: &Copies, sizes: &AHashMap<ObjectId, u64>, number: u32) -> Vec<ObjectId> {
+/// A new object, and the place in it of each copy that moves there.
+pub(super) struct Repacked {
+    pub(super) object: CopyObject,
+    places: AHashMap<Extent, Extent>,
+}
+
+impl Repacked {
+    pub(super) fn new(number: u32) -> Self {
+        Self { object: CopyObject::new(number), places: AHashMap::new() }
+    }
+
+    /// Takes the `live` extents from the content of their object.
+    pub(super) fn take(&mut self, live: &[Extent], content: &Bytes) {
+        for at in live {
+            if let Some(batches) = content.get(at.position as usize..at.range().end as usize) {
+                self.places.insert(*at, self.object.add(content.slice_ref(batches)));
+            }
+        }
+    }
+
+    pub(super) fn on_stored(self, copies: &mut Copies, is_encrypted: bool) {
+        for copy in copies.values_mut().flatten() {
+            if let Some(at) = self.places.get(&copy.at) {
+                copy.at = *at;
+                copy.is_encrypted = is_encrypted;
+            }
+        }
+    }
+}
+
+/// The live extents of each object whose copies the backup `number` moves, the oldest object first.
+pub(super) fn choose(copies: &Copies, sizes: &AHashMap<ObjectId, u64>, number: u32) -> Vec<Vec<Extent>> {
     if !number.is_multiple_of(PERIOD) {
         return Vec::new();
     }
-    let mut live = AHashMap::<ObjectId, u64>::new();
-    for copy in copies.values().flatten() {
-        *live.entry(copy.at.object).or_default() += u64::from(copy.at.length);
-    }
-    let due = live.into_iter().filter_map(|(object, live_bytes)| {
-        let size = *sizes.get(&object)?;
-        let dead_bytes = size.saturating_sub(live_bytes);
-        let age = number.saturating_sub(object.sweep);
-        let is_worth_it = size <= u64::from(CHUNK_BYTES) || dead_bytes > size / DEAD_FRACTION || age >= MAX_AGE;
-        (dead_bytes > 0 && age >= PERIOD && is_worth_it).then_some((object, size))
-    });
-    let mut due: Vec<_> = due.collect();
-    due.sort_unstable();
+    let mut live: Vec<_> = copies.values().flatten().map(|copy| copy.at).collect();
+    live.sort_unstable();
+    let mut chosen = Vec::new();
     let mut read_bytes = 0;
-    let fits = |(_, size): &(ObjectId, u64)| {
-        let has_room = read_bytes < MAX_BYTES;
-        read_bytes += size;
-        has_room
-    };
-    due.into_iter().take(MAX_OBJECTS).take_while(fits).map(|(object, _)| object).collect()
+    for extents in live.chunk_by(|one, other| one.object == other.object) {
+        let Some(&size) = sizes.get(&extents[0].object) else { continue };
+        let dead_bytes = size.saturating_sub(extents.iter().map(|at| u64::from(at.length)).sum());
+        let age = number.saturating_sub(extents[0].object.sweep);
+        let is_worth_it = size <= u64::from(CHUNK_BYTES) || dead_bytes > size / DEAD_FRACTION || age >= MAX_AGE;
+        if dead_bytes > 0 && age >= PERIOD && is_worth_it && chosen.len() < MAX_OBJECTS && read_bytes < MAX_BYTES {
+            read_bytes += size;
+            chosen.push(extents.to_vec());
+        }
+    }
+    chosen
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use weir_storage::log::{DamagedSegment, Log, Reading, SoundCopy};
 use weir_storage::manager::usable_bytes;
 
 use super::reports::{SegmentReport, Unmended};
-use super::sources::{self, Source};
+use super::sources::{self, OtherCopy};
 use super::{Place, Scrub, time_of};
 
 /// The rate at which a damaged segment is read and rewritten, in bytes per second. Readers may be waiting for it.
@@ -116,7 +116,7 @@ async fn fetch_copies(
 }
 
 async fn fetch(
-    source: &mut Source,
+    source: &mut OtherCopy,
     scrub: &Scrub,
     partition: &Partition,
     mut copy: SoundCopy,

@@ -26,24 +26,24 @@ const FETCH_BYTES: i32 = 1 << 20;
 const FETCH_WAIT_MS: i32 = 1_000;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) enum Source {
+pub(super) enum OtherCopy {
     /// With the connection of the last read.
     Replica(BrokerId, Option<Box<SerialConnection>>),
     Bucket(Arc<Tiering>),
 }
 
 /// The sources, in the order in which they are tried: replicas in sync, the bucket, other replicas.
-pub(super) fn of(scrub: &Scrub, partition: &Partition) -> Vec<Source> {
+pub(super) fn of(scrub: &Scrub, partition: &Partition) -> Vec<OtherCopy> {
     let registration = partition.registration();
     let others = registration.replicas.iter().filter(|broker| **broker != scrub.node.id());
     let bucket = scrub.tiering.clone().filter(|_| partition.tiered_pointer().is_some());
-    let mut sources: Vec<_> = others.map(|broker| Source::Replica(*broker, None)).collect();
-    sources.extend(bucket.map(Source::Bucket));
+    let mut sources: Vec<_> = others.map(|broker| OtherCopy::Replica(*broker, None)).collect();
+    sources.extend(bucket.map(OtherCopy::Bucket));
     sources.sort_by_key(|source| !source.is_in_sync(partition));
     sources
 }
 
-impl Source {
+impl OtherCopy {
     /// Whether it has only committed records where it answers.
     pub(super) fn is_in_sync(&self, partition: &Partition) -> bool {
         match self {
@@ -81,7 +81,7 @@ impl Source {
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for OtherCopy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Replica(broker, _) => write!(f, "broker {broker}"),

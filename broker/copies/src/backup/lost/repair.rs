@@ -50,6 +50,21 @@ impl Order<'_> {
     pub(super) fn gives_up(&self, offsets: &Range<Offset>, log_start: Offset) -> bool {
         self.given_up.iter().any(|it| it.start <= offsets.start.max(log_start) && offsets.end <= it.end)
     }
+
+    /// The offsets that are missing after `pointer`. `own_end` is the end of a gap that this broker has found.
+    fn gap(&self, pointer: &BucketPointer, own_end: Option<Offset>, now_ms: i64) -> Option<Loss> {
+        let offsets = pointer.end.offset..self.gap_end.or(own_end)?;
+        let epoch = pointer.end.epoch;
+        (!offsets.is_empty()).then_some(Loss { offsets, cause: Cause::Gap, entry: None, epoch, newest_ms: now_ms })
+    }
+
+    /// The hole that replaces `loss`, if the operator has given up all of it that has not expired. A range that covers only
+    /// some of it gives up nothing: with a log start of 15, the loss 10..30 needs 15..30, and 15..29 leaves it.
+    fn hole(&self, loss: &Loss, pointer: &BucketPointer) -> Option<Part> {
+        let Range { start, end } = loss.offsets;
+        let epoch = if end == pointer.end.offset { pointer.end.epoch } else { loss.epoch };
+        self.gives_up(&loss.offsets, pointer.start.offset).then(|| Part::hole(start, end, epoch, loss.newest_ms))
+    }
 }
 
 impl Losses {
@@ -127,11 +142,7 @@ impl Losses {
             self.survey(objects, partition, &pointer, order).await?;
         let has_gap =
             before.map_or_else(|| self.tiering.may_have_lost_pointer(partition), |_| partition.lost_gap().is_some());
-        if let Some(end) = order.gap_end.or(has_gap.then_some(local_start)).filter(|end| pointer.end.offset < *end) {
-            let offsets = pointer.end.offset..end;
-            let epoch = pointer.end.epoch;
-            pieces.push(Piece::Lost(Loss { offsets, cause: Cause::Gap, entry: None, epoch, newest_ms: now_ms() }));
-        }
+        pieces.extend(order.gap(&pointer, has_gap.then_some(local_start), now_ms()).map(Piece::Lost));
         let found = losses(&pieces);
         if before.is_some() && !found.is_empty() {
             // The search may take long, and the disk must keep these records meanwhile.
@@ -166,14 +177,12 @@ impl Losses {
         }
         let mut skipped = Vec::new();
         for piece in &mut pieces {
-            let Some(loss) = piece.loss().filter(|it| order.gives_up(&it.offsets, pointer.start.offset)).cloned()
-            else {
-                continue;
-            };
-            let epoch = if loss.offsets.end == pointer.end.offset { pointer.end.epoch } else { loss.epoch };
-            let hole = Part::hole(loss.offsets.start, loss.offsets.end, epoch, loss.newest_ms);
-            *piece = Piece::Sound(output.add(key, hole).await?);
-            skipped.push(loss);
+            if let Some(loss) = piece.loss()
+                && let Some(hole) = order.hole(loss, &pointer)
+            {
+                skipped.push(loss.clone());
+                *piece = Piece::Sound(output.add(key, hole).await?);
+            }
         }
         let lost = losses(&pieces);
         // The pointer does not pass the rest of a gap, so that other replicas keep what they have of it.

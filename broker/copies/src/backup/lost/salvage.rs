@@ -66,7 +66,7 @@ struct Tail {
 }
 
 #[derive(Clone, Copy)]
-enum Source {
+enum SearchPlace {
     Manifest(usize),
     Copies(usize),
     Contents,
@@ -80,8 +80,8 @@ impl Salvage<'_, '_> {
             return Ok(pieces);
         }
         let backups = self.sources.backups().await?;
-        let in_backups = (0..backups).flat_map(|number| [Source::Manifest(number), Source::Copies(number)]);
-        for source in in_backups.chain([Source::Contents]).collect::<Vec<_>>() {
+        let in_backups = (0..backups).flat_map(|number| [SearchPlace::Manifest(number), SearchPlace::Copies(number)]);
+        for source in in_backups.chain([SearchPlace::Contents]).collect::<Vec<_>>() {
             let mut filled = Vec::with_capacity(pieces.len());
             let mut since_sweep = 0;
             for piece in pieces {
@@ -136,13 +136,13 @@ impl Salvage<'_, '_> {
         Ok(filled)
     }
 
-    async fn search(&mut self, source: Source, loss: Loss, since_sweep: u32) -> Result<Vec<Piece>, BucketError> {
+    async fn search(&mut self, source: SearchPlace, loss: Loss, since_sweep: u32) -> Result<Vec<Piece>, BucketError> {
         let objects = self.sources.objects;
         let within = loss.offsets.clone();
         let mut tail = None;
         let mut offers = Vec::new();
         match source {
-            Source::Manifest(number) => {
+            SearchPlace::Manifest(number) => {
                 let pointer = self.sources.saved(number, self.key).await?.and_then(|saved| saved.pointer);
                 if let Some(pointer) = pointer.filter(|it| it.start.offset < within.end && within.start < it.end.offset)
                 {
@@ -158,8 +158,8 @@ impl Salvage<'_, '_> {
                     }
                 }
             }
-            Source::Copies(_) if !self.takes_copies => {}
-            Source::Copies(number) => {
+            SearchPlace::Copies(_) if !self.takes_copies => {}
+            SearchPlace::Copies(number) => {
                 let saved = self.sources.saved(number, self.key).await?;
                 if let Some(saved) = saved.filter(|it| it.start < within.end && within.start < it.end) {
                     offers = offers_of(&saved);
@@ -168,8 +168,8 @@ impl Salvage<'_, '_> {
                 }
             }
             // A committed part has a twin only before it was merged, and the backups name that one.
-            Source::Contents if matches!(loss.cause, Cause::Batches(_)) && loss.entry.is_some() => {}
-            Source::Contents => {
+            SearchPlace::Contents if matches!(loss.cause, Cause::Batches(_)) && loss.entry.is_some() => {}
+            SearchPlace::Contents => {
                 // The disk goes on after a gap, and a restore's hole lies before the backup's end.
                 let precedes_branch = matches!(loss.cause, Cause::Gap | Cause::Hole);
                 for entry in self.sources.parts(self.key, within, since_sweep, precedes_branch).await? {

@@ -27,7 +27,7 @@ use weir_protocol::clock::now_ms;
 
 use super::head::{Head, HeadName};
 use super::{Backups, generation};
-use verdict::{Found, Verdict, judge};
+use verdict::{BucketRelation, Found, judge};
 
 const TROUBLE: &str = "bucket generation";
 
@@ -50,7 +50,7 @@ pub(super) struct Look {
     pub(super) heads: Vec<HeadName>,
     pub(super) lineage: Lineage,
     found: Found,
-    verdict: Verdict,
+    verdict: BucketRelation,
 }
 
 impl Backups {
@@ -66,10 +66,10 @@ impl Backups {
         let mut look = self.look(&mut ownership, is_driver).await?;
         let has_uploads = self.node.image().bucket().pointers().any(|(_, pointer)| !pointer.is_empty());
         match look.verdict {
-            Verdict::Own => {}
-            Verdict::Unmarked if is_driver => self.put_marker(look.lineage.generation).await?,
-            Verdict::Unmarked if look.found.generation() == Some(look.lineage.generation) => {}
-            Verdict::Empty if is_driver && !has_uploads && look.lineage.backups.knows_none() => {
+            BucketRelation::Own => {}
+            BucketRelation::Unmarked if is_driver => self.put_marker(look.lineage.generation).await?,
+            BucketRelation::Unmarked if look.found.generation() == Some(look.lineage.generation) => {}
+            BucketRelation::Empty if is_driver && !has_uploads && look.lineage.backups.knows_none() => {
                 look.lineage = self.begin_bucket(&look.lineage).await?
             }
             _ => return Err(self.stop_writes(&mut ownership, &look).await),
@@ -110,13 +110,13 @@ impl Backups {
         let image = self.node.image();
         let mut lineage =
             Lineage { generation: image.bucket().state().generation, backups: image.bucket().backups().clone() };
-        if judge(found, seen, &lineage) != Verdict::Own {
+        if judge(found, seen, &lineage) != BucketRelation::Own {
             // This broker's image may lag.
             lineage = self.ask_controller(BackupsRequest::Look).await?;
         }
         let mut verdict = judge(found, seen, &lineage);
         if let Some(&newest) = heads.last().filter(|newest| newest.generation == lineage.generation)
-            && matches!(verdict, Verdict::Own | Verdict::Unmarked)
+            && matches!(verdict, BucketRelation::Own | BucketRelation::Unmarked)
             && (is_thorough || self.tiering.store.is_superseded())
             && lineage.backups.knows_none()
             && ownership.accepted != Some(newest)
@@ -125,7 +125,7 @@ impl Backups {
             lineage = self.ask_controller(BackupsRequest::Look).await?;
             let head = self.read_head(newest).await.map_err(|error| error.to_string())?;
             if lineage.backups.knows_none() && head.is_some_and(|head| is_ahead(&head, &self.node.image())) {
-                verdict = Verdict::Diverged;
+                verdict = BucketRelation::Diverged;
             } else {
                 ownership.accepted = Some(newest);
             }
@@ -167,7 +167,8 @@ impl Backups {
     async fn stop_writes(&self, ownership: &mut Ownership, look: &Look) -> String {
         let store = &self.tiering.store;
         let trouble = troubles::of(look.verdict, look.found, self.cluster_id());
-        let is_foreign = matches!(look.verdict, Verdict::Occupied | Verdict::TakenOver | Verdict::Diverged);
+        let is_foreign =
+            matches!(look.verdict, BucketRelation::Occupied | BucketRelation::TakenOver | BucketRelation::Diverged);
         let is_news = !store.is_superseded();
         store.set_standing(if is_foreign { Standing::Foreign } else { Standing::Unconfirmed });
         ownership.proved = 0;
@@ -179,7 +180,7 @@ impl Backups {
                 self.node.troubles.raise_unlogged(TROUBLE, trouble.clone());
             }
         }
-        if look.verdict == Verdict::Diverged && is_news && self.node.image().deletion_hold(now_ms()).is_none() {
+        if look.verdict == BucketRelation::Diverged && is_news && self.node.image().deletion_hold(now_ms()).is_none() {
             // A rollback in place leaves no trace on the disk. Without a controller, nothing is committed anyway.
             let _ = self.node.hold_deletions(StepBack::UnknownBackup).await;
         }

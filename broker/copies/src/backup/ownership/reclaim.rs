@@ -10,7 +10,7 @@ use weir_controller::image::StepBack;
 use weir_private::backups::Reclaimed;
 use weir_protocol::ids::Offset;
 
-use super::{Look, Verdict, troubles};
+use super::{BucketRelation, Look, troubles};
 use crate::backup::head::{Copied, Head, HeadName};
 use crate::backup::lost::lineage::RESTORE_SWEEP_MARGIN;
 use crate::backup::{Backups, generation};
@@ -28,9 +28,9 @@ impl Backups {
         let look = self.look(&mut ownership, true).await?;
         let trouble = troubles::of(look.verdict, look.found, self.cluster_id());
         match look.verdict {
-            Verdict::Own | Verdict::Unmarked => return Ok(None),
-            Verdict::Occupied => return Err(format!("{}: {}", trouble.what, trouble.next)),
-            Verdict::Empty | Verdict::Behind | Verdict::TakenOver | Verdict::Diverged => {}
+            BucketRelation::Own | BucketRelation::Unmarked => return Ok(None),
+            BucketRelation::Occupied => return Err(format!("{}: {}", trouble.what, trouble.next)),
+            BucketRelation::Empty | BucketRelation::Behind | BucketRelation::TakenOver | BucketRelation::Diverged => {}
         }
         let newest = look.heads.last().copied();
         let foreign = newest.filter(|head| !look.lineage.backups.knows((*head).into()));

@@ -2,29 +2,29 @@
 
 use weir_private::troubles::{Facts, Severity, Trouble};
 
-use super::{Found, Verdict};
+use super::{BucketRelation, Found};
 use crate::backup::time;
 
 const STOPPED: &str = "This cluster makes no backup, and uploads and deletes no object.";
 
 /// The trouble of a verdict that stops the cluster's writes.
-pub(in crate::backup) fn of(verdict: Verdict, found: Found, cluster_id: &str) -> Trouble {
+pub(in crate::backup) fn of(verdict: BucketRelation, found: Found, cluster_id: &str) -> Trouble {
     let newest = found.head.map_or_else(|| "none".to_owned(), |head| time(head.cut_ms));
     let (what, effect, next) = match verdict {
-        Verdict::Occupied => (
+        BucketRelation::Occupied => (
             format!("The bucket holds the data of an earlier cluster with the id {cluster_id}"),
             "Its disks fill up.",
             "to keep this cluster, give it another prefix in bucket.url. To bring the earlier one back instead, start all nodes \
              with --restore on new, empty directories: that cluster has none of this one's records",
         ),
-        Verdict::TakenOver => (
+        BucketRelation::TakenOver => (
             "Another cluster has taken the bucket over, by a restore or a reclaim".to_owned(),
             "Its disks fill up, and its old records may be deleted from the bucket. Its writes since the other \
              cluster's backup, and its topics without a copy, exist only here.",
             "if the takeover was a mistake, stop that cluster and run `weir backup reclaim` here. Otherwise move the clients \
              there, and copy out the records that only this cluster has before you delete it",
         ),
-        Verdict::Diverged => (
+        BucketRelation::Diverged => (
             format!("The bucket has a backup of {newest} that this cluster does not know"),
             "Either its metadata has been rolled back, as after a disk snapshot or recover-quorum, and it may lack \
              records and topics that the backup has; or a copy of it runs on the same bucket.",
@@ -32,7 +32,7 @@ pub(in crate::backup) fn of(verdict: Verdict, found: Found, cluster_id: &str) ->
              the backup has, which can then be copied in. A start with --restore on new, empty directories gives only the \
              backup: it lacks the topics without a copy and all later writes, so keep the old directories",
         ),
-        Verdict::Own | Verdict::Unmarked | Verdict::Empty | Verdict::Behind => (
+        BucketRelation::Own | BucketRelation::Unmarked | BucketRelation::Empty | BucketRelation::Behind => (
             format!("At this broker the bucket lacks the objects of this cluster (its newest backup there: {newest})"),
             "This broker keeps all its segments, and may be unable to read records that have left the disks.",
             "check bucket.url and bucket.endpoint, and that all brokers have the same volume mounted there. If this is the \

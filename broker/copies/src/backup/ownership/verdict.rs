@@ -21,7 +21,7 @@ impl Found {
 
 /// The relation between a cluster and a bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::backup) enum Verdict {
+pub(in crate::backup) enum BucketRelation {
     /// The newest marker and head are the cluster's.
     Own,
     /// The same, but the marker is lost or was never written.
@@ -41,38 +41,38 @@ pub(in crate::backup) enum Verdict {
 
 /// Judges a listing. `seen` is [`weir_controller::record::BackupsRecord::seen`] from before the listing, and `lineage` is from
 /// after it. So neither a backup that began meanwhile nor one that ended meanwhile counts against the bucket.
-pub(super) fn judge(found: Found, seen: Option<BackupId>, lineage: &Lineage) -> Verdict {
+pub(super) fn judge(found: Found, seen: Option<BackupId>, lineage: &Lineage) -> BucketRelation {
     let Lineage { generation: own, backups } = lineage;
-    let Some(generation) = found.generation() else { return Verdict::Empty };
+    let Some(generation) = found.generation() else { return BucketRelation::Empty };
     if *own == 0 {
-        return Verdict::Occupied;
+        return BucketRelation::Occupied;
     }
     if ordinal(generation) > ordinal(*own) || (ordinal(generation) == ordinal(*own) && generation > *own) {
-        return Verdict::TakenOver;
+        return BucketRelation::TakenOver;
     }
     if generation != *own {
         if found.head.is_none() && backups.knows_none() && is_beside(generation, *own) {
-            return Verdict::Empty;
+            return BucketRelation::Empty;
         }
         // A reclaim was interrupted between the controller and the marker.
         let is_reclaimed = backups.announced.is_empty() && backups.seen.is_some() && backups.seen == found.head;
-        return if is_reclaimed { Verdict::Unmarked } else { Verdict::Behind };
+        return if is_reclaimed { BucketRelation::Unmarked } else { BucketRelation::Behind };
     }
     if found.head < seen {
-        return Verdict::Behind;
+        return BucketRelation::Behind;
     }
     // A former cluster may complete one more backup after a restore, and then stops.
     if found.head.is_some_and(|head| head.generation == *own && !backups.knows_none() && !backups.knows(head)) {
-        return Verdict::Diverged;
+        return BucketRelation::Diverged;
     }
-    if found.marker == Some(*own) { Verdict::Own } else { Verdict::Unmarked }
+    if found.marker == Some(*own) { BucketRelation::Own } else { BucketRelation::Unmarked }
 }
 
 #[cfg(test)]
 mod tests {
     use weir_controller::record::BackupsRecord;
 
-    use super::Verdict::*;
+    use super::BucketRelation::*;
     use super::*;
     use crate::backup::generation::beside;
 
@@ -84,7 +84,7 @@ mod tests {
     }
 
     /// The verdict of a cluster that has seen its backup 4, and announced 5.
-    fn verdict(marker: Option<u64>, head: Option<BackupId>) -> Verdict {
+    fn verdict(marker: Option<u64>, head: Option<BackupId>) -> BucketRelation {
         let seen = Some(id(FIRST, 4));
         let backups = BackupsRecord { seen, announced: vec![id(FIRST, 5)], ..Default::default() };
         judge(Found { marker, head }, seen, &Lineage { generation: FIRST, backups })

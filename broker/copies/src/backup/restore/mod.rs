@@ -12,7 +12,7 @@
 
 pub(super) mod pointers;
 mod read_only;
-mod source;
+pub(super) mod source;
 
 use std::io;
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_quorum::{Controller, SubmitError};
 
 use super::{generation, time};
-use source::{Backup, Source};
+use source::{BackedUpCluster, Backup};
 
 pub use read_only::join as join_read_only;
 pub use source::choose_cluster;
@@ -59,7 +59,7 @@ const MAX_NAMED_TOPICS: usize = 10;
 
 /// The reason why a cluster is not restored.
 #[derive(Debug, thiserror::Error)]
-enum RestoreError {
+pub(super) enum RestoreError {
     #[error("a restore needs the settings of the bucket on every node: set bucket.url")]
     NoBucket,
     #[error("cannot restore: {0}")]
@@ -151,7 +151,7 @@ pub struct Restore<'a> {
 struct Steps<'a> {
     controller: &'a Controller,
     config: &'a BrokerConfig,
-    source: Source,
+    source: BackedUpCluster,
     /// Read by a node that takes steps.
     backup: Option<Backup>,
     /// The number of brokers in service, and the time at which it last changed.
@@ -178,7 +178,7 @@ impl<'a> Restore<'a> {
         }
         let steps = Steps {
             controller,
-            source: Source::open(config, controller.cluster_id().clone())?,
+            source: BackedUpCluster::open(config, controller.cluster_id().clone())?,
             config,
             backup: None,
             brokers: (0, Instant::now()),

@@ -54,7 +54,7 @@ const UNKNOWN_END: i64 = 1 << 40;
 type Pointers = Result<Vec<(PartitionKey, BucketPointer)>, BucketError>;
 
 /// The image of a backup, with a pointer for each partition that had records. `state` is that of the restored cluster.
-pub(super) async fn with_pointers(
+pub(in crate::backup) async fn with_pointers(
     bucket: &Bucket,
     cluster_id: &str,
     name: HeadName,

@@ -13,7 +13,7 @@ use weir_config::BrokerConfig;
 use weir_controller::image::MetadataImage;
 use weir_quorum::Controller;
 
-use super::source::Source;
+use super::source::BackedUpCluster;
 use super::{RestoreError, runtime};
 
 /// The file in the overlay that says that it is complete. It holds its format version.
@@ -29,7 +29,7 @@ pub fn join(config: &BrokerConfig, controller: &Controller) -> Result<(), StartE
     if config.roles.is_controller_only() || overlay.join(COMPLETE).exists() {
         return Ok(());
     }
-    let source = Source::open(config, controller.cluster_id().clone())?;
+    let source = BackedUpCluster::open(config, controller.cluster_id().clone())?;
     runtime()?.block_on(source.backup_of(from.cut_ms, image.bucket().state()))?;
     let marked = fs::create_dir_all(overlay).and_then(|()| fs::write(overlay.join(COMPLETE), "1\n"));
     Ok(marked.map_err(|source| RestoreError::Overlay { path: PathBuf::from(overlay), source })?)

@@ -25,7 +25,7 @@ use crate::backup::{generation, inherited, time};
 const LIVENESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The objects of one cluster.
-pub(super) struct Source {
+pub(super) struct BackedUpCluster {
     bucket: Bucket,
     cluster_id: Arc<str>,
     /// `restore.at`.
@@ -76,7 +76,7 @@ pub fn choose_cluster(config: &mut BrokerConfig) -> Result<(), StartError> {
         runtime.block_on(count_topics(config, &bucket, &mut clusters));
     }
     let id = choose(&clusters, config.cluster_id.as_deref(), url)?;
-    let mut source = Source::new(config, bucket, id.as_str().into());
+    let mut source = BackedUpCluster::new(config, bucket, id.as_str().into());
     // This node may replace one of a cluster that was restored long ago. Otherwise the active controller checks the time.
     source.at_ms.take_if(|_| config.quorum.is_some());
     runtime.block_on(source.check_readable())?;
@@ -116,7 +116,7 @@ async fn backed_up_clusters(bucket: &Bucket) -> Result<Vec<Candidate>, BucketErr
 /// The newest backup may be that of an empty cluster, which a start without `--restore` has formed.
 async fn count_topics(config: &BrokerConfig, bucket: &Bucket, clusters: &mut [Candidate]) {
     for cluster in clusters {
-        let source = Source::new(config, bucket.clone(), cluster.id.as_str().into());
+        let source = BackedUpCluster::new(config, bucket.clone(), cluster.id.as_str().into());
         cluster.topics = source.read(cluster.newest).await.ok().map(|head| head.image.topic_count());
     }
 }
@@ -132,12 +132,28 @@ fn choose(clusters: &[Candidate], wanted: Option<&str>, url: String) -> Result<S
     }
 }
 
+/// The heads that a restore tries, the best first. `at_ms` is `restore.at`.
+pub(in crate::backup) fn candidates(
+    mut heads: Vec<HeadName>,
+    at_ms: Option<i64>,
+) -> Result<Vec<HeadName>, RestoreError> {
+    if let Some(at_ms) = at_ms {
+        heads.sort_by_key(|head| head.cut_ms);
+        if let Some(oldest) = heads.first().filter(|oldest| oldest.cut_ms > at_ms) {
+            return Err(RestoreError::TooEarly { at: time(at_ms), oldest: time(oldest.cut_ms) });
+        }
+        heads.retain(|head| head.cut_ms <= at_ms);
+    }
+    heads.reverse();
+    Ok(heads)
+}
+
 /// Whether an older backup may be whole. Any other failure would only make it lose writes for nothing.
 fn is_damage(error: &RestoreError) -> bool {
     matches!(error, RestoreError::Store(BucketError::Missing { .. } | BucketError::Damaged { .. }))
 }
 
-impl Source {
+impl BackedUpCluster {
     pub(super) fn open(config: &BrokerConfig, cluster_id: Arc<str>) -> Result<Self, StartError> {
         Ok(Self::new(config, open(config)?, cluster_id))
     }
@@ -177,7 +193,7 @@ impl Source {
     pub(super) async fn check_not_repeated(&self) -> Result<(), RestoreError> {
         let heads = self.heads().await?;
         let newest = heads.last().copied();
-        let chosen = self.candidates(heads)?.first().copied();
+        let chosen = candidates(heads, self.at_ms)?.first().copied();
         let Some((chosen, newest)) = chosen.zip(newest).filter(|(one, other)| one != other) else {
             return Ok(());
         };
@@ -187,19 +203,6 @@ impl Source {
             return Err(RestoreError::RestoredBefore { cut: time(chosen.cut_ms), newest: time(newest.cut_ms) });
         }
         Ok(())
-    }
-
-    /// The heads that a restore tries, the best first.
-    fn candidates(&self, mut heads: Vec<HeadName>) -> Result<Vec<HeadName>, RestoreError> {
-        if let Some(at_ms) = self.at_ms {
-            heads.sort_by_key(|head| head.cut_ms);
-            if let Some(oldest) = heads.first().filter(|oldest| oldest.cut_ms > at_ms) {
-                return Err(RestoreError::TooEarly { at: time(at_ms), oldest: time(oldest.cut_ms) });
-            }
-            heads.retain(|head| head.cut_ms <= at_ms);
-        }
-        heads.reverse();
-        Ok(heads)
     }
 
     pub(super) async fn newest_generation(&self) -> Result<Option<u64>, BucketError> {
@@ -224,7 +227,7 @@ impl Source {
                 time(newest_ms)
             );
         }
-        for name in self.candidates(heads)? {
+        for name in candidates(heads, self.at_ms)? {
             match self.prepare(name, state).await {
                 Err(error) if is_damage(&error) => {
                     let backup = time(name.cut_ms);
@@ -259,7 +262,7 @@ impl Source {
     /// Fails for a wrong key, for a backup of a newer release, and if every head is damaged.
     pub(super) async fn check_readable(&self) -> Result<(), RestoreError> {
         let mut failure = None;
-        for name in self.candidates(self.heads().await?)? {
+        for name in candidates(self.heads().await?, self.at_ms)? {
             match self.read(name).await {
                 Err(error) if is_damage(&error) => drop(failure.get_or_insert(error)),
                 outcome => return outcome.map(drop),

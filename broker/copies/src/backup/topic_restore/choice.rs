@@ -120,14 +120,14 @@ impl Present {
 
 /// The work to do with a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum Work {
     Create(BackupId),
     InPlace(BackupId),
     /// An earlier request has done it.
     Done(BackupId),
 }
 
-type Found = Result<Option<Verdict>, RestoreError>;
+type Found = Result<Option<Work>, RestoreError>;
 
 /// The search of one request.
 pub(super) struct Search<'a> {
@@ -168,7 +168,7 @@ impl<'a> Search<'a> {
         self.having.extend(held.is_some().then_some(backup.cut_ms));
         if let Some(restored_from) = self.copy.as_ref().and_then(Present::restored_from) {
             let is_same = self.asked.at_ms.is_none() || restored_from == backup;
-            return if is_same { Ok(Some(Verdict::Done(restored_from))) } else { Err(self.name_in_use()) };
+            return if is_same { Ok(Some(Work::Done(restored_from))) } else { Err(self.name_in_use()) };
         }
         match (held, self.asked.at_ms) {
             _ if self.lacking_ms.is_some() => Ok(None),
@@ -193,7 +193,7 @@ impl<'a> Search<'a> {
     }
 
     /// The outcome if no backup was taken.
-    pub(super) fn end(&self) -> Result<Verdict, RestoreError> {
+    pub(super) fn end(&self) -> Result<Work, RestoreError> {
         let span = |times: &[i64]| Some(*times.iter().min()?..=*times.iter().max()?);
         let kept = span(&self.times).ok_or(RestoreError::NoBackup)?;
         if self.asked.at_ms.is_some() {
@@ -205,8 +205,8 @@ impl<'a> Search<'a> {
         }
         let restored_from = self.present.as_ref().and_then(Present::restored_from).filter(|_| !self.is_renamed());
         match (restored_from, self.fallback, self.uncopied) {
-            (Some(backup), ..) => Ok(Verdict::Done(backup)),
-            (_, Some(backup), _) if self.is_renamed() => Ok(Verdict::Create(backup)),
+            (Some(backup), ..) => Ok(Work::Done(backup)),
+            (_, Some(backup), _) if self.is_renamed() => Ok(Work::Create(backup)),
             (_, Some(_), _) if self.present.as_ref().is_some_and(|it| it.is_tiered) => Err(RestoreError::NothingGone),
             (_, Some(_), _) => Err(Obstacle::NotTiered.into()),
             (_, None, Some((_, cut_ms))) => Err(RestoreError::NoCopy(cut_ms)),
@@ -224,7 +224,7 @@ impl<'a> Search<'a> {
                     Err(RestoreError::OnlyEarlierTopic { cut_ms, earlier_ms: backup.cut_ms })
                 }
                 Some((topic_id, _)) if topic_id != held.topic_id => Ok(None),
-                _ if is_usable => Ok(Some(Verdict::Create(backup))),
+                _ if is_usable => Ok(Some(Work::Create(backup))),
                 _ => {
                     self.uncopied.get_or_insert((held.topic_id, backup.cut_ms));
                     Ok(None)
@@ -250,19 +250,19 @@ impl<'a> Search<'a> {
         Ok(None)
     }
 
-    fn take(&self, backup: BackupId, held: &Held) -> Result<Verdict, RestoreError> {
+    fn take(&self, backup: BackupId, held: &Held) -> Result<Work, RestoreError> {
         if !held.has_records() && !held.is_unwritten {
             return Err(RestoreError::NoCopy(backup.cut_ms));
         }
         let Some(present) = self.present.as_ref().filter(|_| !self.is_renamed()) else {
-            return Ok(Verdict::Create(backup));
+            return Ok(Work::Create(backup));
         };
         let is_same = held.topic_id == present.topic_id;
         let is_trimmed = is_same && present.starts.as_ref().is_some_and(|starts| held.starts_before(starts));
         if is_trimmed && present.is_tiered {
-            Ok(Verdict::InPlace(backup))
+            Ok(Work::InPlace(backup))
         } else if present.restored_from() == Some(backup) {
-            Ok(Verdict::Done(backup))
+            Ok(Work::Done(backup))
         } else if !is_same {
             Err(self.name_in_use())
         } else if present.is_tiered {
@@ -327,15 +327,15 @@ mod tests {
         new_name: Option<&str>,
         present: Option<Present>,
         backups: &[Option<Held>],
-    ) -> Result<Verdict, RestoreError> {
+    ) -> Result<Work, RestoreError> {
         let asked = RestoreTopic { name: "t".into(), at_ms, new_name: new_name.map(Into::into), configs: Vec::new() };
         let mut search = Search::new(&asked, present, None)?;
         for (index, held) in backups.iter().enumerate().rev() {
             let backup = backup(index as u32 + 1);
             if search.is_too_late(backup) {
                 search.see_later(backup, held.is_some());
-            } else if let Some(verdict) = search.see(backup, held.clone())? {
-                return Ok(verdict);
+            } else if let Some(work) = search.see(backup, held.clone())? {
+                return Ok(work);
             }
         }
         search.end()
@@ -344,8 +344,8 @@ mod tests {
     #[test]
     fn a_deleted_topic_comes_from_the_newest_backup_that_has_it_or_from_that_of_a_time() {
         let backups = [held(1, 0..5), held(1, 0..9), None];
-        assert_eq!(choose(None, None, None, &backups).unwrap(), Verdict::Create(backup(2)));
-        assert_eq!(choose(Some(1_999), None, None, &backups).unwrap(), Verdict::Create(backup(1)));
+        assert_eq!(choose(None, None, None, &backups).unwrap(), Work::Create(backup(2)));
+        assert_eq!(choose(Some(1_999), None, None, &backups).unwrap(), Work::Create(backup(1)));
         assert!(matches!(choose(Some(999), None, None, &backups), Err(RestoreError::TooEarly(1_000))));
         assert!(matches!(choose(Some(3_000), None, None, &backups), Err(RestoreError::NotInBackup { .. })));
     }
@@ -362,28 +362,28 @@ mod tests {
     fn a_topic_that_was_created_again_does_not_hide_the_deleted_one() {
         let backups = [held(1, 0..5), held(2, 0..1)];
         assert!(matches!(choose(None, None, Some(present(2, 0)), &backups), Err(RestoreError::NameInUse(_))));
-        assert_eq!(choose(None, Some("u"), Some(present(2, 0)), &backups).unwrap(), Verdict::Create(backup(1)));
+        assert_eq!(choose(None, Some("u"), Some(present(2, 0)), &backups).unwrap(), Work::Create(backup(1)));
     }
 
     #[test]
     fn a_repeated_restore_does_not_undo_an_earlier_trim() {
         let backups = [held(1, 0..9), held(1, 3..9), held(1, 6..9)];
-        assert_eq!(choose(None, None, Some(present(1, 6)), &backups).unwrap(), Verdict::InPlace(backup(2)));
+        assert_eq!(choose(None, None, Some(present(1, 6)), &backups).unwrap(), Work::InPlace(backup(2)));
         let after = restored(present(1, 3), &[], 2);
-        assert_eq!(choose(None, None, Some(after.clone()), &backups).unwrap(), Verdict::Done(backup(2)));
-        assert_eq!(choose(Some(1_000), None, Some(after), &backups).unwrap(), Verdict::InPlace(backup(1)));
+        assert_eq!(choose(None, None, Some(after.clone()), &backups).unwrap(), Work::Done(backup(2)));
+        assert_eq!(choose(Some(1_000), None, Some(after), &backups).unwrap(), Work::InPlace(backup(1)));
     }
 
     #[test]
     fn a_restored_topic_is_not_taken_for_another_one_of_its_name() {
         let after = restored(present(2, 0), &[1], 1);
-        assert_eq!(choose(None, None, Some(after), &[held(1, 0..5), None]).unwrap(), Verdict::Done(backup(1)));
+        assert_eq!(choose(None, None, Some(after), &[held(1, 0..5), None]).unwrap(), Work::Done(backup(1)));
     }
 
     #[test]
     fn a_topic_that_lacks_nothing_can_only_be_copied() {
         let backups = [held(1, 0..5), held(1, 0..9)];
         assert!(matches!(choose(None, None, Some(present(1, 0)), &backups), Err(RestoreError::NothingGone)));
-        assert_eq!(choose(None, Some("u"), Some(present(1, 0)), &backups).unwrap(), Verdict::Create(backup(2)));
+        assert_eq!(choose(None, Some("u"), Some(present(1, 0)), &backups).unwrap(), Work::Create(backup(2)));
     }
 }

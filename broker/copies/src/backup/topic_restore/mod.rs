@@ -45,7 +45,7 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::Backups;
 use super::head::Head;
-use choice::{Held, Present, Search, Verdict};
+use choice::{Held, Present, Search, Work};
 use error::RestoreError;
 
 /// The most requests that are carried out at a time. Each holds heads in memory.
@@ -116,7 +116,7 @@ impl Restorer {
         let (later, mut backups): (Vec<_>, Vec<_>) =
             self.backups().await?.into_iter().partition(|backup| search.is_too_late(*backup));
         let mut damaged_ms = Vec::new();
-        let verdict = loop {
+        let work = loop {
             let Some(backup) = backups.pop() else {
                 for backup in later {
                     if let Some(head) = self.head(backup).await? {
@@ -129,13 +129,13 @@ impl Restorer {
                 damaged_ms.push(backup.cut_ms);
                 continue;
             };
-            if let Some(verdict) = search.see(backup, Held::of(&head, &asked.name))? {
-                break verdict;
+            if let Some(work) = search.see(backup, Held::of(&head, &asked.name))? {
+                break work;
             }
         };
-        let (Verdict::Create(backup) | Verdict::InPlace(backup) | Verdict::Done(backup)) = verdict;
+        let (Work::Create(backup) | Work::InPlace(backup) | Work::Done(backup)) = work;
         damaged_ms.retain(|cut_ms| *cut_ms > backup.cut_ms);
-        if matches!(verdict, Verdict::Done(_)) {
+        if matches!(work, Work::Done(_)) {
             return Ok(Restored { damaged_ms, ..restored(Change::None, backup) });
         }
 
@@ -143,8 +143,8 @@ impl Restorer {
         if !self.may_read(&image, &chosen, &asked.name) {
             return Err(RestoreError::NotReadThen(backup.cut_ms));
         }
-        let outcome = match verdict {
-            Verdict::Create(_) => self.create(asked, &chosen).await?,
+        let outcome = match work {
+            Work::Create(_) => self.create(asked, &chosen).await?,
             _ => self.in_place(asked, &chosen).await?,
         };
         tracing::info!(topic = asked.target(), from = asked.name, backup = %super::time(backup.cut_ms), "a topic was restored");
