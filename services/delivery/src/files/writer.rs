@@ -20,7 +20,7 @@ use crate::halt::Halt;
 use crate::job::{Counts, Definition, Job, Progress};
 use crate::letters::{Journal, Letters};
 use crate::settings::FilesSettings;
-use crate::source::{Chunk, Source};
+use crate::source::{Chunk, ChunkSource};
 
 /// The most bytes of one commit, however much memory there is. One request carries them.
 const MAX_PENDING_BYTES: usize = 1 << 30;
@@ -59,7 +59,7 @@ impl<'a> Writer<'a> {
         let progress = Progress::load(&job.node.state, &job.definition)?;
         let positions = job.inputs.iter().map(|&it| (it, progress.position(it))).into_map();
         job.advance(&positions, Counts::default());
-        let mut source = Source::open(job, positions);
+        let mut source = ChunkSource::open(job, positions);
         while !job.is_ending() && self.stage.ledger()?.has_run(self.run) {
             let (pending, outcome) = self.gather(&mut source).await?;
             if !pending.positions.is_empty() && !self.flush(pending).await? {
@@ -88,7 +88,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Reads until it is time to commit. The source's halt comes with the records before it, which need not wait for it.
-    async fn gather(&mut self, source: &mut Source) -> Result<(Pending, Result<(), Halt>), Halt> {
+    async fn gather(&mut self, source: &mut ChunkSource) -> Result<(Pending, Result<(), Halt>), Halt> {
         let job = self.job;
         let mut pending = Pending::new(OpenFiles::new(self.settings.clone(), &job.settings.mask, &columns::load(job)?));
         let (mut deadline, idle_end) = (None, Instant::now() + IDLE_INTERVAL);

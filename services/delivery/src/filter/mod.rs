@@ -51,7 +51,7 @@ pub(crate) struct Parts<'a> {
 
 /// The outcome for one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(crate) enum FilterOutcome {
     Match,
     NoMatch,
     /// No pattern matches, but one would if its rule on this part were ignored.
@@ -86,7 +86,7 @@ impl Filter {
     }
 
     /// `on_match` gets the index of each pattern that matches.
-    pub(crate) fn judge(&self, parts: Parts<'_>, mut on_match: impl FnMut(usize)) -> Verdict {
+    pub(crate) fn judge(&self, parts: Parts<'_>, mut on_match: impl FnMut(usize)) -> FilterOutcome {
         let unreadable = Cell::new(None);
         let passes = |name: &str, rule: &Rule, if_unreadable: bool| {
             let (content, part) = match name {
@@ -108,9 +108,9 @@ impl Filter {
         }
         let could_match = || self.patterns.iter().any(|pattern| pattern.holds(&|name, rule| passes(name, rule, true)));
         match unreadable.get() {
-            _ if is_match => Verdict::Match,
-            Some(part) if could_match() => Verdict::Unreadable(unreadable.get().unwrap_or(part)),
-            _ => Verdict::NoMatch,
+            _ if is_match => FilterOutcome::Match,
+            Some(part) if could_match() => FilterOutcome::Unreadable(unreadable.get().unwrap_or(part)),
+            _ => FilterOutcome::NoMatch,
         }
     }
 }

@@ -35,16 +35,16 @@ fn on_value(rule: &str) -> Result<Filter, String> {
     Filter::parse(&[format!(r#"{{"value": {rule}}}"#)])
 }
 
-fn judge(filter: &Filter, key: Content<'_>, value: Content<'_>) -> Verdict {
+fn judge(filter: &Filter, key: Content<'_>, value: Content<'_>) -> FilterOutcome {
     filter.judge(Parts { key, value, headers: Content::Null }, |_| {})
 }
 
-fn verdict(rule: &str, value: impl AsRef<[u8]>) -> Verdict {
+fn verdict(rule: &str, value: impl AsRef<[u8]>) -> FilterOutcome {
     judge(&on_value(rule).unwrap(), Content::Null, Content::of(value.as_ref()))
 }
 
 fn passes(rule: &str, value: impl AsRef<[u8]>) -> bool {
-    verdict(rule, value) == Verdict::Match
+    verdict(rule, value) == FilterOutcome::Match
 }
 
 #[test]
@@ -62,11 +62,14 @@ fn each_operator_takes_what_lambda_takes() {
 #[test]
 fn a_rule_cannot_read_another_form_of_value() {
     let values: [&[u8]; 4] = [b"\xff", b"text", b"{}", b"{"];
-    let unread = Verdict::Unreadable(Part::Value);
-    assert_eq!(values.map(|value| verdict(r#"{"a": [1]}"#, value)), [unread, unread, Verdict::NoMatch, unread]);
-    assert_eq!(values.map(|value| verdict(r#"["text"]"#, value)), [unread, Verdict::Match, unread, Verdict::NoMatch]);
+    let unread = FilterOutcome::Unreadable(Part::Value);
+    assert_eq!(values.map(|value| verdict(r#"{"a": [1]}"#, value)), [unread, unread, FilterOutcome::NoMatch, unread]);
+    assert_eq!(
+        values.map(|value| verdict(r#"["text"]"#, value)),
+        [unread, FilterOutcome::Match, unread, FilterOutcome::NoMatch]
+    );
     assert_eq!(values.map(|value| passes(r#"[{"exists": true}]"#, value)), [true; 4]);
-    assert_eq!(verdict(r#"{"a": [1]}, "key": ["k"]"#, "text"), Verdict::NoMatch);
+    assert_eq!(verdict(r#"{"a": [1]}, "key": ["k"]"#, "text"), FilterOutcome::NoMatch);
 }
 
 #[test]
@@ -88,7 +91,7 @@ fn any_value_of_a_header_can_match_and_each_matching_pattern_is_reported() {
     let json = headers_as_json(&[("t".into(), Some("b".into())), ("n".into(), None), ("t".into(), Some("a".into()))]);
     let parts = Parts { key: Content::Null, value: Content::Null, headers: Content::of(&json) };
     let mut matched = Vec::new();
-    assert_eq!(filter.judge(parts, |index| matched.push(index)), Verdict::Match);
+    assert_eq!(filter.judge(parts, |index| matched.push(index)), FilterOutcome::Match);
     assert_eq!(matched, [0, 2]);
 }
 
@@ -97,10 +100,10 @@ fn one_of_several_patterns_suffices_and_a_null_part_is_absent() {
     let filter = Filter::parse(&[r#"{"key": ["a"]}"#.into(), r#"{"value": {"a": [1]}}"#.into()]).unwrap();
     assert_eq!(
         ["a", "b"].map(|key| judge(&filter, Content::Text(key), Content::Null)),
-        [Verdict::Match, Verdict::NoMatch]
+        [FilterOutcome::Match, FilterOutcome::NoMatch]
     );
     for rule in ["[null]", r#"[{"exists": false}]"#] {
-        assert_eq!(judge(&on_value(rule).unwrap(), Content::Null, Content::Null), Verdict::Match);
+        assert_eq!(judge(&on_value(rule).unwrap(), Content::Null, Content::Null), FilterOutcome::Match);
     }
 }
 

@@ -15,7 +15,7 @@ use super::lane::{Done, Schedule, Task};
 use crate::halt::Halt;
 use crate::job::Job;
 use crate::position::Positions;
-use crate::source::{Chunk, Source};
+use crate::source::{Chunk, ChunkSource};
 
 /// Largest chunk that is prepared at once, and not behind the work of tables.
 const MAX_INLINE_BYTES: usize = 64 << 10;
@@ -29,7 +29,7 @@ type Finished = (i32, Result<Done, Halt>);
 pub(super) struct Driver {
     job: Arc<Job>,
     courier: Arc<Courier>,
-    source: Source,
+    source: ChunkSource,
     lanes: Schedule,
     tasks: JoinSet<Finished>,
     /// The tasks that are calls. Letters take no turn, since they may wait for long.
@@ -44,7 +44,7 @@ impl Driver {
         // A redrive asks for old records.
         settings.max_age.take_if(|_| job.redrive.is_some());
         let lanes = Schedule::new(&positions, &settings);
-        let source = Source::open(job, positions);
+        let source = ChunkSource::open(job, positions);
         Ok(Self {
             job: job.clone(),
             courier,

@@ -18,7 +18,7 @@ const MONTHS: [&str; 12] = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Au
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     /// One verdict for each record of the batch.
-    Each(Vec<Verdict>),
+    Each(Vec<RecordOutcome>),
     /// The handler has failed, and names no record. The cause may quote one, so it goes only into letters.
     Failed(String),
     /// The target takes no request of this size.
@@ -31,7 +31,7 @@ pub(super) enum Outcome {
 
 /// The fate of one record in a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum RecordOutcome {
     Delivered,
     /// The handler has failed on it, which uses up an attempt.
     Failed(String),

@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use super::outcome::{Outcome, Verdict};
+use super::outcome::{Outcome, RecordOutcome};
 use crate::halt::Halt;
 
 const REMEDY: &str = "see its log and its load, or raise --call-timeout; if one record is the cause, answer it with \
@@ -25,7 +25,7 @@ impl Witness {
 
     /// Blames a single record for a late answer, if a call that began after its own has succeeded meanwhile.
     pub(super) fn judge(&self, number: u64, records: usize, outcome: Outcome) -> Outcome {
-        if matches!(&outcome, Outcome::Each(verdicts) if verdicts.contains(&Verdict::Delivered)) {
+        if matches!(&outcome, Outcome::Each(verdicts) if verdicts.contains(&RecordOutcome::Delivered)) {
             self.latest_success.fetch_max(number, Relaxed);
         }
         match (outcome, records) {
@@ -48,10 +48,10 @@ mod tests {
         let [earlier, hanging, later] = [(); 3].map(|()| witness.on_call());
         let late = Outcome::Overwhelmed(Halt::wait("slow", "wait"));
         let is_blamed = |records| matches!(witness.judge(hanging, records, late.clone()), Outcome::Failed(_));
-        witness.judge(earlier, 1, Outcome::Each(vec![Verdict::Delivered]));
+        witness.judge(earlier, 1, Outcome::Each(vec![RecordOutcome::Delivered]));
         witness.judge(later, 1, Outcome::Failed(String::new()));
         assert!(!is_blamed(1));
-        witness.judge(witness.on_call(), 1, Outcome::Each(vec![Verdict::Delivered]));
+        witness.judge(witness.on_call(), 1, Outcome::Each(vec![RecordOutcome::Delivered]));
         assert_eq!([1, 2].map(is_blamed), [true, false]);
     }
 }

@@ -7,7 +7,7 @@ use weir_client::{ClientError, Metadata};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::PartitionIndex;
 
-use super::Source;
+use super::ChunkSource;
 use super::fetch::{Found, Wanted};
 use super::leaders::Answer;
 use super::piece::Piece;
@@ -20,7 +20,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// The time for which a failure is not shown: a change of leader, or news of a topic, may take that long.
 const GRACE: Duration = Duration::from_secs(3);
 
-impl Source {
+impl ChunkSource {
     /// Must be called only while no piece is queued: every position is then the place of the next fetch.
     pub(super) fn on_answer(&mut self, answer: Answer) -> Result<(), Halt> {
         match answer {

@@ -65,7 +65,7 @@ use crate::halt::Halt;
 use crate::job::Job;
 use crate::position::{Position, Positions};
 
-pub(crate) struct Source {
+pub(crate) struct ChunkSource {
     job: Arc<Job>,
     cursors: BTreeMap<i32, Cursor>,
     leaders: Leaders,
@@ -84,7 +84,7 @@ pub(crate) struct Source {
     finding: JoinSet<Result<Written, Halt>>,
 }
 
-impl Source {
+impl ChunkSource {
     /// Begins to read the job's inputs, which are the keys of `positions`.
     pub(crate) fn open(job: &Arc<Job>, positions: Positions) -> Self {
         let mut leaders = Leaders::new(job);

@@ -14,7 +14,7 @@ use weir_table::change::{Action, action_in};
 use weir_table::connect::Wrapper;
 use weir_table::entry::{BadRecord, Entry, Part, PartFormat};
 
-use crate::filter::{Content, Parts, Verdict, headers_as_json};
+use crate::filter::{Content, FilterOutcome, Parts, headers_as_json};
 use crate::settings::{Settings, Target};
 
 /// Returns whether the record is delivered. `on_match` gets the index of each pattern that it matches.
@@ -43,7 +43,7 @@ pub(super) fn select(
     let is_mirror = matches!(target, Target::Table(table) if table.is_mirror);
     let may_delete =
         if is_mirror || matches!(target, Target::Topic(_)) { entry.record.value.is_none() } else { target.is_keyed() };
-    if verdict != Verdict::Match && may_delete {
+    if verdict != FilterOutcome::Match && may_delete {
         let is_readable = entry.record.value.is_none() || entry.format(Part::Value).may_be_object();
         let removal = removal(parts.value).filter(|_| is_readable).filter(|removal| match removal {
             Removal::Null if entry.record.value.is_none() => true,
@@ -53,21 +53,21 @@ pub(super) fn select(
         if removal.is_some() {
             verdict = filters.judge(Parts { value: Content::Ignored, ..parts }, |_| {});
         }
-        if verdict == Verdict::Match && removal == Some(Removal::Delete) {
+        if verdict == FilterOutcome::Match && removal == Some(Removal::Delete) {
             entry.record.value = None;
             entry.value_schema = None;
         }
     }
     match verdict {
-        Verdict::Match => Ok(true),
-        Verdict::NoMatch => Ok(false),
-        Verdict::Unreadable(part) if is_undecoded[part as usize] => Err(BadRecord(format!(
+        FilterOutcome::Match => Ok(true),
+        FilterOutcome::NoMatch => Ok(false),
+        FilterOutcome::Unreadable(part) if is_undecoded[part as usize] => Err(BadRecord(format!(
             "the filter cannot read the {part}, whose schema is not registered for the topic: see --schema-subject{}",
             part.of(&entry.record).and_then(|data| Frame::read(None, data)).map_or("", |frame| frame.remedy())
         ))),
-        Verdict::Unreadable(_) if matches!(target, Target::Http(_) | Target::Lambda(_)) => Ok(true),
-        Verdict::Unreadable(Part::Value) if removal(parts.value) == Some(Removal::Null) => Ok(false),
-        Verdict::Unreadable(part) => Err(BadRecord(format!(
+        FilterOutcome::Unreadable(_) if matches!(target, Target::Http(_) | Target::Lambda(_)) => Ok(true),
+        FilterOutcome::Unreadable(Part::Value) if removal(parts.value) == Some(Removal::Null) => Ok(false),
+        FilterOutcome::Unreadable(part) => Err(BadRecord(format!(
             "the filter cannot read the {part}: a pattern on fields needs valid JSON or a schema, and a list of values \
              needs text or a number"
         ))),

@@ -33,11 +33,11 @@ const CONFLICT_PAUSE: Duration = Duration::from_millis(2);
 
 pub(super) struct Request {
     pub(super) proposal: Proposal,
-    pub(super) reply: oneshot::Sender<Verdict>,
+    pub(super) reply: oneshot::Sender<ProposalOutcome>,
 }
 
 #[derive(PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum ProposalOutcome {
     Done,
     /// The reads no longer hold. Nothing was written.
     Stale,
@@ -96,9 +96,9 @@ impl<L: Log> Keeper<'_, L> {
         for request in requests.into_iter().filter(|request| !request.reply.is_closed()) {
             let entries = self.replica.entries.read();
             if !request.proposal.holds(&entries, &Writes::new()) {
-                let _ = request.reply.send(Verdict::Stale);
+                let _ = request.reply.send(ProposalOutcome::Stale);
             } else if request.proposal.writes.is_empty() {
-                let _ = request.reply.send(Verdict::Done);
+                let _ = request.reply.send(ProposalOutcome::Done);
             } else if size_bytes(&writes) < MAX_UPDATE_BYTES && request.proposal.holds(&entries, &writes) {
                 writes.extend(request.proposal.writes.clone());
                 batch.push(request);
@@ -108,7 +108,7 @@ impl<L: Log> Keeper<'_, L> {
         }
         if !batch.is_empty() && self.append(writes).await {
             for request in batch.drain(..) {
-                let _ = request.reply.send(Verdict::Done);
+                let _ = request.reply.send(ProposalOutcome::Done);
             }
         }
         batch.extend(later);

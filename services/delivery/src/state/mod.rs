@@ -42,7 +42,7 @@ use weir_client::host::DeliveryHost;
 pub(crate) use transaction::Transaction;
 
 use self::entries::Entries;
-use self::keeper::{Request, Verdict};
+use self::keeper::{ProposalOutcome, Request};
 use self::transaction::Proposal;
 use crate::halt::Halt;
 
@@ -126,13 +126,13 @@ impl State {
                 let proposal = transaction.finish(outcome.is_ok())?;
                 (outcome, proposal)
             };
-            if self.submit(proposal, deadline).await? == Verdict::Done {
+            if self.submit(proposal, deadline).await? == ProposalOutcome::Done {
                 return outcome;
             }
         }
     }
 
-    async fn submit(&self, proposal: Proposal, deadline: Instant) -> Result<Verdict, Halt> {
+    async fn submit(&self, proposal: Proposal, deadline: Instant) -> Result<ProposalOutcome, Halt> {
         let (reply, verdict) = oneshot::channel();
         let exchange = async {
             self.requests.send(Request { proposal, reply }).await.ok()?;

@@ -20,7 +20,7 @@ use crate::halt::Halt;
 use crate::job::{Counts, Erasure, NamedCounts, of_partitions};
 use crate::letters::Letters;
 use crate::position::Positions;
-use crate::source::{Chunk, Source};
+use crate::source::{Chunk, ChunkSource};
 
 /// Two buffers and the files of a flush take one part of the job's memory each. The rest is for the source, and for the
 /// blocks that growing columns leave with the allocator.
@@ -47,7 +47,7 @@ pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
     job.note_table_totals(ledger.totals);
     job.advance(&positions, Counts::default());
 
-    let (source, turns) = (Source::open(job, positions.clone()), Semaphore::new(1));
+    let (source, turns) = (ChunkSource::open(job, positions.clone()), Semaphore::new(1));
     let (to_writer, from_reader) = mpsc::channel(1);
     let mut writing = std::pin::pin!(write(table, positions, from_reader));
     tokio::select! {
@@ -62,7 +62,7 @@ pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
 /// Hands over its last buffer also after a halt, since the records before a halt are sound.
 async fn read<'a>(
     table: &Table,
-    mut source: Source,
+    mut source: ChunkSource,
     turns: &'a Semaphore,
     writer: mpsc::Sender<Turn<'a>>,
 ) -> Result<(), Halt> {

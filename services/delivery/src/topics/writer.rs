@@ -19,7 +19,7 @@ use super::{check_rights, client_with, transactional_id};
 use crate::halt::Halt;
 use crate::job::{Counts, Job, Progress};
 use crate::letters::{Letter, Letters};
-use crate::source::Source;
+use crate::source::ChunkSource;
 
 /// The least pause between transactions that are not full. Each takes two updates of the state.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(200);
@@ -62,7 +62,7 @@ impl<'a> Writer<'a> {
 
     pub(super) async fn run(self) -> Result<(), Halt> {
         let job = self.job;
-        let mut source = Source::open(job, job.positions());
+        let mut source = ChunkSource::open(job, job.positions());
         let mut last: Option<(Producer, Instant)> = None;
         let mut due = Instant::now();
         while !job.is_ending() {
@@ -86,7 +86,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Reads until it is time to commit. The source's halt comes with the records before it.
-    async fn gather(&self, source: &mut Source, due: Instant) -> (Pending, Result<(), Halt>) {
+    async fn gather(&self, source: &mut ChunkSource, due: Instant) -> (Pending, Result<(), Halt>) {
         let mut pending = Pending::default();
         while pending.size_bytes <= MAX_PENDING_BYTES.min(self.job.memory.bytes() / 2) {
             let chunk = tokio::select! {

@@ -6,7 +6,7 @@ use weir_client::http::Response;
 use weir_client::http::header::RETRY_AFTER;
 use weir_json::{Json, Kind};
 
-use crate::push::outcome::{Outcome, Verdict, quote};
+use crate::push::outcome::{Outcome, RecordOutcome, quote};
 
 const FAILURES: &str = "batchItemFailures";
 
@@ -64,14 +64,14 @@ impl Call<'_> {
         verdicts.map_or_else(|| Outcome::Failed(format!("{FAILURES} names no records of the event")), Outcome::Each)
     }
 
-    fn verdicts(&self, failures: Option<Json<'_>>) -> Option<Vec<Verdict>> {
+    fn verdicts(&self, failures: Option<Json<'_>>) -> Option<Vec<RecordOutcome>> {
         if failures.is_some_and(|list| !matches!(list.kind(), Kind::Array | Kind::Null)) {
             return None;
         }
-        let mut verdicts = vec![Verdict::Delivered; self.offsets.len()];
+        let mut verdicts = vec![RecordOutcome::Delivered; self.offsets.len()];
         for failure in failures.into_iter().flat_map(Json::items) {
             verdicts[self.index_of(failure.get("itemIdentifier")?)?] =
-                Verdict::Failed(format!("the handler names the record in {FAILURES}"));
+                RecordOutcome::Failed(format!("the handler names the record in {FAILURES}"));
         }
         Some(verdicts)
     }
@@ -102,7 +102,9 @@ mod tests {
         let headers = header.iter().map(|name| (name.parse().unwrap(), 1.into())).collect();
         let response = Response { status: status.try_into().unwrap(), headers, body: body.into().into() };
         match (Call { origin: "", is_invoke, topic: "t", partition: 3, offsets: &[7, 9] }).outcome(&response, 0) {
-            Outcome::Each(all) => all.iter().map(|it| if *it == Verdict::Delivered { '+' } else { '-' }).collect(),
+            Outcome::Each(all) => {
+                all.iter().map(|it| if *it == RecordOutcome::Delivered { '+' } else { '-' }).collect()
+            }
             Outcome::Failed(_) => "failed".into(),
             Outcome::TooLarge => "large".into(),
             Outcome::Away { .. } | Outcome::Overwhelmed(_) => "away".into(),

@@ -13,7 +13,7 @@ use super::{Activity, Lane};
 use crate::halt::Halt;
 use crate::letters::Letter;
 use crate::position::partition_of;
-use crate::push::outcome::{Outcome, Verdict};
+use crate::push::outcome::{Outcome, RecordOutcome};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
@@ -63,9 +63,11 @@ impl Lane {
                 self.limit.on_answer(records);
                 verdicts
             }
-            Outcome::Failed(cause) if records == 1 || !self.settings.bisect => vec![Verdict::Failed(cause); records],
+            Outcome::Failed(cause) if records == 1 || !self.settings.bisect => {
+                vec![RecordOutcome::Failed(cause); records]
+            }
             Outcome::TooLarge if records == 1 => {
-                vec![Verdict::Refused("the record is too large for the target".into())]
+                vec![RecordOutcome::Refused("the record is too large for the target".into())]
             }
             Outcome::Failed(_) | Outcome::TooLarge => {
                 self.end_batch_after(records / 2);
@@ -83,27 +85,27 @@ impl Lane {
     }
 
     /// Returns a reason if any record must be sent again.
-    fn on_verdicts(&mut self, verdicts: Vec<Verdict>) -> Option<Halt> {
+    fn on_verdicts(&mut self, verdicts: Vec<RecordOutcome>) -> Option<Halt> {
         let (records, mut verdicts, mut reason) = (verdicts.len(), verdicts.into_iter(), None);
         let kept = self.sift(records, &mut |lane, queued| {
             let verdict = verdicts.next().expect("each record has a verdict");
-            queued.attempts += u32::from(matches!(verdict, Verdict::Failed(_) | Verdict::Refused(_)));
+            queued.attempts += u32::from(matches!(verdict, RecordOutcome::Failed(_) | RecordOutcome::Refused(_)));
             match verdict {
-                Verdict::Delivered => {
+                RecordOutcome::Delivered => {
                     let parts = [&queued.item.record.key, &queued.item.record.value];
                     lane.counts.bytes += parts.into_iter().flatten().map(Bytes::len).sum::<usize>() as u64;
                     lane.counts.records += 1;
                     false
                 }
-                Verdict::Later(halt) => {
+                RecordOutcome::Later(halt) => {
                     reason.get_or_insert(halt);
                     true
                 }
-                Verdict::Failed(cause) if queued.attempts < lane.settings.max_attempts => {
+                RecordOutcome::Failed(cause) if queued.attempts < lane.settings.max_attempts => {
                     reason.get_or_insert_with(|| failing(lane.partition, queued.item.record.offset, &cause));
                     true
                 }
-                Verdict::Failed(cause) | Verdict::Refused(cause) => {
+                RecordOutcome::Failed(cause) | RecordOutcome::Refused(cause) => {
                     lane.set_aside(queued, &cause);
                     false
                 }

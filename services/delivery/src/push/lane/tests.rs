@@ -4,7 +4,7 @@ use std::ops::Range;
 use weir_protocol::records::Record;
 
 use super::*;
-use crate::push::outcome::{Outcome, Verdict};
+use crate::push::outcome::{Outcome, RecordOutcome};
 use crate::settings::{EventShape, SchemaFormat};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -39,7 +39,7 @@ fn away() -> Outcome {
 }
 
 fn delivered(offsets: &[i64]) -> Outcome {
-    Outcome::Each(vec![Verdict::Delivered; offsets.len()])
+    Outcome::Each(vec![RecordOutcome::Delivered; offsets.len()])
 }
 
 /// Runs a lane dry. Returns each call as its offsets, each letter with a `!`, and each wait as `+MILLISECONDS`.
@@ -95,7 +95,12 @@ fn halving_finds_the_bad_record() {
 
 #[test]
 fn a_partial_failure_repeats_the_named_records_before_any_later_one() {
-    let verdicts = vec![Verdict::Delivered, Verdict::Failed(String::new()), Verdict::Delivered, Verdict::Later(halt())];
+    let verdicts = vec![
+        RecordOutcome::Delivered,
+        RecordOutcome::Failed(String::new()),
+        RecordOutcome::Delivered,
+        RecordOutcome::Later(halt()),
+    ];
     assert_eq!(history(SETTINGS, stretch(0..6, 1), first(vec![Outcome::Each(verdicts)])), "0123 +100 13 45");
 }
 

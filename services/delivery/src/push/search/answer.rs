@@ -3,7 +3,7 @@
 use weir_json::Json;
 
 use crate::halt::Halt;
-use crate::push::outcome::{Verdict, error_name, quote};
+use crate::push::outcome::{RecordOutcome, error_name, quote};
 
 /// Errors with status 400 that concern the index, and would hit every document.
 const ERRORS_OF_INDEX: [&str; 4] =
@@ -21,7 +21,7 @@ const UNEXPLAINED: &str =
     "the index answers 409 without its version of the document, which may or may not be this record";
 
 pub(super) struct Answer {
-    pub(super) verdicts: Vec<Verdict>,
+    pub(super) verdicts: Vec<RecordOutcome>,
     /// The place in the batch of each key that has met a conflict, with the version that the index has named. These are
     /// refused, unless [`Self::accept_repetitions`] finds that the index has them.
     pub(super) conflicts: Vec<(usize, i64)>,
@@ -39,11 +39,11 @@ impl Answer {
             let verdict = match status {
                 409 if let Some(version) = current_version(result).filter(|_| action != "create") => {
                     answer.conflicts.push((answer.verdicts.len(), version));
-                    Verdict::Refused(OUTRANKED.to_owned())
+                    RecordOutcome::Refused(OUTRANKED.to_owned())
                 }
                 _ => verdict(&action, status, result.get("error")),
             };
-            if matches!(verdict, Verdict::Later(_)) {
+            if matches!(verdict, RecordOutcome::Later(_)) {
                 waiting.get_or_insert_with(|| verdict.clone());
             }
             // An index forgets a delete after a minute. An older document that waits longer would come back without it.
@@ -55,15 +55,15 @@ impl Answer {
     /// Accepts the documents that lost to a version up to `own`, the highest that the delivery can have written.
     pub(super) fn accept_repetitions(&mut self, own: i64) {
         for &(index, _) in self.conflicts.iter().filter(|(_, version)| *version <= own) {
-            if matches!(self.verdicts[index], Verdict::Refused(_)) {
-                self.verdicts[index] = Verdict::Delivered;
+            if matches!(self.verdicts[index], RecordOutcome::Refused(_)) {
+                self.verdicts[index] = RecordOutcome::Delivered;
             }
         }
     }
 
     /// Sends again every document after one that must wait. Without versions, the older one would win otherwise.
     pub(super) fn keep_order(&mut self) {
-        let mut rest = self.verdicts.iter_mut().skip_while(|verdict| !matches!(verdict, Verdict::Later(_)));
+        let mut rest = self.verdicts.iter_mut().skip_while(|verdict| !matches!(verdict, RecordOutcome::Later(_)));
         if let Some(first) = rest.next() {
             rest.for_each(|verdict| verdict.clone_from(first));
         }
@@ -76,19 +76,19 @@ fn current_version(result: Json<'_>) -> Option<i64> {
     reason.rsplit_once("current version [")?.1.split_once(']')?.0.parse().ok()
 }
 
-fn verdict(action: &str, status: u16, error: Option<Json<'_>>) -> Verdict {
+fn verdict(action: &str, status: u16, error: Option<Json<'_>>) -> RecordOutcome {
     let text = |name| error.and_then(|error| error.get(name)?.as_str()).unwrap_or_default();
     let (kind, reason) = (text("type"), text("reason"));
     let of_index = REASONS_OF_INDEX.iter().find(|start| reason.starts_with(**start));
     let is_bad = matches!(status, 400 | 413) || kind == REFUSAL_OF_PIPELINE;
     match status {
-        200..300 => Verdict::Delivered,
+        200..300 => RecordOutcome::Delivered,
         // Only this record has the id, so the document that exists is a repetition.
-        409 if action == "create" && matches!(&*kind, "" | VERSION_CONFLICT) => Verdict::Delivered,
-        409 => Verdict::Refused(format!("{UNEXPLAINED}{}", error_name(Some(&kind)))),
-        404 if action == "delete" => Verdict::Delivered,
+        409 if action == "create" && matches!(&*kind, "" | VERSION_CONFLICT) => RecordOutcome::Delivered,
+        409 => RecordOutcome::Refused(format!("{UNEXPLAINED}{}", error_name(Some(&kind)))),
+        404 if action == "delete" => RecordOutcome::Delivered,
         _ if is_bad && of_index.is_none() && !ERRORS_OF_INDEX.contains(&&*kind) => {
-            Verdict::Refused(format!("the index refuses the document: {}", quote(&format!("{kind}: {reason}"))))
+            RecordOutcome::Refused(format!("the index refuses the document: {}", quote(&format!("{kind}: {reason}"))))
         }
         _ => {
             let detail = of_index.map_or_else(|| error_name(Some(&kind)), |start| format!(" ({start} ...)"));
@@ -96,7 +96,7 @@ fn verdict(action: &str, status: u16, error: Option<Json<'_>>) -> Verdict {
                 Some(&REASON_OF_DATA_STREAM) => "a data stream needs a delivery with --id offset",
                 _ => "check the index, the server's load and disks, and the rights of the login",
             };
-            Verdict::Later(Halt::wait(format!("the index answers {status}{detail}"), next))
+            RecordOutcome::Later(Halt::wait(format!("the index answers {status}{detail}"), next))
         }
     }
 }
@@ -112,10 +112,10 @@ mod tests {
         {"index":{"status":404}},{"index":{"status":403}},{"index":{"status":429}},{"index":{"status":200}}]}"#;
 
     fn signs(answer: &Answer) -> String {
-        let sign = |verdict: &Verdict| match verdict {
-            Verdict::Delivered => '+',
-            Verdict::Later(_) => '.',
-            Verdict::Refused(_) | Verdict::Failed(_) => '-',
+        let sign = |verdict: &RecordOutcome| match verdict {
+            RecordOutcome::Delivered => '+',
+            RecordOutcome::Later(_) => '.',
+            RecordOutcome::Refused(_) | RecordOutcome::Failed(_) => '-',
         };
         answer.verdicts.iter().map(sign).collect()
     }

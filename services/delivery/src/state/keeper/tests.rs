@@ -97,7 +97,7 @@ async fn increment(keeper: &mut Keeper<'_, Faulty>) -> Option<u8> {
         while !waiting.is_empty() {
             waiting = keeper.round(waiting).await;
         }
-        if verdict.await == Ok(Verdict::Done) {
+        if verdict.await == Ok(ProposalOutcome::Done) {
             return keeper.replica.entries.read().get("count").unwrap();
         }
     }
