@@ -3,7 +3,7 @@
 //! Listed files are read as plain Parquet, which needs no extension, and so are their position deletes. Any other table goes to `iceberg_scan`.
 
 use weir_delivery::api::{FileWithDeletes, TableVersion};
-use weir_table::types::Field;
+use weir_table::types::{Field, Type};
 
 use crate::files::{Files, is_in_bucket};
 use crate::secret::secret;
@@ -54,7 +54,7 @@ pub(crate) fn listed(urls: &[String], columns: &[Field], files: &mut Files) -> R
     if urls.is_empty() {
         return one_line(no_rows(columns));
     }
-    one_line(parquet(&files.list(urls.iter())?, columns, |column| column.name.clone()))
+    one_line(named(columns, &parquet(&files.list(urls.iter())?, columns)))
 }
 
 /// DuckDB's shell reads lines before it reads SQL, and a line can be a command.
@@ -71,24 +71,19 @@ fn no_rows(columns: &[Field]) -> String {
 }
 
 /// With `schema`, DuckDB finds each column by its field id, widens it, and fills in nulls for what an old file lacks.
-fn parquet(paths: &str, columns: &[Field], name: fn(&Field) -> String) -> String {
-    let schema = joined(columns.iter().map(|column| {
-        format!(
-            "{}: {{name: {}, type: {}, default_value: NULL}}",
-            column.id,
-            text(&name(column)),
-            text(&type_of(column))
-        )
-    }));
+/// The columns are named by their ids, so that none hides one of DuckDB's own.
+fn parquet(paths: &str, columns: &[Field]) -> String {
+    let entry =
+        |it: &Field| format!("{0}: {{name: 'c{0}', type: {1}, default_value: NULL}}", it.id, text(&type_of(it)));
+    let schema = joined(columns.iter().map(entry));
     format!("FROM read_parquet([{paths}], schema = MAP {{{schema}}}, hive_partitioning = false)")
 }
 
-/// The rows that no delete file names. Until the join is done the columns are named by their ids, so that none hides one of
-/// DuckDB's own.
+/// The rows that no delete file names.
 fn live_rows(all: &[FileWithDeletes], columns: &[Field], files: &mut Files) -> Result<String, String> {
     let (whole, others): (Vec<_>, Vec<_>) = all.iter().partition(|file| file.deletes.is_empty());
     let read = |some: &[&FileWithDeletes], files: &mut Files| {
-        files.list(some.iter().map(|it| &it.url)).map(|paths| parquet(&paths, columns, |it| format!("c{}", it.id)))
+        files.list(some.iter().map(|it| &it.url)).map(|paths| parquet(&paths, columns))
     };
     let mut parts = Vec::new();
     if !whole.is_empty() {
@@ -109,13 +104,24 @@ fn live_rows(all: &[FileWithDeletes], columns: &[Field], files: &mut Files) -> R
     if parts.is_empty() {
         return Ok(no_rows(columns));
     }
-    let names = joined(columns.iter().map(|column| format!("c{} AS {}", column.id, identifier(&column.name))));
-    Ok(format!("SELECT {names} FROM ({})", parts.join(" UNION ALL ")))
+    Ok(named(columns, &parts.join(" UNION ALL ")))
+}
+
+/// Gives the columns of [`parquet`] their names.
+///
+/// DuckDB 2.0 pushes the choice of a struct's field into `read_parquet`, and fails with an internal error if an old file
+/// lacks that field. It pushes nothing through `coalesce`, which changes no value.
+fn named(columns: &[Field], rows: &str) -> String {
+    let values = columns.iter().map(|column| match column.kind {
+        Type::Struct(_) => format!("coalesce(c{}, NULL) AS {}", column.id, identifier(&column.name)),
+        _ => format!("c{} AS {}", column.id, identifier(&column.name)),
+    });
+    format!("SELECT {} FROM ({rows})", joined(values))
 }
 
 #[cfg(test)]
 mod tests {
-    use weir_table::types::{Primitive, Schema, Type};
+    use weir_table::types::{Primitive, Schema};
 
     use super::*;
 
@@ -144,7 +150,7 @@ mod tests {
     #[test]
     fn a_name_that_another_engine_has_given_stays_a_name() {
         assert_eq!(query("a\"'", Some(Vec::new())).unwrap(), r#"SELECT NULL::BIGINT AS "a""'" LIMIT 0"#);
-        assert!(query("a\"'", Some(vec!["/dev/null".to_owned()])).unwrap().contains(r#"name: 'a"''',"#));
+        assert!(query("a\"'", Some(vec!["/dev/null".to_owned()])).unwrap().starts_with(r#"SELECT c1 AS "a""'" FROM"#));
         assert!(query("a\n.print", Some(Vec::new())).is_err());
     }
 
