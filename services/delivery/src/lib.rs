@@ -35,6 +35,9 @@
 //!   (`job/redrive`).
 //! - A bad record becomes a `Letter`, and leaves no value and no column. An unavailable service becomes a `Halt`.
 //! - The node's credentials go to no endpoint that a user or a catalog names.
+//!
+//! The seeded model in `tests` checks those of tables and files. It runs the real commits and the real cleaning, with a
+//! `Folder` in memory.
 
 pub mod api;
 mod files;
@@ -52,6 +55,13 @@ pub mod settings;
 mod source;
 mod state;
 pub mod tables;
+#[cfg(test)]
+mod tests;
 mod topics;
 
 pub use outbound::aws_host;
+#[cfg(not(test))]
+use weir_bucket::Folder;
+
+#[cfg(test)]
+use self::tests::Folder;

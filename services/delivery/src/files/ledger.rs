@@ -75,6 +75,11 @@ impl Ledger {
     }
 
     /// Whether a bundle may be deleted. It must have been listed before this ledger was read.
+    ///
+    /// A run claims before it stages, so a ledger that is read after the listing has seen the claim. If it lacks the run, the
+    /// run is deposed, and [`Self::commit`] rejects the bundle for good. Without an intent, the bundle was either never
+    /// committed, and its records are read again, or it is published. In the other order, a new run could claim and stage
+    /// between the two reads, and then commit a deleted bundle.
     pub(super) fn is_abandoned(&self, bundle: &str) -> bool {
         !self.has_run_of(bundle) && !self.intents.contains_key(bundle)
     }

@@ -29,17 +29,20 @@ mod open_files;
 mod pending;
 mod prefix;
 mod stage;
+#[cfg(test)]
+mod tests;
 mod texts;
 mod values;
 mod writer;
 
 use std::sync::Arc;
 
-use weir_bucket::{FILES_FOLDER, Folder};
+use weir_bucket::FILES_FOLDER;
 
 use self::stage::Stage;
 pub(crate) use self::stage::has_unpublished;
 use self::writer::Writer;
+use crate::Folder;
 use crate::halt::Halt;
 use crate::job::{Definition, Job, Node};
 use crate::place::{self, Access};

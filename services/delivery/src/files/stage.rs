@@ -1,10 +1,11 @@
 //! Moves bundles into the place, and files out of bundles. Each step may be repeated, also by several nodes at once.
 
 use futures_util::future::try_join_all;
-use weir_bucket::{BucketError, Folder};
+use weir_bucket::BucketError;
 
 use super::bundle::{Bundle, File};
 use super::ledger::{Intent, Ledger};
+use crate::Folder;
 use crate::halt::Halt;
 use crate::job::{Definition, Node};
 use crate::state::Transaction;

@@ -19,6 +19,7 @@ use super::stage::Stage;
 use crate::halt::Halt;
 use crate::job::{Counts, Definition, Job, Progress};
 use crate::letters::{Journal, Letters};
+use crate::position::Positions;
 use crate::settings::FilesSettings;
 use crate::source::{Chunk, ChunkSource};
 
@@ -49,18 +50,13 @@ impl<'a> Writer<'a> {
 
     pub(super) async fn run(mut self) -> Result<(), Halt> {
         let job = self.job;
-        if !self.claim().await? {
+        let Some(positions) = self.begin().await? else {
             job.ending().await;
             return Ok(());
-        }
-        self.stage.tidy().await?;
+        };
         let mut tidied = Instant::now();
-        // An earlier run may have committed between the start of the job and the claim.
-        let progress = Progress::load(&job.node.state, &job.definition)?;
-        let positions = job.inputs.iter().map(|&it| (it, progress.position(it))).into_map();
-        job.advance(&positions, Counts::default());
         let mut source = ChunkSource::open(job, positions);
-        while !job.is_ending() && self.stage.ledger()?.has_run(self.run) {
+        while !job.is_ending() && self.may_commit()? {
             let (pending, outcome) = self.gather(&mut source).await?;
             if !pending.positions.is_empty() && !self.flush(pending).await? {
                 return self.stage.tidy().await;
@@ -74,9 +70,10 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Deposes the earlier runs, unless the job's definition is outdated.
-    async fn claim(&self) -> Result<bool, Halt> {
-        let Job { definition, partitions, .. } = &**self.job;
+    /// Deposes the earlier runs, finishes their commits, and returns the positions from which to read. `None` if the job's
+    /// definition is outdated.
+    pub(super) async fn begin(&self) -> Result<Option<Positions>, Halt> {
+        let Job { node, definition, partitions, inputs, .. } = &**self.job;
         let claim = self.stage.update(|ledger, transaction| {
             let is_current = transaction.get(&Definition::key_of(&definition.name))?.as_ref() == Some(definition);
             if is_current {
@@ -84,7 +81,20 @@ impl<'a> Writer<'a> {
             }
             Ok(is_current)
         });
-        claim.await
+        if !claim.await? {
+            return Ok(None);
+        }
+        self.stage.tidy().await?;
+        // An earlier run may have committed between the start of the job and the claim.
+        let progress = Progress::load(&node.state, definition)?;
+        let positions = inputs.iter().map(|&it| (it, progress.position(it))).into_map();
+        self.job.advance(&positions, Counts::default());
+        Ok(Some(positions))
+    }
+
+    /// Whether the run still has its claim, as far as this node has read the state.
+    pub(super) fn may_commit(&self) -> Result<bool, Halt> {
+        Ok(self.stage.ledger()?.has_run(self.run))
     }
 
     /// Reads until it is time to commit. The source's halt comes with the records before it, which need not wait for it.
@@ -127,8 +137,12 @@ impl<'a> Writer<'a> {
     }
 
     /// Returns whether the records are delivered. If not, the job must begin again from the stored positions.
-    async fn flush(&self, Pending { files, letters, positions, counts, .. }: Pending) -> Result<bool, Halt> {
+    pub(super) async fn flush(&self, Pending { files, letters, positions, counts, .. }: Pending) -> Result<bool, Halt> {
         let Self { job, stage, .. } = self;
+        debug_assert!(
+            positions.keys().all(|input| job.inputs.contains(input)),
+            "a run moves a position outside its claim"
+        );
         let time = timestamp::format(now_ms()).replace(['-', ':', '.'], "");
         let stem = format!("{time}-{}", Uuid::new_v4().simple());
         let name = bundle_name(self.run, &stem);

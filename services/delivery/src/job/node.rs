@@ -7,12 +7,13 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use weir_admin::failure::reason;
 use weir_admin::setting;
-use weir_bucket::{BucketConfig, CloudConfig, Folder, S3Config};
+use weir_bucket::{BucketConfig, CloudConfig, S3Config};
 use weir_client::host::DeliveryHost;
 use weir_client::http::Proxies;
 use weir_client::{Admin, Client};
 
 use super::Schemas;
+use crate::Folder;
 use crate::halt::Halt;
 use crate::memory::Memory;
 use crate::state::State;

@@ -1,12 +1,12 @@
 //! The store and the credentials for a place at Azure or Google. The node's credentials go only to its own store.
 
 use weir_bucket::{
-    AzureKey, AzureSource, BucketConfig, CloudBucket, CloudConfig, CloudSource, Folder, GoogleKey, GoogleSource,
-    KeyLookup,
+    AzureKey, AzureSource, BucketConfig, CloudBucket, CloudConfig, CloudSource, GoogleKey, GoogleSource, KeyLookup,
 };
 use weir_client::http::http_url;
 
 use super::{Access, STORE_TIMEOUT, connect};
+use crate::Folder;
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::settings::{Aws, AwsKeys};

@@ -15,11 +15,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use uuid::Uuid;
-use weir_bucket::{BucketConfig, BucketError, CloudBucket, Fault, Folder, Provider};
+use weir_bucket::{BucketConfig, BucketError, CloudBucket, Fault, Provider};
 use weir_client::http::Limits;
 
 use self::location::{Location, resolved, within_own};
 pub(crate) use self::partial::remove_partial_uploads;
+use crate::Folder;
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::outbound;

@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use weir_bucket::{BucketConfig, Folder};
+use weir_bucket::BucketConfig;
 
 use super::location::{Location, resolved};
 use super::own_places;
+use crate::Folder;
 use crate::halt::Halt;
 use crate::job::Node;
 

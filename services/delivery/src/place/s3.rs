@@ -1,9 +1,10 @@
 //! The store and the credentials for a place in S3. The node's credentials go only to its own store, under its own trust.
 
-use weir_bucket::{BucketConfig, CredentialSource, Folder, Keys, PayloadCheck, S3Config};
+use weir_bucket::{BucketConfig, CredentialSource, Keys, PayloadCheck, S3Config};
 use weir_client::http::{Proxies, Url, http_url};
 
 use super::{Access, STORE_TIMEOUT, connect};
+use crate::Folder;
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::settings::Aws;

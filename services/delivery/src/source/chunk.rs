@@ -33,7 +33,7 @@ pub(crate) struct Chunk {
 }
 
 impl Chunk {
-    pub(super) fn empty(partition: i32, at: Position) -> Self {
+    pub(crate) fn empty(partition: i32, at: Position) -> Self {
         let (entries, letters) = (Vec::new(), Vec::new());
         Self {
             partition,

@@ -5,7 +5,7 @@
 //! it, even if the answer was lost and the batch has been compacted since.
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 use std::pin::pin;
 use std::sync::Arc;

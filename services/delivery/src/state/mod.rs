@@ -39,6 +39,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use weir_client::host::DeliveryHost;
 
+#[cfg(test)]
+pub(crate) use keeper::tests::follow_in_memory;
 pub(crate) use transaction::Transaction;
 
 use self::entries::Entries;

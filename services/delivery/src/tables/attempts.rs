@@ -48,7 +48,10 @@ impl Attempts {
                 }
             }
         }
-        sleep(longest_pause(self.made, self.began.elapsed()).mul_f64(fastrand::f64())).await;
+        // The model has no clock: its seed decides which node goes on.
+        if !cfg!(test) {
+            sleep(longest_pause(self.made, self.began.elapsed()).mul_f64(fastrand::f64())).await;
+        }
         self.began = Instant::now();
         Ok(false)
     }

@@ -65,6 +65,10 @@ impl Buffer {
     /// Takes at least one record, and returns the rest of `chunk` that does not fit. A small record can make a large row.
     pub(super) fn add(&mut self, mut chunk: Chunk, limit_bytes: usize, now_ms: i64) -> Option<Chunk> {
         let (partition, period) = (chunk.partition, self.spec.as_ref().and_then(PartitionSpec::period));
+        debug_assert!(
+            self.next.get(&partition).is_none_or(|end| end.offset == chunk.from),
+            "chunks have a hole or overlap"
+        );
         self.from.entry(partition).or_insert(Position { offset: chunk.from, epoch: None });
         self.counts.filtered += take(&mut chunk.filtered);
         self.counts.skipped += take(&mut chunk.gap);

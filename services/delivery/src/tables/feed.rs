@@ -7,7 +7,6 @@ use futures_util::TryFutureExt;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::time::{Instant, sleep_until, timeout};
 use weir_protocol::clock::now_ms;
-use weir_protocol::ordered::Ordered;
 
 use super::buffer::Buffer;
 use super::flush::flush;
@@ -43,7 +42,7 @@ pub(super) async fn feed(table: &Table) -> Result<(), Halt> {
             return Err(Halt::wait("the redrive may deliver erased keys again", next));
         }
     }
-    let positions = job.inputs.iter().map(|&input| (input, ledger.position(input))).into_map();
+    let positions = ledger.positions_of(&job.inputs);
     job.note_table_totals(ledger.totals);
     job.advance(&positions, Counts::default());
 

@@ -58,8 +58,7 @@ pub(super) async fn flush(
     let totals = Mutex::new(None);
     let advance = |ledger: &mut Ledger| {
         // A redrive was screened against rows and offsets that a rollback changes.
-        let continues = ledger.ends_at(&from) && (job.redrive.is_none() || ledger.rollback == table.rollback);
-        ledger.positions.extend(&next);
+        let continues = ledger.advance(&from, &next) && (job.redrive.is_none() || ledger.rollback == table.rollback);
         ledger.count(added);
         *totals.lock() = ledger.totals;
         continues

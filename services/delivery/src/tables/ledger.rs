@@ -3,6 +3,8 @@
 //! Each of our snapshots carries the ledger twice. The table property survives other engines' compaction and expiry. The
 //! copy in the summary follows a rollback, which leaves properties as they are.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use uuid::Uuid;
 use weir_protocol::ids::TopicId;
@@ -200,6 +202,38 @@ impl Ledger {
         *self = next;
     }
 
+    /// Moves the offsets to `next`, if the rows end at `from`.
+    ///
+    /// This comparison alone makes a table exactly-once. Two nodes may both hold the records from offset 10. The first
+    /// commit moves the table past 10. The second is conditional on the head, so it meets this ledger and fails.
+    pub(super) fn advance(&mut self, from: &Positions, next: &Positions) -> bool {
+        debug_assert!(
+            next.keys().all(|input| from.contains_key(input)),
+            "a commit moves an offset that it has not compared"
+        );
+        let continues = self.ends_at(from);
+        if continues {
+            self.positions.extend(next);
+        }
+        continues
+    }
+
+    /// Whether files that were born at this sequence number can no longer be committed.
+    ///
+    /// A commit rejects such files, and only such orphans are deleted. The fence rises by a commit, so a writer that has
+    /// read a lower fence loses its own commit, reads the ledger again, and gives up. An orphan that is unused in a version
+    /// whose fence is above its birth is therefore unused in all later versions, however long its writer was frozen.
+    pub(super) fn is_fenced(&self, birth: i64) -> bool {
+        birth < self.fence
+    }
+
+    /// Fences the files that were born up to `birth`. Returns whether the fence has risen.
+    pub(super) fn raise_fence(&mut self, birth: i64) -> bool {
+        let rises = !self.is_fenced(birth);
+        self.fence = self.fence.max(birth + 1);
+        rises
+    }
+
     pub(super) fn count(&mut self, counts: Counts) {
         self.totals.get_or_insert((self.sequence, Counts::default())).1 += counts;
         if counts.skipped > 0 {
@@ -217,6 +251,11 @@ impl Ledger {
 
     pub(super) fn position(&self, partition: i32) -> Position {
         self.positions.get(&partition).copied().unwrap_or_default()
+    }
+
+    /// The positions from which a new owner of `inputs` reads. The state and the group may be behind them.
+    pub(super) fn positions_of(&self, inputs: &BTreeSet<i32>) -> Positions {
+        inputs.iter().map(|&input| (input, self.position(input))).into_map()
     }
 
     /// Whether the table's rows end exactly at `positions`.

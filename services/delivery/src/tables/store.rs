@@ -11,12 +11,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use uuid::Uuid;
-use weir_bucket::Folder;
 use weir_table::iceberg::Unreadable;
 use weir_table::iceberg::manifest::{self, ManifestEntry};
 use weir_table::iceberg::manifest_list::{self, Manifest};
 use weir_table::iceberg::metadata::Snapshot;
 
+use crate::Folder;
 use crate::halt::Halt;
 
 /// The most requests that one task has open at the store.

@@ -53,6 +53,16 @@ pub(super) enum Outcome {
     Overtaken,
 }
 
+impl Outcome {
+    /// The outcome if `table` has the change's snapshot, which a rollback may have undone since. If the snapshot has
+    /// expired, the ledger or the manifests show that the change is overtaken.
+    fn of_earlier_attempt(table: &Metadata, snapshot_id: i64) -> Option<Self> {
+        table.snapshot(snapshot_id)?;
+        let holds = ancestors(table, table.current_snapshot_id()).any(|it| it.snapshot_id == snapshot_id);
+        Some(if holds { Self::Landed } else { Self::Overtaken })
+    }
+}
+
 /// Judges and changes the ledger for one attempt. False means that the change is overtaken.
 pub(super) type Amend<'a> = &'a (dyn Fn(&mut Ledger) -> bool + Sync);
 
@@ -127,20 +137,19 @@ impl Table {
         let mut attempts = Attempts::default();
         loop {
             let Head { metadata, mut ledger, .. } = self.load().await?;
-            if metadata.snapshot(draft.snapshot_id).is_some() {
-                // An earlier attempt has landed. A rollback may have undone it since.
-                let holds =
-                    ancestors(&metadata, metadata.current_snapshot_id()).any(|it| it.snapshot_id == draft.snapshot_id);
-                return Ok(if holds { Outcome::Landed } else { Outcome::Overtaken });
+            if let Some(outcome) = Outcome::of_earlier_attempt(&metadata, draft.snapshot_id) {
+                return Ok(outcome);
             }
             // After a rollback, an old snapshot may be the only one that knows the right offsets.
             if ledger.is_of(&self.job.definition) && !ledger.is_rewound {
                 self.trim(&metadata).await;
             }
             let manifests = self.store.manifests(metadata.current_snapshot()).await?;
-            if base.last_sequence_number < ledger.fence || !draft.fits(&manifests) || !amend(&mut ledger) {
+            let fence = ledger.fence;
+            if ledger.is_fenced(base.last_sequence_number) || !draft.fits(&manifests) || !amend(&mut ledger) {
                 return Ok(Outcome::Overtaken);
             }
+            debug_assert!(ledger.fence >= fence, "a lower fence admits files that may have been deleted");
             let list_url = self.store.new_avro_url(metadata.last_sequence_number);
             let (mut snapshot, list) = draft.on(&metadata, &manifests, list_url, now_ms());
             self.store.put(&snapshot.manifest_list, list.into()).await?;

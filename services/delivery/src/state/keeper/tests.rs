@@ -1,4 +1,5 @@
-//! The keeper over a log in memory that loses answers, is cut, and is compacted while it is read.
+//! The keeper over a log in memory that loses answers, is cut, and is compacted while it is read; and the
+//! state of the nodes of the seeded model.
 
 use std::cell::RefCell;
 
@@ -6,7 +7,8 @@ use weir_protocol::ids::TopicId;
 use weir_protocol::records::Record;
 
 use super::*;
-use crate::state::Transaction;
+use crate::state::{State, Transaction};
+use crate::tests::{Failure, World};
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {
@@ -77,6 +79,61 @@ impl Log for Faulty {
         }
         fault.map_or(Ok(()), |_| Err(away("no answer")))
     }
+}
+
+impl Log for World {
+    async fn topic_id(&self) -> Result<Option<TopicId>, Halt> {
+        Ok(Some(TopicId::nil()))
+    }
+
+    async fn offset(&self, spec: OffsetSpec) -> Result<i64, Halt> {
+        Ok(if matches!(spec, OffsetSpec::Latest) { self.lock().log.len() as i64 } else { 0 })
+    }
+
+    async fn read(&self, cursor: &mut Cursor) -> Result<Option<(Vec<Record>, i64)>, Halt> {
+        let records = self.lock().log[cursor.position.offset as usize..].to_vec();
+        cursor.position.offset += records.len() as i64;
+        Ok(Some((records, cursor.position.offset)))
+    }
+
+    async fn append(&self, end: Cursor, records: &[NewRecord]) -> Result<(), Halt> {
+        self.pause().await;
+        let log = &mut self.lock().log;
+        if end.position.offset == log.len() as i64 {
+            for (offset, NewRecord { key, value, .. }) in (end.position.offset..).zip(records.iter().cloned()) {
+                log.push(Record { offset, timestamp: 0, key, value, headers: Vec::new() });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A node's state over the log of `world`, and its keeper. The copy catches up only when the node makes a request.
+pub(crate) fn follow_in_memory(world: Arc<World>) -> (State, impl Future<Output = ()>) {
+    let replica = Arc::<Replica>::default();
+    let (requests, mut queue) = mpsc::channel(MAX_QUEUED);
+    let state = State { replica: replica.clone(), requests };
+    let keep = async move {
+        let receipt_key = format!("writer/{}", Uuid::new_v4());
+        let mut keeper = Keeper { log: &*world, replica, receipt_key, cursor: None, read_at: Instant::now() };
+        while let Some(Request { proposal, reply: caller }) = queue.recv().await {
+            let failure = world.request().await;
+            if failure == Some(Failure::LostRequest) {
+                continue;
+            }
+            // The caller of a late request gets its error now.
+            let caller = (failure != Some(Failure::LateRequest)).then_some(caller);
+            let (reply, outcome) = oneshot::channel();
+            let mut waiting = vec![Request { proposal, reply }];
+            while !waiting.is_empty() {
+                waiting = keeper.round(waiting).await;
+            }
+            if let (Some(caller), None) = (caller, failure) {
+                let _ = caller.send(outcome.await.unwrap());
+            }
+        }
+    };
+    (state, keep)
 }
 
 fn keeper(log: &Faulty) -> Keeper<'_, Faulty> {

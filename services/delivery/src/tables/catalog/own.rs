@@ -9,12 +9,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
-use weir_bucket::{BucketError, Fault, Folder, TABLES_FOLDER};
+use weir_bucket::{BucketError, Fault, TABLES_FOLDER};
 use weir_protocol::clock::now_ms;
 use weir_table::iceberg::metadata::{Metadata, NewTable};
 use weir_table::iceberg::update::{Commit, MAX_METADATA_LOG};
 
 use super::{Committed, Loaded, MAX_METADATA_BYTES};
+use crate::Folder;
 use crate::halt::Halt;
 use crate::job::Node;
 use crate::place;
@@ -151,6 +152,7 @@ impl Own {
         self.folder.put(&next.file(), json.into()).await?;
         self.node.step("table-metadata-written");
         if !self.set_pointer(before, next).await? {
+            // Only this call could make the pointer name the file. After an error it may have done so, and the file stays.
             self.discard(next.file()).await;
             return Ok(Committed::Conflict);
         }

@@ -51,7 +51,7 @@ impl Mirror<'_> {
         table.job.step("table-files-written");
         for _ in 0..MAX_PLANS {
             let head = table.head().await?;
-            if !advance(&mut head.ledger.clone()) || base.last_sequence_number < head.ledger.fence {
+            if !advance(&mut head.ledger.clone()) || head.ledger.is_fenced(base.last_sequence_number) {
                 return Ok(Outcome::Overtaken);
             }
             let (change, state) = self.plan(&head, &changes, &files, horizon_micros).await?;

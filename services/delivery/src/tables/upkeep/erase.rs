@@ -140,8 +140,9 @@ async fn delete_before(table: &Table, sweeper: &mut Sweeper, cut: i64) -> Result
         if !head.metadata.may_be_cleaned() {
             return Ok(Some(vec!["Earlier snapshots and their files stay, because gc.enabled is false.".to_owned()]));
         }
-        let raise = |ledger: &mut Ledger| std::mem::replace(&mut ledger.fence, cut + 1) <= cut;
-        if head.ledger.fence > cut || table.commit(&head.metadata, Change::default(), &raise).await? == Outcome::Landed
+        let raise = |ledger: &mut Ledger| ledger.raise_fence(cut);
+        if head.ledger.is_fenced(cut)
+            || table.commit(&head.metadata, Change::default(), &raise).await? == Outcome::Landed
         {
             break;
         }

@@ -27,6 +27,8 @@ mod removal;
 mod retention;
 mod survey;
 mod sweep;
+#[cfg(test)]
+mod tests;
 
 use std::convert::Infallible;
 use std::time::Duration;

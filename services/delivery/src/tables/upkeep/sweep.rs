@@ -63,15 +63,21 @@ impl Sweeper {
         if self.last_sweep.is_some_and(|last| last.elapsed() < pause) || !table.last_seen().may_be_cleaned() {
             return Ok(());
         }
-        self.raise_fence(table).await?;
+        self.sweep(table).await
+    }
+
+    pub(super) async fn sweep(&mut self, table: &Table) -> Result<(), Halt> {
+        if let Some(&youngest) = self.unused.values().flatten().max() {
+            table.commit(&table.head().await?.metadata, Change::default(), &|it| it.raise_fence(youngest)).await?;
+        }
         let head = table.head().await?;
         let mut files = old_files(table, &head).await?;
         files.extend(self.unused.clone());
         files.extend(self.released.clone());
         remove_used(&table.store, &head.metadata, &mut files).await?;
 
-        let is_doomed = |name: &String, birth: &mut Option<i64>| {
-            self.unused.contains_key(name) && birth.is_none_or(|birth| birth < head.ledger.fence)
+        let is_doomed = |name: &String, birth: &mut _| {
+            self.unused.contains_key(name) && self.stays_unused(name, *birth, &head.ledger)
         };
         let doomed: Vec<_> = files.extract_if(is_doomed).map(|(name, _)| name).collect();
         table.store.folder.delete(&doomed).await?;
@@ -95,20 +101,23 @@ impl Sweeper {
         }
         let head = table.head().await?;
         remove_used(store, &head.metadata, &mut files).await?;
-        let is_doomed = |name: &String, birth: &mut Option<i64>| match birth {
-            Some(birth) => *birth < head.ledger.fence,
-            None => self.released.contains_key(name) || self.unused.contains_key(name),
-        };
+        let is_doomed = |name: &String, birth: &mut _| self.stays_unused(name, *birth, &head.ledger);
         let doomed: Vec<_> = files.extract_if(is_doomed).map(|(name, _)| name).collect();
         store.folder.delete(&doomed).await?;
         let foreign = files.iter().find(|(_, birth)| birth.is_none()).map(|(name, _)| store.folder.url_of(name));
         Ok((head.metadata, foreign))
     }
 
-    async fn raise_fence(&self, table: &Table) -> Result<(), Halt> {
-        let Some(&youngest) = self.unused.values().flatten().max() else { return Ok(()) };
-        let raise = |ledger: &mut Ledger| std::mem::replace(&mut ledger.fence, youngest + 1) <= youngest;
-        table.commit(&table.head().await?.metadata, Change::default(), &raise).await.map(drop)
+    /// Whether no later version can use a file that the version with `ledger` does not use. Only such a file is deleted.
+    ///
+    /// A new snapshot uses files of the head and new files. A file with a birth may be new, until it is fenced. A released
+    /// file was committed before, so it is not new, and a commit that has found it in an earlier head fails. A metadata
+    /// file below the present number has lost its race. Any other file may belong to a commit of another engine.
+    fn stays_unused(&self, name: &str, birth: Option<i64>, ledger: &Ledger) -> bool {
+        match birth {
+            Some(birth) => ledger.is_fenced(birth),
+            None => self.released.contains_key(name) || self.unused.contains_key(name),
+        }
     }
 }
 
