@@ -14,7 +14,7 @@ use weir_protocol::link::LinkSettings;
 use weir_protocol::sasl::Secret;
 
 use super::driver::{self, Selection};
-use super::source::{Source, read_access};
+use super::source::{SourceClient, read_access};
 use super::{LinkName, Links, of_controller, refused, steps};
 
 /// The time that the driver has for a request.
@@ -89,7 +89,7 @@ pub(super) async fn answer_as_driver(links: &Arc<Links>, request: LinkRequest) -
 
 /// A source that has answered.
 struct Reached {
-    source: Source,
+    source: SourceClient,
     cluster_id: String,
     access: SealedAccess,
 }

@@ -43,9 +43,9 @@ const PURPOSE: &str = "link";
 pub(super) const EARLIEST: i64 = -2;
 pub(super) const LATEST: i64 = -1;
 
-/// A source. Clones share their connections.
+/// The client of a source. Clones share their connections.
 #[derive(Clone)]
-pub(super) struct Source {
+pub(super) struct SourceClient {
     pub(super) client: Client,
     /// `None` until the link is created.
     cluster_id: Option<String>,
@@ -73,18 +73,23 @@ pub(super) type Offsets = AHashMap<TopicPartition, Result<Offset, ErrorCode>>;
 
 impl Links {
     /// The source of a link that exists.
-    pub(super) fn source_of(&self, name: &LinkName, link: &Link) -> Result<Source, String> {
+    pub(super) fn source_of(&self, name: &LinkName, link: &Link) -> Result<SourceClient, String> {
         let SealedAccess { text, is_sealed, .. } = &link.access;
         let json = if *is_sealed { self.parts.secrets.open(text, PURPOSE, &name.name)? } else { text.clone().into() };
         self.source(&name.name, &read_access(&json)?, Some(link.source_cluster_id.clone()))
     }
 
     /// A source that must be the cluster with this id, if one is given.
-    pub(super) fn source(&self, name: &str, access: &Access, cluster_id: Option<String>) -> Result<Source, String> {
+    pub(super) fn source(
+        &self,
+        name: &str,
+        access: &Access,
+        cluster_id: Option<String>,
+    ) -> Result<SourceClient, String> {
         let credentials = self.credentials.get_or_init(|| credentials_of_node(&self.parts.node.settings));
         let config =
             ClientConfig { client_id: format!("weir-link-{name}"), ..impatient(access.client_config(credentials)?) };
-        Ok(Source { client: Client::new(config), cluster_id })
+        Ok(SourceClient { client: Client::new(config), cluster_id })
     }
 
     /// The form in which the metadata hold `access`.
@@ -111,7 +116,7 @@ pub(super) fn read_access(json: &[u8]) -> Result<Access, String> {
         .map_err(|_| "the source's connection settings are in the format of a later release".to_owned())
 }
 
-impl Source {
+impl SourceClient {
     /// The brokers, and these topics or all that the login may describe.
     pub(super) async fn metadata(&self, topics: Option<&[&str]>) -> Result<Arc<Metadata>, String> {
         let metadata = self.client.refresh(topics, false).await.map_err(|error| explain(&error))?;

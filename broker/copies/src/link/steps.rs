@@ -173,7 +173,9 @@ pub(super) async fn take(links: &Arc<Links>, Call { applied, step }: Call) -> Re
         Step::Command(request) => commands::answer_as_driver(links, request).await.map(Done::Command),
         Step::Report(name) => {
             let led = led_here(links, &image, &name, |origin| !origin.is_promoted())?;
-            let standings: Vec<_> = led.iter().map(|it| it.copy.as_ref().map(|copy| copy.standing())).collect();
+            let now = Instant::now().into_std();
+            let standings: Vec<_> =
+                led.iter().map(|it| Some(it.copy.as_ref()?.progress.lock().standing(now))).collect();
             let reports = move || led.iter().zip(standings).map(|(it, standing)| report(it, standing)).collect();
             on_disk(reports).await.map(Done::Report).ok_or_else(stops)
         }
@@ -184,7 +186,7 @@ pub(super) async fn take(links: &Arc<Links>, Call { applied, step }: Call) -> Re
         Step::Resync(name, topics) => {
             let mut led = led_here(links, &image, &name, |origin| origin.stage == LinkStage::Copying)?;
             led.retain(|it| topics.is_empty() || topics.iter().any(|topic| **topic == *it.partition.topic().name));
-            led.retain(|it| it.copy.as_ref().is_some_and(|copy| copy.accept_loss()));
+            led.retain(|it| it.copy.as_ref().is_some_and(|copy| copy.progress.lock().accept_loss()));
             Ok(Done::Resync(led.iter().map(|it| it.partition.key()).collect()))
         }
         Step::Settle(name) => {

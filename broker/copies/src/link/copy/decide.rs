@@ -35,7 +35,7 @@ pub(super) struct SourceLog {
 
 /// The place of a copy in the source's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum Alignment {
     /// The source's next record follows the copy's last.
     Continues,
     /// The source's first record lies beyond that.
@@ -44,19 +44,29 @@ pub(super) enum Verdict {
     Diverged(EpochEnd),
 }
 
+/// The first record in which a copy and its source differ.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Difference {
+    /// The offset from which the source lacks the records of the copy, or has others. It is the copy's start if both have no
+    /// record in common, and its end if they do not differ.
+    pub(super) at: Offset,
+    /// Whether both have the same leader epoch there, so that only the batches tell it.
+    pub(super) is_within_epoch: bool,
+}
+
 /// Compares as a consumer does (KIP-320), and also finds a source that has never had the copy's last epoch (KIP-279).
-pub(super) fn compare(copy: CopyPosition, source: SourceLog) -> Verdict {
+pub(super) fn compare(copy: CopyPosition, source: SourceLog) -> Alignment {
     match source.epoch_end {
         Some(EpochEnd { epoch: LeaderEpoch::NONE, .. }) => {
             let epoch = LeaderEpoch(copy.epoch.get() - 1);
-            Verdict::Diverged(EpochEnd { epoch, end_offset: source.end.min(copy.start.max(copy.end + -1)) })
+            Alignment::Diverged(EpochEnd { epoch, end_offset: source.end.min(copy.start.max(copy.end + -1)) })
         }
-        _ if copy.end < source.start => Verdict::Overtaken,
-        Some(theirs) if theirs.end_offset < copy.end || theirs.epoch < copy.epoch => Verdict::Diverged(theirs),
+        _ if copy.end < source.start => Alignment::Overtaken,
+        Some(theirs) if theirs.end_offset < copy.end || theirs.epoch < copy.epoch => Alignment::Diverged(theirs),
         None if source.end < copy.end => {
-            Verdict::Diverged(EpochEnd { epoch: LeaderEpoch::NONE, end_offset: source.end })
+            Alignment::Diverged(EpochEnd { epoch: LeaderEpoch::NONE, end_offset: source.end })
         }
-        _ => Verdict::Continues,
+        _ => Alignment::Continues,
     }
 }
 
@@ -152,35 +162,35 @@ mod tests {
     }
 
     /// A copy of the offsets 10 to 49, whose last epoch is 3.
-    fn verdict(start: i64, end: i64, epoch_end: EpochEnd) -> Verdict {
+    fn alignment(start: i64, end: i64, epoch_end: EpochEnd) -> Alignment {
         let copy = CopyPosition { start: Offset(10), end: Offset(50), epoch: LeaderEpoch(3) };
         compare(copy, SourceLog { start: Offset(start), end: Offset(end), epoch_end: Some(epoch_end) })
     }
 
     #[test]
     fn a_copy_continues_while_the_source_has_its_last_epoch_up_to_its_end() {
-        assert_eq!(verdict(0, 90, ends(3, 50)), Verdict::Continues);
-        assert_eq!(verdict(50, 90, ends(3, 70)), Verdict::Continues);
-        assert_eq!(verdict(0, 45, ends(3, 50)), Verdict::Continues, "a new leader's high watermark lags");
+        assert_eq!(alignment(0, 90, ends(3, 50)), Alignment::Continues);
+        assert_eq!(alignment(50, 90, ends(3, 70)), Alignment::Continues);
+        assert_eq!(alignment(0, 45, ends(3, 50)), Alignment::Continues, "a new leader's high watermark lags");
     }
 
     #[test]
     fn a_source_that_has_lost_records_is_found_although_it_has_grown_again() {
-        assert_eq!(verdict(0, 90, ends(3, 40)), Verdict::Diverged(ends(3, 40)));
-        assert_eq!(verdict(0, 90, ends(2, 80)), Verdict::Diverged(ends(2, 80)), "it never had epoch 3");
-        assert_eq!(verdict(0, 90, ends(-1, -1)), Verdict::Diverged(ends(2, 49)), "its epochs went back");
+        assert_eq!(alignment(0, 90, ends(3, 40)), Alignment::Diverged(ends(3, 40)));
+        assert_eq!(alignment(0, 90, ends(2, 80)), Alignment::Diverged(ends(2, 80)), "it never had epoch 3");
+        assert_eq!(alignment(0, 90, ends(-1, -1)), Alignment::Diverged(ends(2, 49)), "its epochs went back");
     }
 
     #[test]
     fn one_deleted_record_that_was_not_copied_overtakes_the_copy() {
-        assert_eq!(verdict(51, 90, ends(3, 51)), Verdict::Overtaken);
+        assert_eq!(alignment(51, 90, ends(3, 51)), Alignment::Overtaken);
     }
 
     #[test]
     fn a_copy_without_epochs_is_compared_by_its_end() {
         let copy = CopyPosition { start: Offset(0), end: Offset(50), epoch: LeaderEpoch::NONE };
-        let verdict = |end| compare(copy, SourceLog { start: Offset(0), end: Offset(end), epoch_end: None });
-        assert_eq!([verdict(50), verdict(49)], [Verdict::Continues, Verdict::Diverged(ends(-1, 49))]);
+        let alignment = |end| compare(copy, SourceLog { start: Offset(0), end: Offset(end), epoch_end: None });
+        assert_eq!([alignment(50), alignment(49)], [Alignment::Continues, Alignment::Diverged(ends(-1, 49))]);
     }
 
     #[test]

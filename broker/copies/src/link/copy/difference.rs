@@ -1,8 +1,5 @@
-//! Finds the first record in which a copy and its source differ. It changes neither log.
-//!
-//! Leader epochs tell most differences (KIP-279). A source that starts from a snapshot of its disk uses an epoch a second
-//! time, so the headers of batches are compared too. A batch that compaction has changed, or that a bucket does not give in
-//! time, counts as equal.
+//! Reads both logs for the search for their first difference, and changes neither. A batch that a bucket does not give in
+//! time counts as equal.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,8 +17,9 @@ use weir_protocol::records::BatchHeader;
 
 use super::Halt;
 use super::cursor::Cursor;
-use super::decide::{CopyPosition, SourceLog, Verdict, are_different, compare};
+use super::decide::{CopyPosition, Difference, are_different};
 use super::fetcher::{MAX_ANSWER_BYTES, MAX_PARTITION_BYTES, answer, ask, epoch_ends};
+use super::search::{Search, Step};
 use crate::link::source::topic_name;
 
 /// The limit for each partition in the first request for batches. Larger batches come with further requests.
@@ -43,16 +41,6 @@ impl From<PartitionError> for Failure {
     }
 }
 
-/// The first record in which a copy and its source differ.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Difference {
-    /// The offset from which the source lacks the records of the copy, or has others. It is the copy's start if both have no
-    /// record in common, and its end if they do not differ.
-    pub(super) at: Offset,
-    /// Whether both have the same leader epoch there, so that only the batches tell it.
-    pub(super) is_within_epoch: bool,
-}
-
 /// Compares copies with the logs at one broker of the source.
 pub(super) struct Comparison<'a> {
     pub(super) connection: &'a mut SerialConnection,
@@ -63,38 +51,28 @@ impl Comparison<'_> {
     pub(super) async fn first_difference(
         &mut self,
         cursor: &Cursor,
-        position: CopyPosition,
-        mut source: SourceLog,
+        mut search: Search,
     ) -> Result<Difference, Failure> {
         let log = WholeLog::new(&cursor.copy.partition, self.tiering);
-        let floor = position.start.max(source.start);
-        let mut common = position;
-        while let Verdict::Diverged(theirs) = compare(common, source) {
-            let own = log.end_of_epoch(LeaderEpoch::NONE, theirs.epoch, Instant::now()).await;
-            let (epoch, own_end) = own?;
-            let end = theirs.end_offset.min(common.end + -1);
-            common =
-                CopyPosition { end: if own_end == Offset::NONE { end } else { end.min(own_end) }, epoch, ..common };
-            if common.end <= floor {
-                return Ok(Difference { at: position.start, is_within_epoch: false });
+        loop {
+            match search.next() {
+                Step::OwnEpochEnd(theirs) => {
+                    search.on_own_epoch_end(
+                        theirs,
+                        log.end_of_epoch(LeaderEpoch::NONE, theirs.epoch, Instant::now()).await?,
+                    );
+                }
+                Step::SourceEpochEnd(common) => search.on_source_epoch_end(self.epoch_end(cursor, common).await?),
+                Step::CompareBatches(offset) => {
+                    let different = self.different_batches(&[(cursor, offset)]).await.map_err(Failure::Connection)?;
+                    search.on_batches(offset, different[0]);
+                }
+                Step::Found(difference) => return Ok(difference),
             }
-            source.epoch_end = self.epoch_end(cursor, common).await?;
         }
-        // Mostly the last batch is equal, so the bisection begins there.
-        let mut unknown = floor..common.end;
-        let mut probe = common.end + -1;
-        while !unknown.is_empty() {
-            match self.different_batches(&[(cursor, probe)]).await.map_err(Failure::Connection)?[0] {
-                Some(base) => unknown.end = base,
-                None => unknown.start = probe + 1,
-            }
-            probe = unknown.start + (unknown.end - unknown.start) / 2;
-        }
-        let at = if unknown.end <= floor { position.start } else { unknown.end };
-        Ok(Difference { at, is_within_epoch: unknown.end < common.end })
     }
 
-    /// The [`SourceLog::epoch_end`] for a copy at `position`.
+    /// The source's end of the last epoch of a copy at `position`.
     pub(super) async fn epoch_end(
         &mut self,
         cursor: &Cursor,

@@ -12,9 +12,10 @@ use weir_protocol::ids::{LeaderEpoch, Offset};
 
 use super::Halt;
 use super::cursor::Cursor;
-use super::decide::{CopyPosition, SourceLog, Verdict, compare};
-use super::difference::{Comparison, Difference, Failure};
+use super::decide::{Alignment, CopyPosition, Difference, SourceLog, compare};
+use super::difference::{Comparison, Failure};
 use super::progress::Starts;
+use super::search::Search;
 
 /// A copy after a drill.
 #[derive(Clone, Copy, Debug)]
@@ -64,7 +65,7 @@ impl Cursor {
         };
         let Some(kept) = kept(facts) else { return Ok(false) };
         let stop = self.loss_at_source(comparison, facts, kept, source).await?.or_else(|| unnamed_loss(facts, kept));
-        if let Some(halt) = stop.filter(|halt| !self.copy.accepts(halt)) {
+        if let Some(halt) = stop.filter(|halt| !self.copy.progress.lock().accepts(halt)) {
             return Err(Failure::Partition(halt));
         }
         let (Kept::Before(at) | Kept::Nothing(at)) = kept;
@@ -80,9 +81,9 @@ impl Cursor {
         }
         tracing::warn!(partition = %partition.topic_partition(), end = %position.end, ?kept, "the records of a drill are dropped");
         if kept == Kept::Nothing(at) {
-            self.copy.note_started_over(self.source_epoch, at);
+            self.copy.progress.lock().note_started_over(self.source_epoch, at, now_ms());
         }
-        self.copy.note_cut();
+        self.copy.progress.lock().note_cut();
         Ok(true)
     }
 
@@ -108,12 +109,13 @@ impl Cursor {
         let epoch = if epoch < below_drill { epoch } else { LeaderEpoch::NONE };
         let copied = CopyPosition { end: copied_end.min(position.end), epoch, ..position };
         let source = SourceLog { epoch_end: comparison.epoch_end(self, copied).await?, ..source };
-        let difference = if source.start < copied.end || matches!(compare(copied, source), Verdict::Diverged(_)) {
-            comparison.first_difference(self, copied, source).await?
+        let difference = if source.start < copied.end || matches!(compare(copied, source), Alignment::Diverged(_)) {
+            comparison.first_difference(self, Search::new(copied, source)).await?
         } else {
             Difference { at: copied.end, is_within_epoch: false }
         };
-        let mut halt = self.obstacle(copied, source, difference, log.final_end());
+        let is_compacted = partition.has_compacted_from(difference.at);
+        let mut halt = self.situation(copied, source).obstacle(&self.copy.progress.lock(), difference, is_compacted);
         let Some(Halt::Diverged { at, end, is_compacted, .. }) = &mut halt else { return Ok(None) };
         *end = position.end;
         *is_compacted |= position.start < *at && matches!(kept, Kept::Nothing(_));

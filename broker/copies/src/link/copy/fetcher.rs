@@ -31,7 +31,7 @@ use super::decide::{CopyPosition, SourceLog};
 use super::difference::{Comparison, Failure};
 use super::{Copier, Copy, Halt};
 use crate::link::source::{
-    EARLIEST, LATEST, Offsets, Source, checked, explain, offsets_in, offsets_request, topic_name,
+    EARLIEST, LATEST, Offsets, SourceClient, checked, explain, offsets_in, offsets_request, topic_name,
 };
 
 /// The first version of Fetch that names topics by id (Kafka 3.1).
@@ -73,7 +73,12 @@ pub(super) struct FetcherHandle {
 
 impl FetcherHandle {
     /// The routes of one topic stand together.
-    pub(super) fn start(copier: Arc<Copier>, source: Source, address: Address, routes: Vec<Route>) -> io::Result<Self> {
+    pub(super) fn start(
+        copier: Arc<Copier>,
+        source: SourceClient,
+        address: Address,
+        routes: Vec<Route>,
+    ) -> io::Result<Self> {
         let thread = RuntimeThread::spawn("weir-link-fetch")?;
         let (routes, mut receiver) = watch::channel(routes);
         receiver.mark_changed();
@@ -98,7 +103,7 @@ impl Drop for FetcherHandle {
 
 struct Fetcher {
     copier: Arc<Copier>,
-    source: Source,
+    source: SourceClient,
     address: Address,
     cursors: Vec<Cursor>,
     places: Places,
@@ -136,7 +141,8 @@ impl Fetcher {
                 Ok(false) => {}
                 Err(_) => return,
             }
-            let next_due = self.cursors.iter().map(Cursor::due).min().unwrap_or(Some(Instant::now() + MAX_WAIT));
+            let next_due =
+                self.cursors.iter().map(|cursor| cursor.due).min().unwrap_or(Some(Instant::now() + MAX_WAIT));
             let pause = next_due.map_or_else(|| self.copier.throttle.delay(), |due| due - Instant::now());
             if !pause.is_zero() {
                 sleep(pause.min(MAX_WAIT / 5)).await;
@@ -177,7 +183,7 @@ impl Fetcher {
             self.doubt_all();
         }
         self.compare_due(&mut connection).await?;
-        if self.cursors.iter().any(|cursor| cursor.due().is_none()) {
+        if self.cursors.iter().any(|cursor| cursor.due.is_none()) {
             let (request, sent) = (self.request(version), Instant::now());
             let response = connection.call(&request, version, MAX_WAIT + FETCH_TIMEOUT).await.map_err(failed)?;
             self.answered = Instant::now();
@@ -197,13 +203,13 @@ impl Fetcher {
         let links = self.copier.links.clone();
         let tiering = links.parts.tiering.as_ref();
         let now = Instant::now();
-        let is_cut = |cursor: &&mut Cursor| cursor.due().is_some_and(|at| at <= now) && cursor.copy.is_cut();
+        let is_cut =
+            |cursor: &&mut Cursor| cursor.due.is_some_and(|at| at <= now) && cursor.copy.progress.lock().is_cut;
         let copier = &*self.copier;
         let cut = Vec::from_iter(self.cursors.iter_mut().filter(is_cut));
         join_all(cut.into_iter().map(|cursor| cursor.end_epoch(copier))).await;
         let mut due = Vec::new();
-        for (place, cursor) in
-            self.cursors.iter_mut().enumerate().filter(|(_, it)| it.due().is_some_and(|at| at <= now))
+        for (place, cursor) in self.cursors.iter_mut().enumerate().filter(|(_, it)| it.due.is_some_and(|at| at <= now))
         {
             match cursor.position(tiering) {
                 Ok(position) => {
@@ -271,14 +277,16 @@ impl Fetcher {
                 }
                 Err(Failure::Connection(cause)) => return Err(cause),
             }
-            if let Err(halt) = cursor.hold_after_step_back(position, &self.copier.links.parts.node).await {
+            if let Err(halt) =
+                cursor.hold_after_step_back(cursor.situation(position, source), &self.copier.links.parts.node).await
+            {
                 cursor.halt(halt);
                 continue;
             }
             let has_other_last_batch = different.get(&place).is_some_and(Option::is_some);
             let resumed = match cursor.first_difference(&mut comparison, (position, source), has_other_last_batch).await
             {
-                Ok(difference) => cursor.resume((position, source), difference, comparison.tiering),
+                Ok(difference) => cursor.resume(cursor.situation(position, source), difference),
                 Err(Failure::Partition(halt)) => Err(halt),
                 Err(Failure::Connection(cause)) => return Err(cause),
             };
@@ -336,7 +344,7 @@ impl Fetcher {
                 }
             }
         }
-        let next_due = self.cursors.iter().filter_map(Cursor::due).min();
+        let next_due = self.cursors.iter().filter_map(|cursor| cursor.due).min();
         let max_wait = next_due.map_or(MAX_WAIT, |due| (due - Instant::now()).min(MAX_WAIT));
         let max_wait = if self.is_starved { STARVED_WAIT } else { max_wait };
         FetchRequest::default()

@@ -5,10 +5,13 @@
 //! | this one | which partitions are copied here, and which broker of the source leads each |
 //! | `fetcher` | one connection to one broker of the source, on a thread of its own |
 //! | `cursor` | a fetcher's place in one partition: its comparison with the source, and its appends |
-//! | `decide` | whether a copy continues the source's log, and which batches it can take |
-//! | `difference` | the search for the first record in which a copy and its source differ |
+//! | `difference` | the reads with which a cursor compares both logs |
 //! | `drill` | drops the records of a failover drill |
-//! | `progress` | the state of one partition's copy, and the reasons why it halts |
+//! | `decide` | core: whether a copy continues the source's log, and which batches it can take |
+//! | `search` | core: the first record in which a copy and its source differ |
+//! | `resume` | core: whether a copy goes on, truncates, starts over or stops |
+//! | `reading` | core: the appends and trims that follow from an answer |
+//! | `progress` | core: the state of one partition's copy, and the reasons why it halts |
 //! | `throttle` | this broker's share of the link's rate |
 
 mod cursor;
@@ -17,6 +20,11 @@ mod difference;
 mod drill;
 mod fetcher;
 mod progress;
+mod reading;
+mod resume;
+mod search;
+#[cfg(test)]
+pub(super) mod tests;
 mod throttle;
 
 use std::collections::BTreeMap;
@@ -28,20 +36,23 @@ use ahash::AHashMap;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
-use weir_broker::partition::PartitionKey;
+use weir_broker::partition::{Partition, PartitionKey};
 use weir_broker::peers::other_metadata_than;
 use weir_client::{Address, Metadata};
 use weir_controller::image::MetadataImage;
 use weir_controller::record::{Link, LinkStage, SealedAccess};
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{LeaderEpoch, TopicId, TopicPartition};
 
-use super::source::Source;
+use super::source::SourceClient;
 use super::{LinkName, Links};
 use fetcher::{FetcherHandle, Route};
+use progress::Progress;
 use throttle::Throttle;
 
 pub(super) use decide::{are_different, is_restored_between};
-pub(super) use progress::{Copy, Halt, Standing};
+pub(super) use progress::{Halt, Standing};
 
 /// The longest time between two looks at the source's leaders.
 const LEADERS_MAX_AGE: Duration = Duration::from_secs(5);
@@ -61,10 +72,27 @@ pub(super) struct Copier {
     doubts_leaders: Notify,
 }
 
+/// The copy of one partition, for as long as this broker leads it in one epoch.
+#[derive(Debug)]
+pub(super) struct Copy {
+    partition: Arc<Partition>,
+    leader_epoch: LeaderEpoch,
+    source_topic_id: TopicId,
+    pub(super) progress: Mutex<Progress>,
+}
+
+impl Copy {
+    fn halt(&self, halt: Halt) {
+        if self.progress.lock().halt(&halt, Instant::now().into_std(), now_ms()) {
+            tracing::warn!(partition = %self.partition.topic_partition(), reason = ?halt, "the copy of a partition has stopped: see `weir link describe`");
+        }
+    }
+}
+
 /// The state of the copier's task.
 #[derive(Default)]
 struct Routing {
-    source: Option<(SealedAccess, Source)>,
+    source: Option<(SealedAccess, SourceClient)>,
     fetchers: BTreeMap<Address, FetcherHandle>,
 }
 
@@ -126,20 +154,16 @@ impl Copier {
                     is_complete = false;
                     continue;
                 };
+                let leader_epoch = registration.leader_epoch;
                 let copy = match earlier.remove(&partition.key()) {
-                    Some(kept) if kept.is_of(&partition, registration.leader_epoch) => kept,
+                    Some(kept) if Arc::ptr_eq(&kept.partition, &partition) && kept.leader_epoch == leader_epoch => kept,
                     ended => {
                         has_new = true;
-                        let copy = Copy::new(partition, registration.leader_epoch, origin.source_topic_id);
-                        if let Some(ended) = ended {
-                            copy.succeed(&ended);
-                        }
-                        Arc::new(copy)
+                        let progress = ended.map(|ended| ended.progress.lock().successor()).unwrap_or_default().into();
+                        Arc::new(Copy { partition, leader_epoch, source_topic_id: origin.source_topic_id, progress })
                     }
                 };
-                if origin.has_begun {
-                    copy.note_begun();
-                }
+                copy.progress.lock().has_begun |= origin.has_begun;
                 copies.insert((topic.id, index), copy);
             }
         }
@@ -153,22 +177,23 @@ impl Copier {
         copies.sort_by_key(|copy| copy.partition.key());
         if link.settings.paused || copies.is_empty() {
             *routing = Routing::default();
-            copies.iter().for_each(|copy| copy.note_pause());
+            copies.iter().for_each(|copy| copy.progress.lock().note_pause(now_ms()));
             return true;
         }
         let (source, metadata) = match self.leaders(routing, link, &copies).await {
             Ok(found) => found,
             Err(cause) => {
                 // The fetchers go on with the leaders that they know.
-                let unrouted = copies.iter().filter(|copy| routing.fetchers.is_empty() || !copy.is_verified());
+                let unrouted =
+                    copies.iter().filter(|copy| routing.fetchers.is_empty() || !copy.progress.lock().is_verified);
                 unrouted.for_each(|copy| copy.halt(Halt::Source(cause.clone())));
                 return false;
             }
         };
         let (mut routes, mut is_settled) = (BTreeMap::<_, Vec<_>>::new(), true);
         for copy in copies {
-            match leader_of(&copy, &metadata) {
-                Ok((address, route)) => routes.entry(address).or_default().push(route),
+            match leader_of(&copy.partition.topic_partition(), copy.source_topic_id, &metadata) {
+                Ok((address, source_epoch)) => routes.entry(address).or_default().push(Route { copy, source_epoch }),
                 Err(halt) => {
                     is_settled &= halt.is_stop();
                     copy.halt(halt);
@@ -197,7 +222,7 @@ impl Copier {
         routing: &mut Routing,
         link: &Link,
         copies: &[Arc<Copy>],
-    ) -> Result<(Source, Arc<Metadata>), String> {
+    ) -> Result<(SourceClient, Arc<Metadata>), String> {
         let source = match &routing.source {
             Some((access, source)) if *access == link.access => source.clone(),
             _ => {
@@ -221,17 +246,17 @@ impl Drop for Registered<'_> {
     }
 }
 
-fn leader_of(copy: &Arc<Copy>, metadata: &Metadata) -> Result<(Address, Route), Halt> {
-    let topic = metadata.topics.get(&copy.partition.topic().name).ok_or(Halt::Deleted)?;
+/// The address and the epoch of a partition's leader at the source, if its topic there still has this `id`.
+fn leader_of(name: &TopicPartition, id: TopicId, metadata: &Metadata) -> Result<(Address, LeaderEpoch), Halt> {
+    let topic = metadata.topics.get(&name.topic).ok_or(Halt::Deleted)?;
     if !topic.error.is_none() {
         return Err(Halt::of_code(topic.error));
     }
-    if topic.id != Some(copy.source_topic_id) {
+    if topic.id != Some(id) {
         return Err(Halt::Recreated);
     }
-    let partition =
-        topic.partitions.get(&copy.partition.index()).ok_or(Halt::of_code(ErrorCode::UnknownTopicOrPartition))?;
+    let partition = topic.partitions.get(&name.partition).ok_or(Halt::of_code(ErrorCode::UnknownTopicOrPartition))?;
     let leader = partition.leader.and_then(|leader| metadata.brokers.get(&leader));
     let leader = leader.ok_or_else(|| Halt::Source("it has no leader there".to_owned()))?;
-    Ok((leader.address.clone(), Route { copy: copy.clone(), source_epoch: partition.leader_epoch }))
+    Ok((leader.address.clone(), partition.leader_epoch))
 }

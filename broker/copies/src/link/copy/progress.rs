@@ -1,15 +1,15 @@
-//! The state of one partition's copy, for as long as this broker leads it in one epoch.
+//! The state of one partition's copy, for as long as this broker leads it in one epoch. Pure.
 
+use std::mem::discriminant;
 use std::ops::Range;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use weir_broker::partition::{Partition, PartitionError};
-use weir_protocol::clock::now_ms;
+use weir_broker::partition::PartitionError;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
+use weir_protocol::ids::{LeaderEpoch, Offset};
+
+use super::resume::Situation;
 
 /// A wait that is shorter than this is not reported: every election causes one.
 const USUAL_WAIT: Duration = Duration::from_secs(3);
@@ -114,35 +114,27 @@ impl From<PartitionError> for Halt {
     }
 }
 
-/// The copy of one partition.
-#[derive(Debug)]
-pub(in crate::link) struct Copy {
-    pub(super) partition: Arc<Partition>,
-    /// The epoch in which this broker leads it.
-    pub(super) leader_epoch: LeaderEpoch,
-    pub(super) source_topic_id: TopicId,
-    progress: Mutex<Progress>,
-}
-
+/// A leader's knowledge of its copy.
 #[derive(Clone, Debug, Default)]
-struct Progress {
+pub(in crate::link) struct Progress {
     source_end: Option<Offset>,
     /// With the time since which the copy has not gone on.
     halt: Option<(Halt, Instant)>,
-    is_verified: bool,
-    has_begun: bool,
+    pub(super) is_verified: bool,
+    /// Whether it has reached the source's first record, or the place of it, under this leader or an earlier one.
+    pub(super) has_begun: bool,
     /// The time from which the source may have records that the copy lacks; `None` while it is known to have none.
     behind_since_ms: Option<i64>,
     /// The offset from which an operator has let records be dropped.
     accepted_from: Option<Offset>,
     /// The source's leader epoch when it last had the copy's records.
-    source_epoch: Option<LeaderEpoch>,
+    pub(super) source_epoch: Option<LeaderEpoch>,
     /// Its leader epoch in the last comparison, whatever that found.
-    seen_epoch: Option<LeaderEpoch>,
+    pub(super) seen_epoch: Option<LeaderEpoch>,
     /// The source's log start if it is below the copy's, with the time since which it is.
     earlier_start: Option<(Offset, Instant)>,
     /// Whether records were dropped in this leader epoch, whose offsets other records will get.
-    is_cut: bool,
+    pub(super) is_cut: bool,
     /// The time since which the source has deleted records that a reader here still needs.
     held_since: Option<Instant>,
 }
@@ -160,190 +152,128 @@ pub(in crate::link) struct Standing {
     pub(in crate::link) earlier_start: Option<Offset>,
 }
 
-impl Copy {
-    pub(super) fn new(partition: Arc<Partition>, leader_epoch: LeaderEpoch, source_topic_id: TopicId) -> Self {
-        Self { partition, leader_epoch, source_topic_id, progress: Mutex::default() }
-    }
-
-    /// Takes over from the copy of the `earlier` epoch, if a truncation has ended that. A resync may need further steps.
-    pub(super) fn succeed(&self, earlier: &Self) {
-        let progress = earlier.progress.lock();
-        if progress.is_cut {
-            *self.progress.lock() = Progress { is_cut: false, ..progress.clone() };
-        }
+impl Progress {
+    /// The state with which this broker's next leader epoch begins. It is kept only if a truncation has ended this epoch,
+    /// because a resync may need further steps.
+    pub(super) fn successor(&self) -> Self {
+        if self.is_cut { Self { is_cut: false, ..self.clone() } } else { Self::default() }
     }
 
     /// Notes that diverged records were dropped. Nothing is appended before the next leader epoch, at which consumers check
     /// their positions (KIP-320).
-    pub(super) fn note_cut(&self) {
-        let mut progress = self.progress.lock();
-        progress.is_cut = true;
-        progress.is_verified = false;
-    }
-
-    pub(super) fn is_cut(&self) -> bool {
-        self.progress.lock().is_cut
+    pub(super) fn note_cut(&mut self) {
+        self.is_cut = true;
+        self.is_verified = false;
     }
 
     /// Notes whether a reader needs records that the source has deleted. Returns the time for which that has been so.
-    pub(super) fn note_held(&self, is_held: bool) -> Duration {
-        let mut progress = self.progress.lock();
-        progress.held_since = is_held.then(|| progress.held_since.unwrap_or_else(Instant::now));
-        progress.held_since.map_or(Duration::ZERO, |since| since.elapsed())
+    pub(super) fn note_held(&mut self, is_held: bool, now: Instant) -> Duration {
+        self.held_since = is_held.then_some(self.held_since.unwrap_or(now));
+        self.held_since.map_or(Duration::ZERO, |since| now - since)
     }
 
-    pub(super) fn is_of(&self, partition: &Arc<Partition>, leader_epoch: LeaderEpoch) -> bool {
-        Arc::ptr_eq(&self.partition, partition) && self.leader_epoch == leader_epoch
-    }
-
-    pub(in crate::link) fn standing(&self) -> Standing {
-        let progress = self.progress.lock();
-        let halt = progress.halt.as_ref().filter(|(halt, since)| halt.is_stop() || since.elapsed() >= USUAL_WAIT);
+    pub(in crate::link) fn standing(&self, now: Instant) -> Standing {
+        let halt = self.halt.as_ref().filter(|(halt, since)| halt.is_stop() || now - *since >= USUAL_WAIT);
         Standing {
-            source_end: progress.source_end,
+            source_end: self.source_end,
             halt: halt.map(|(halt, _)| halt.clone()),
-            is_verified: progress.is_verified,
-            earlier_start: progress
-                .earlier_start
-                .filter(|(_, since)| since.elapsed() >= USUAL_WAIT)
-                .map(|(start, _)| start),
+            is_verified: self.is_verified,
+            earlier_start: self.earlier_start.filter(|(_, since)| now - *since >= USUAL_WAIT).map(|(start, _)| start),
         }
     }
 
     /// Lets the fetcher drop or skip the records that its stop names, and no others. Returns whether that ends the stop.
-    pub(in crate::link) fn accept_loss(&self) -> bool {
-        let mut progress = self.progress.lock();
-        if let Some((halt, _)) = progress.halt.take_if(|(halt, _)| halt.drops_from().is_some()) {
-            progress.accepted_from = halt.drops_from();
+    pub(in crate::link) fn accept_loss(&mut self) -> bool {
+        if let Some((halt, _)) = self.halt.take_if(|(halt, _)| halt.drops_from().is_some()) {
+            self.accepted_from = halt.drops_from();
         }
-        progress.accepted_from.is_some()
+        self.accepted_from.is_some()
     }
 
-    /// Whether an operator has accepted the loss that ends `halt`.
+    /// Whether an operator has accepted the loss that ends `halt`. Each loss reaches to the copy's end, which does not grow
+    /// while the consent lasts. So a loss that begins no earlier than the accepted one is a part of it.
     pub(super) fn accepts(&self, halt: &Halt) -> bool {
-        self.progress.lock().accepts(halt)
+        self.accepted_from.zip(halt.drops_from()).is_some_and(|(accepted, from)| accepted <= from)
     }
 
-    /// The source's leader epoch when this leader last found the copy's records there.
-    pub(super) fn known_source_epoch(&self) -> Option<LeaderEpoch> {
-        self.progress.lock().source_epoch
-    }
-
-    /// The source's leader epoch when this leader last looked for a step back in time there.
-    pub(super) fn seen_source_epoch(&self) -> Option<LeaderEpoch> {
-        self.progress.lock().seen_epoch
-    }
-
-    pub(super) fn note_seen(&self, source_epoch: LeaderEpoch) {
-        self.progress.lock().seen_epoch = Some(source_epoch);
-    }
-
-    pub(super) fn is_verified(&self) -> bool {
-        self.progress.lock().is_verified
-    }
-
-    /// Whether it has reached the source's first record, or the place of it, under this leader or an earlier one.
-    pub(super) fn has_begun(&self) -> bool {
-        self.progress.lock().has_begun
-    }
-
-    pub(super) fn note_begun(&self) {
-        self.progress.lock().has_begun = true;
-    }
-
-    pub(super) fn halt(&self, halt: Halt) {
-        let mut progress = self.progress.lock();
-        progress.fall_behind();
-        progress.is_verified = false;
-        if progress.accepts(&halt) {
+    /// Returns whether `halt` is a new stop.
+    pub(super) fn halt(&mut self, halt: &Halt, now: Instant, now_ms: i64) -> bool {
+        self.doubt(now_ms);
+        if self.accepts(halt) {
             // It was found before the operator's word.
-            return;
+            return false;
         }
         if halt.is_stop() {
-            progress.accepted_from = None;
+            self.accepted_from = None;
         }
-        let earlier = progress.halt.take();
-        let since = earlier.as_ref().map_or_else(Instant::now, |(_, since)| *since);
-        let halt = match earlier {
-            // A source that is away does not explain a stop away.
-            Some((stop, _)) if stop.is_stop() && !halt.is_stop() => stop,
-            Some((earlier, _)) if std::mem::discriminant(&earlier) == std::mem::discriminant(&halt) => halt,
-            _ if halt.is_stop() => {
-                tracing::warn!(partition = %self.partition.topic_partition(), reason = ?halt, "the copy of a partition has stopped: see `weir link describe`");
-                halt
-            }
-            _ => halt,
+        let Some((earlier, _)) = &mut self.halt else {
+            self.halt = Some((halt.clone(), now));
+            return halt.is_stop();
         };
-        progress.halt = Some((halt, since));
-    }
-
-    pub(super) fn note_pause(&self) {
-        let mut progress = self.progress.lock();
-        progress.fall_behind();
-        // The source may go back in time meanwhile.
-        progress.is_verified = false;
-        progress.halt.take_if(|(halt, _)| !halt.is_stop());
-    }
-
-    /// Notes that fetches begin from a source that ends at `source_end`. A copy that is about to start over does not
-    /// continue the source's log yet.
-    pub(super) fn note_compared(&self, source_end: Offset, source_epoch: LeaderEpoch, continues: bool) {
-        let mut progress = self.progress.lock();
-        if progress.source_end.replace(source_end).is_none() {
-            progress.behind_since_ms = self.partition.last_write_ms().or(Some(now_ms() + FIRST_COPY_GRACE_MS));
+        let is_new = halt.is_stop() && discriminant(earlier) != discriminant(halt);
+        // A source that is unreachable does not end a stop.
+        if halt.is_stop() || !earlier.is_stop() {
+            *earlier = halt.clone();
         }
-        progress.is_verified = continues;
+        is_new
+    }
+
+    pub(super) fn note_pause(&mut self, now_ms: i64) {
+        self.doubt(now_ms);
+        self.halt.take_if(|(halt, _)| !halt.is_stop());
+    }
+
+    /// Notes that fetches end. The source may grow or go back in time from now on.
+    fn doubt(&mut self, now_ms: i64) {
+        self.behind_since_ms.get_or_insert(now_ms);
+        self.is_verified = false;
+    }
+
+    /// Notes that fetches begin. A copy that is about to start over does not continue the source's log yet.
+    pub(super) fn note_compared(&mut self, situation: &Situation, continues: bool, now_ms: i64) {
+        if self.source_end.replace(situation.source.end).is_none() {
+            self.behind_since_ms = situation.last_write_ms.or(Some(now_ms + FIRST_COPY_GRACE_MS));
+        }
+        self.is_verified = continues;
         if continues {
-            progress.source_epoch = Some(source_epoch);
+            self.source_epoch = Some(situation.source_epoch);
         }
     }
 
     /// Notes that the copy begins anew, and so meets the gaps of old compactions as a first copy does.
-    pub(super) fn note_started_over(&self, source_epoch: LeaderEpoch, start: Offset) {
-        let mut progress = self.progress.lock();
+    pub(super) fn note_started_over(&mut self, source_epoch: LeaderEpoch, start: Offset, now_ms: i64) {
         // It has no record left to lose.
-        progress.accepted_from = progress.accepted_from.map(|accepted| accepted.min(start));
-        progress.source_epoch = Some(source_epoch);
-        progress.behind_since_ms = Some(now_ms() + FIRST_COPY_GRACE_MS);
+        self.accepted_from = self.accepted_from.map(|accepted| accepted.min(start));
+        self.source_epoch = Some(source_epoch);
+        self.behind_since_ms = Some(now_ms + FIRST_COPY_GRACE_MS);
     }
 
     /// Notes an answer of the source that was applied, after which the copy ends at `end`.
-    pub(super) fn note_copied(&self, end: Offset, source_end: Offset) {
-        let mut progress = self.progress.lock();
-        (progress.source_end, progress.halt) = (Some(source_end), None);
-        progress.is_verified = true;
-        progress.accepted_from = None;
+    pub(super) fn note_copied(&mut self, end: Offset, source_end: Offset, now_ms: i64) {
+        self.source_end = Some(source_end);
+        self.halt = None;
+        self.is_verified = true;
+        self.accepted_from = None;
         if end >= source_end {
-            (progress.behind_since_ms, progress.has_begun) = (None, true);
+            self.behind_since_ms = None;
+            self.has_begun = true;
         } else {
-            progress.fall_behind();
+            self.behind_since_ms.get_or_insert(now_ms);
         }
     }
 
     /// Notes the source's log start if it is below the copy's.
-    pub(super) fn note_earlier_start(&self, start: Option<Offset>) {
-        let mut progress = self.progress.lock();
-        let since = progress.earlier_start.map(|(_, since)| since);
-        progress.earlier_start = start.map(|start| (start, since.unwrap_or_else(Instant::now)));
+    pub(super) fn note_earlier_start(&mut self, start: Option<Offset>, now: Instant) {
+        let since = self.earlier_start.map_or(now, |(_, since)| since);
+        self.earlier_start = start.map(|start| (start, since));
     }
 
     /// Whether a gap in the source's records can have held no tombstone or marker, which are kept for `kept_ms`. An
     /// operator's word allows all gaps until the copy has caught up.
-    pub(super) fn allows_gap(&self, kept_ms: i64) -> bool {
-        let mut progress = self.progress.lock();
-        if progress.accepted_from.is_some() {
-            progress.behind_since_ms = Some(i64::MAX);
+    pub(super) fn allows_gap(&mut self, kept_ms: i64, now_ms: i64) -> bool {
+        if self.accepted_from.is_some() {
+            self.behind_since_ms = Some(i64::MAX);
         }
-        progress.behind_since_ms.is_none_or(|since_ms| now_ms().saturating_sub(since_ms) <= kept_ms)
-    }
-}
-
-impl Progress {
-    fn accepts(&self, halt: &Halt) -> bool {
-        self.accepted_from.zip(halt.drops_from()).is_some_and(|(accepted, from)| accepted <= from)
-    }
-
-    fn fall_behind(&mut self) {
-        self.behind_since_ms.get_or_insert_with(now_ms);
+        self.behind_since_ms.is_none_or(|since_ms| now_ms.saturating_sub(since_ms) <= kept_ms)
     }
 }

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use weir_client::{Admin, Client, ClientError, CommittedOffset, CoordinatorKind, GroupListing, WholeOffsets};
-use weir_controller::image::MetadataImage;
+use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage};
 use weir_private::links::Remark;
 use weir_private::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, Offset, TopicPartition};
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicPartition};
 use weir_protocol::link::Extra;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use weir_protocol::messages::{GroupId, OffsetCommitRequest, OffsetCommitResponse, StrBytes};
@@ -23,7 +23,7 @@ use super::Selection;
 use super::describe::quoted;
 use super::left_behind::idle_pattern;
 use super::view::View;
-use crate::link::source::{Source, explain, topic_name};
+use crate::link::source::{SourceClient, explain, topic_name};
 
 /// The most groups whose offsets are being committed at a time.
 const PARALLEL_COMMITS: usize = 16;
@@ -50,7 +50,7 @@ pub(super) struct SourceGroups {
 pub(super) type Listed = Result<BTreeMap<String, GroupListing>, String>;
 
 /// Lists the source's groups, once for offsets and queues. `None` if the link copies neither.
-pub(super) async fn list(link: &Link, source: &Source) -> Option<Listed> {
+pub(super) async fn list(link: &Link, source: &SourceClient) -> Option<Listed> {
     if !link.settings.copies(Extra::Groups) {
         return None;
     }
@@ -58,7 +58,7 @@ pub(super) async fn list(link: &Link, source: &Source) -> Option<Listed> {
 }
 
 pub(super) async fn read(
-    source: &Source,
+    source: &SourceClient,
     selection: &Selection,
     listed: Option<Listed>,
 ) -> Result<SourceGroups, Groups> {
@@ -166,22 +166,30 @@ fn runs_here(group: &str) -> Remark {
 pub(super) fn limit(image: &MetadataImage, link: &Link, view: &View, partition: &TopicPartition) -> Option<Offset> {
     let topic = image.topic_by_name(&partition.topic)?;
     let origin = image.links().of_topic(topic.id).filter(|origin| origin.link_id == link.id)?;
+    limit_at(&origin.stage, view, topic, partition.partition)
+}
+
+/// The [`limit`] in a topic of this link. Pure.
+pub(super) fn limit_at(stage: &LinkStage, view: &View, topic: &Topic, index: PartitionIndex) -> Option<Offset> {
     // The view has no topic that the source has created again, or copies from here.
     let source = view.topics.get(&topic.name)?;
-    match &origin.stage {
+    match stage {
         LinkStage::Promoted { .. } if view.has_grown_since_promotion || !source.is_current => None,
-        LinkStage::Promoted { ends } => ends.get(usize::try_from(partition.partition.get()).ok()?).copied(),
+        LinkStage::Promoted { ends } => ends.get(usize::try_from(index.get()).ok()?).copied(),
         LinkStage::Copying | LinkStage::Sealing => {
-            let copy = view.copies.get(&(topic.id, partition.partition))?;
-            // Until the leader has compared both logs, the source's offsets may be those after a restore.
-            let stop = copy.standing.halt.as_ref().filter(|halt| halt.is_stop());
-            copy.end.filter(|_| stop.map_or(copy.standing.is_verified, |stop| !stop.has_other_records()))
+            let copy = view.copies.get(&(topic.id, index))?;
+            match &copy.standing.halt {
+                Some(stop) if stop.has_other_records() => None,
+                Some(stop) if stop.is_stop() => copy.end,
+                // Until the leader has compared both logs, the source's offsets may be those after a restore.
+                _ => copy.end.filter(|_| copy.standing.is_verified),
+            }
         }
     }
 }
 
 /// Keeps an offset within the copy. Its epoch is that of a record which the copy lacks then.
-fn cut(offset: &mut CommittedOffset, end: Offset) {
+pub(super) fn cut(offset: &mut CommittedOffset, end: Offset) {
     if offset.offset > end.get() {
         (offset.offset, offset.leader_epoch) = (end.get(), LeaderEpoch::NONE);
     }

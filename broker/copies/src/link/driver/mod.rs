@@ -35,6 +35,8 @@ mod round;
 mod selection;
 mod settings;
 mod standby;
+#[cfg(test)]
+mod tests;
 mod transactions;
 mod view;
 
@@ -50,7 +52,7 @@ use weir_private::Refused;
 use weir_private::links::LinkDescription;
 use weir_private::troubles::Trouble;
 
-use super::source::Source;
+use super::source::SourceClient;
 use super::{LinkName, Links, refused, steps};
 use gate::Gate;
 use round::Rounds;
@@ -167,7 +169,7 @@ pub(super) async fn preview(
     links: &Arc<Links>,
     name: &LinkName,
     link: &mut Link,
-    source: Source,
+    source: SourceClient,
 ) -> Result<LinkDescription, Refused> {
     let (view, plan) = Rounds::preview(links.clone(), name.clone(), link, source).await.map_err(refused)?;
     if let Some(topic) = plan.circles.first().filter(|_| plan.topics.is_empty()) {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ahash::AHashMap;
+use tokio::time::Instant;
 use weir_controller::decide::LinkChange;
 use weir_controller::image::{MetadataImage, Topic};
 use weir_controller::record::{Link, LinkStage};
@@ -38,7 +39,7 @@ impl Driver {
             if !is_current {
                 return Ok(LinkAnswer::Waiting { lag: 0, reason: "the source is slow to answer".to_owned() });
             }
-            if let Some(waiting) = judge(request, &link, &copying, &view)? {
+            if let Some(waiting) = judge(request, link.settings.paused, &copying, &view, Instant::now())? {
                 return Ok(waiting);
             }
         }
@@ -109,10 +110,16 @@ pub(super) fn chosen_topics(
     Ok(own.into_values().collect())
 }
 
-/// Refuses a promotion that no wait would allow, and returns the reason for a wait if there is one.
-fn judge(request: &Promote, link: &Link, topics: &[Arc<Topic>], view: &View) -> Result<Option<LinkAnswer>, Refused> {
+/// Refuses a promotion that no wait would allow, and returns the reason for a wait if there is one. Pure.
+pub(super) fn judge(
+    request: &Promote,
+    is_paused: bool,
+    topics: &[Arc<Topic>],
+    view: &View,
+    now: Instant,
+) -> Result<Option<LinkAnswer>, Refused> {
     let name = &request.name;
-    if link.settings.paused {
+    if is_paused {
         return Err(refused(format!("the link is paused: run `weir link resume {name}` first, or add --force")));
     }
     if let Some(cause) = &view.unreached {
@@ -130,7 +137,7 @@ fn judge(request: &Promote, link: &Link, topics: &[Arc<Topic>], view: &View) -> 
     }
     let waited = Duration::from_millis(request.waited_ms);
     let ends = |topic: &Topic| view.topics.get(&topic.name);
-    let written = topics.iter().filter(|topic| ends(topic).is_some_and(|ends| ends.has_moved_within(waited)));
+    let written = topics.iter().filter(|topic| ends(topic).is_some_and(|ends| ends.has_moved_within(waited, now)));
     if let Some(written) = some_names(written.map(|topic| &*topic.name)) {
         return Err(refused(format!("the source still accepts records for {written}: stop their producers first")));
     }

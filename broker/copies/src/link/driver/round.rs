@@ -23,7 +23,7 @@ use super::plan::{self, Descriptions, Facts, Plan};
 use super::standby::{Linked, Seen, SourceDeliveries};
 use super::view::{Extent, SourceEnds, View};
 use super::{Selection, access};
-use crate::link::source::{EARLIEST, LATEST, Source};
+use crate::link::source::{EARLIEST, LATEST, SourceClient};
 use crate::link::{LinkName, Links, steps};
 
 /// The time after which settings, ACLs and quotas are read again.
@@ -37,7 +37,7 @@ pub(super) struct Rounds {
     name: LinkName,
     gate: Arc<Gate>,
     here: Client,
-    source: Option<(SealedAccess, Source)>,
+    source: Option<(SealedAccess, SourceClient)>,
     selection: Option<(LinkSettings, Arc<Selection>)>,
     descriptions: Descriptions,
     read_all_at: Option<Instant>,
@@ -69,7 +69,7 @@ impl Rounds {
         links: Arc<Links>,
         name: LinkName,
         link: &mut Link,
-        source: Source,
+        source: SourceClient,
     ) -> Result<(View, Plan), String> {
         let mut rounds = Self::new(links, name, Arc::default());
         let (metadata, plan) = rounds.plan(link, &source).await?;
@@ -180,7 +180,7 @@ impl Rounds {
         Ok(())
     }
 
-    fn linked<'a>(&'a self, link: &'a Link, source: &'a Source) -> Linked<'a> {
+    fn linked<'a>(&'a self, link: &'a Link, source: &'a SourceClient) -> Linked<'a> {
         Linked {
             links: &self.links,
             name: &self.name,
@@ -193,7 +193,7 @@ impl Rounds {
 
     /// Pauses the deliveries that the source has taken over, before their topics follow it. A pattern is paused before a new
     /// topic too, which it would deliver a second time. After a failure, a reversal puts those topics off.
-    async fn pause_own_deliveries(&mut self, link: &Link, source: &Source, metadata: &Metadata, plan: &mut Plan) {
+    async fn pause_own_deliveries(&mut self, link: &Link, source: &SourceClient, metadata: &Metadata, plan: &mut Plan) {
         let image = self.links.image();
         let with_patterns = link.copies_access();
         let is_affected =
@@ -222,7 +222,7 @@ impl Rounds {
         })
     }
 
-    async fn plan(&mut self, link: &Link, source: &Source) -> Result<(Arc<Metadata>, Plan), String> {
+    async fn plan(&mut self, link: &Link, source: &SourceClient) -> Result<(Arc<Metadata>, Plan), String> {
         let (selection, metadata) = (self.selection(link)?, source.metadata(None).await?);
         self.view.contact = Some(Instant::now());
         if self.view.is_source_weir.is_none() {
@@ -280,7 +280,7 @@ impl Rounds {
         }));
     }
 
-    async fn look_at_ends(&mut self, source: &Source, metadata: &Metadata, topics: &[Arc<str>]) {
+    async fn look_at_ends(&mut self, source: &SourceClient, metadata: &Metadata, topics: &[Arc<str>]) {
         let began = Instant::now();
         let starts = source.offsets(metadata, topics, EARLIEST, Isolation::ReadUncommitted).await;
         let stables = source.offsets(metadata, topics, LATEST, Isolation::ReadCommitted).await;

@@ -93,8 +93,8 @@ impl SourceEnds {
     }
 
     /// Whether the source was seen to take a record within the last `time`.
-    pub(super) fn has_moved_within(&self, time: Duration) -> bool {
-        self.has_moved && self.since.elapsed() < time
+    pub(super) fn has_moved_within(&self, time: Duration, now: Instant) -> bool {
+        self.has_moved && now - self.since < time
     }
 }
 

@@ -27,7 +27,7 @@ use self::queues::SourceQueues;
 use super::Selection;
 use super::groups::Listed;
 use super::view::View;
-use crate::link::source::Source;
+use crate::link::source::SourceClient;
 use crate::link::{LinkName, Links};
 
 /// The outcome of the last round that has read everything.
@@ -66,7 +66,7 @@ pub(super) struct Linked<'a> {
     pub(super) links: &'a Links,
     pub(super) name: &'a LinkName,
     pub(super) link: &'a Link,
-    pub(super) source: &'a Source,
+    pub(super) source: &'a SourceClient,
     pub(super) here: &'a Client,
     /// See [`View::is_source_weir`].
     pub(super) is_source_weir: Option<bool>,
