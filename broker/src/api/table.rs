@@ -7,11 +7,12 @@
 
 use weir_private::numbers::PrivateApi;
 use weir_protocol::api::{self, ApiKey, ApiVersions};
-use weir_protocol::messages::RequestKind;
+use weir_protocol::messages::{FetchRequest, ProduceRequest, RequestKind};
 
 use super::call::Call;
 use super::private_call::PrivateCall;
 use super::relay::queries::at_leaders;
+use super::{records, relay};
 use crate::cluster::administration::Administration;
 use crate::net::{Dispatch, Frame};
 use crate::security::{Operation, ResourceType};
@@ -72,9 +73,9 @@ macro_rules! api_row {
 
 /// By key.
 static TABLE: &[Api] = &[
-    api_row!(Produce, Broker, |call, request, frame| super::records::produce::handle(call, request, frame),
+    api_row!(Produce, Broker, |call, request, frame| records::produce::early::with_metadata(call, request, frame, produce),
         [Write on TransactionalId | Topic]),
-    api_row!(Fetch, Broker, records::fetch::handle, [ClusterAction on Cluster, Read on Topic]),
+    api_row!(Fetch, Broker, |call, request, _frame| fetch(call, request), [ClusterAction on Cluster, Read on Topic]),
     api_row!(ListOffsets, Leader, records::list_offsets::handle, [Describe on Topic]),
     api_row!(Metadata, Broker, topics::metadata::handle, [Describe on Topic | Cluster, Create on Cluster | Topic]),
     api_row!(OffsetCommit, Broker, consumers::offset_commit::handle, [Read on Group | Topic]),
@@ -126,6 +127,20 @@ static TABLE: &[Api] = &[
     api_row!(DeleteShareGroupOffsets, Broker, queues::share_offsets::delete, [Delete on Group, Read on Topic]),
     api_row!(StreamsGroupTopologyDescriptionUpdate, Broker, consumers::streams_groups::update_description, [Read on Group]),
 ];
+
+fn produce(call: Call, request: ProduceRequest, frame: Frame) -> Dispatch {
+    match call.node.relay.get() {
+        None => records::produce::handle(call, request, frame),
+        Some(running) => relay::produce::handle(running.clone(), call, request, frame),
+    }
+}
+
+fn fetch(call: Call, request: FetchRequest) -> Dispatch {
+    match call.node.relay.get() {
+        None => records::fetch::handle(call, request),
+        Some(_) => relay::fetch::handle(call, request),
+    }
+}
 
 /// A row for an API of Weir's own.
 pub struct PrivateRow {

@@ -73,7 +73,11 @@ impl Publisher {
         };
         for name in topics {
             if let Some(id) = image.topic_id(&name) {
-                let changed = self.partitions.set_config(id, topic_config(self.id, &self.settings, image, &name));
+                let config = topic_config(self.id, &self.settings, image, &name);
+                if self.partitions.topic_state(id).is_some_and(|it| it.config.load().is_relayed != config.is_relayed) {
+                    self.partitions.reroute(id);
+                }
+                let changed = self.partitions.set_config(id, config);
                 self.replicas.on_settings(changed, image);
             }
         }

@@ -92,10 +92,31 @@ impl Partition {
         }
         self.until(Some(deadline), || self.is_committed(required, leader_epoch)).await
     }
+
+    /// Waits like [`Self::replicated`], for a write with acks=1. Missing or slow followers fail no such write.
+    pub(crate) async fn replicated_if_possible(
+        &self,
+        required: (Offset, LeaderEpoch),
+        deadline: Instant,
+    ) -> Result<(), PartitionError> {
+        let is_under_min_isr =
+            |it: &Tenure| it.known_leader_state().is_some_and(|state| state.lock().is_under_min_isr());
+        if self.replica.with_tenure(|it| is_alone(it) || is_under_min_isr(it)) {
+            return Ok(());
+        }
+        match self.replicated(required, None, deadline).await {
+            Err(error)
+                if matches!(error.code, ErrorCode::RequestTimedOut | ErrorCode::NotEnoughReplicasAfterAppend) =>
+            {
+                Ok(())
+            }
+            outcome => outcome,
+        }
+    }
 }
 
 /// Whether this broker leads, and no follower is certain to be in sync.
-pub(super) fn is_alone(tenure: &Tenure) -> bool {
+fn is_alone(tenure: &Tenure) -> bool {
     match tenure.known_leader_state() {
         Some(state) => state.lock().is_alone(),
         None => matches!(tenure.role(), Role::Sole | Role::Leader) && tenure.registration().isr.len() < 2,

@@ -6,10 +6,10 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 use weir_coordinator::Producer;
-use weir_private::settlement::FIRST_SHIPMENT_ID;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, ProducerId};
 use weir_protocol::records::Screen;
@@ -65,10 +65,13 @@ pub struct Appended {
     pub leader_epoch: LeaderEpoch,
 }
 
-/// Whether `batch` has dead letters whose seal the log may have forgotten. Their timestamp precedes any seal.
-fn is_stale_shipment(batch: &[u8], log: &Log, now_ms: i64) -> bool {
+/// Producer ids from here on are chosen by their clients. No coordinator knows them, so only the log's state fences them.
+pub(crate) const FIRST_SELF_ASSIGNED_ID: i64 = 1 << 62;
+
+/// Whether the log may have forgotten that the producer of `batch` is fenced. The batch's timestamp precedes any such fence.
+fn may_outlive_fence(batch: &[u8], log: &Log, now_ms: i64) -> bool {
     BatchHeader::parse(batch).is_ok_and(|it| {
-        it.producer_id >= FIRST_SHIPMENT_ID
+        it.producer_id >= FIRST_SELF_ASSIGNED_ID
             && now_ms.saturating_sub(it.max_timestamp) >= log.producer_id_expiration_ms()
     })
 }
@@ -110,6 +113,39 @@ impl Partition {
         self.refusals.note(error, self.local.now_ms())
     }
 
+    /// Notes that another broker may have failed a batch whose successor comes here. That has the same remedy as a batch that
+    /// was rejected here: see `refusals`.
+    pub(crate) fn expect_retries(&self) {
+        self.refuse(ErrorCode::NotLeaderOrFollower.into());
+        self.continuations.on_new_route(self.local.now_ms());
+    }
+
+    /// Notes that its producers move to other brokers without an election.
+    pub(super) fn reroute(&self) {
+        self.reroutes.fetch_add(1, Ordering::Relaxed);
+        self.expect_retries();
+    }
+
+    /// The number of such moves that this replica has seen.
+    pub(crate) fn reroutes(&self) -> u32 {
+        self.reroutes.load(Ordering::Relaxed)
+    }
+
+    /// Fails if `batch` was appended before its producer's last five, whose offsets the log retains. After
+    /// OUT_OF_ORDER_SEQUENCE_NUMBER the producer would write it again in a new epoch. DUPLICATE_SEQUENCE_NUMBER is an
+    /// acknowledgement without an offset.
+    #[cold]
+    pub(crate) fn check_older_retry(&self, batch: &[u8]) -> Result<(), PartitionError> {
+        let Some(header) = BatchHeader::parse(batch).ok().filter(BatchHeader::has_producer_id) else { return Ok(()) };
+        let leader_epoch = self.check_leadership(LeaderEpoch::NONE)?;
+        let Some(end) = self.log()?.end_of_older_batch(&header)? else { return Ok(()) };
+        Err(if self.is_committed(end, leader_epoch)? {
+            ErrorCode::DuplicateSequenceNumber.into()
+        } else {
+            PartitionError::new(ErrorCode::NotEnoughReplicasAfterAppend, "the first attempt is not replicated yet")
+        })
+    }
+
     /// Whether `batch` continues the sequence of an unknown producer, whose earlier batches may still arrive.
     fn may_overtake(&self, batch: &[u8]) -> bool {
         let follows_refusal = self.refusals.is_recent(|| self.local.now_ms());
@@ -138,8 +174,9 @@ impl Partition {
         }
         let leader_epoch = held.tenure().check_leadership(LeaderEpoch::NONE)?;
         self.refuse_if_copy()?;
-        if origin == ProduceOrigin::Client && is_stale_shipment(records, held.log(), now_ms) {
-            let message = "the redrive began more than producer.id.expiration.ms ago, or its machine's clock is behind";
+        if origin == ProduceOrigin::Client && may_outlive_fence(records, held.log(), now_ms) {
+            let message =
+                "the producer began more than producer.id.expiration.ms ago, or its machine's clock is behind";
             return Err(PartitionError::new(ErrorCode::InvalidTimestamp, message));
         }
         let origin = match origin {

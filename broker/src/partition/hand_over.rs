@@ -38,7 +38,7 @@ impl Partition {
             drop(leader);
             tenure.set_hand_over(after);
         });
-        // The held writes, and the followers of a relayed partition, which get the rest of the log directly.
+        // The held writes, and the delayed followers, which get the rest of the log at once.
         self.wake_all();
         taken.is_some()
     }
@@ -46,9 +46,9 @@ impl Partition {
     /// Whether a step that was taken is done.
     pub(crate) fn is_hand_over_step_done(&self, step: Step) -> bool {
         let is_done = |tenure: &Tenure| {
-            let in_relay = self.in_relay.load(Ordering::Acquire);
+            let in_transit = self.in_transit.load(Ordering::Acquire);
             let leader = tenure.known_leader_state().map(|state| state.lock());
-            self.lasting(tenure).is_none_or(|it| it.is_done(step, in_relay, leader.as_deref()))
+            self.lasting(tenure).is_none_or(|it| it.is_done(step, in_transit, leader.as_deref()))
         };
         self.replica.try_with_tenure(is_done).unwrap_or(false)
     }
@@ -62,11 +62,11 @@ impl Partition {
         tenure.hand_over().filter(|it| it.lasts(tenure.registration().leader_epoch, self.local.now_ms()))
     }
 
-    /// Counts a request that is about to be forwarded or uploaded; `None` if it is held.
-    pub(crate) fn enter_relay(self: &Arc<Self>) -> Option<Counted> {
+    /// Counts a request whose batch is about to leave for the leader's log; `None` if it is held.
+    pub(crate) fn enter_transit(self: &Arc<Self>) -> Option<Counted> {
         // Counted first, so that a step either finds the request or holds it.
-        let counted = self.count(|partition| &partition.in_relay);
-        self.replica.with_tenure(|tenure| self.holds_until_ms(tenure, Stage::Relay)).is_none().then_some(counted)
+        let counted = self.count(|partition| &partition.in_transit);
+        self.replica.with_tenure(|tenure| self.holds_until_ms(tenure, Stage::Transit)).is_none().then_some(counted)
     }
 
     fn count(self: &Arc<Self>, counter: fn(&Partition) -> &AtomicU32) -> Counted {

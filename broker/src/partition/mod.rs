@@ -64,7 +64,6 @@ pub mod purgatory;
 mod read;
 mod recent_markers;
 mod refusals;
-mod relayed;
 mod replica;
 mod replicate;
 mod role;
@@ -95,6 +94,7 @@ use crate::metering::limits::{MeteredPartition, PartitionRates};
 use crate::partition::decide::{Role, RoleHolder};
 
 pub(crate) use acknowledge::until_flushed;
+pub(crate) use append::FIRST_SELF_ASSIGNED_ID;
 pub use append::{Append, Appended, ProduceOrigin};
 pub use errors::{PartitionError, append_error, read_error};
 pub use follow::{Fetched, FollowError, FollowerAppend, FollowerLog};
@@ -149,16 +149,17 @@ pub struct Partition {
     /// Set once the replica is no longer here: code that still holds this partition must not create a log for it.
     gone: AtomicBool,
     refusals: Refusals,
-    /// The number of changes of `replication.path` that this replica has seen.
-    path_switches: AtomicU32,
+    /// The number of times that a setting has sent its producers to other brokers, within their leader epoch.
+    reroutes: AtomicU32,
     /// The leader epoch that ends because a link has truncated the log in it.
     cut_epoch: AtomicI32,
     unconfirmed: Unconfirmed,
     continuations: Continuations,
     /// The end of a sole replica's log after a kill. Consumers may have seen that much.
     end_at_kill: AtomicI64,
-    /// The requests that are forwarded or uploaded, and not in the leader's log yet. A hand-over waits for them.
-    in_relay: AtomicU32,
+    /// The requests that this broker has accepted, and whose batches are still on their way to the leader's log.
+    /// A hand-over waits for them.
+    in_transit: AtomicU32,
     traffic: Traffic,
     rates: PartitionRates,
     tier: Tier,
@@ -190,12 +191,12 @@ impl Partition {
             files: Mutex::new(Files { deleted: false, before }),
             gone: AtomicBool::new(false),
             refusals: Refusals::default(),
-            path_switches: AtomicU32::new(0),
+            reroutes: AtomicU32::new(0),
             cut_epoch: AtomicI32::new(LeaderEpoch::NONE.get()),
             unconfirmed: Unconfirmed::default(),
             continuations: Continuations::default(),
             end_at_kill: AtomicI64::new(0),
-            in_relay: AtomicU32::new(0),
+            in_transit: AtomicU32::new(0),
             traffic: Traffic::default(),
             rates: PartitionRates::default(),
             tier: Tier::default(),

@@ -186,6 +186,11 @@ impl Partition {
         time_of(&header_at(&log, offset.max(log.log_start_offset()))?)
     }
 
+    /// The header of the batch on disk at `offset`, or of the next one. May wait for the disk.
+    pub(crate) fn batch_header(&self, offset: Offset) -> Option<BatchHeader> {
+        header_at(&*self.opened_log()?, offset)
+    }
+
     /// The CRC of the batch on disk at `offset`, or of the next one. May wait for the disk.
     pub fn batch_crc(&self, offset: Offset) -> Option<u32> {
         Some(self.batch_header(offset)?.crc)

@@ -1,6 +1,6 @@
-//! The times of the last transaction markers, while the relay runs.
+//! The times of the last transaction markers. They are noted only on a broker that delays batches before their append.
 //!
-//! Before KIP-890, all transactions of a producer have the same epoch. A batch that has waited for the bucket beyond an abort
+//! Before KIP-890, all transactions of a producer have the same epoch. A batch that has waited beyond an abort
 //! would pass for one of the next transaction. Only the time of its arrival tells them apart.
 
 use std::sync::OnceLock;

@@ -87,6 +87,15 @@ impl Partition {
         Ok(effects.diverging)
     }
 
+    /// Follows [`Self::on_follower_fetch`] for a follower that gets its records with a delay.
+    pub(crate) fn on_delayed_fetch(&self, follower: BrokerId) {
+        self.replica.with_tenure(|tenure| {
+            if let Some(state) = tenure.known_leader_state() {
+                state.lock().on_delayed_fetch(follower);
+            }
+        });
+    }
+
     /// See [`LeaderState::may_rest`](super::decide::LeaderState::may_rest).
     pub(crate) fn may_rest(&self, follower: BrokerId, pulse: &Pulse) -> bool {
         self.replica

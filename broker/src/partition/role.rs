@@ -24,9 +24,6 @@ impl Partition {
         image: &MetadataImage,
         patience: Duration,
     ) -> Option<RoleChange> {
-        if self.is_relayed() {
-            self.expect_retries();
-        }
         let mut ends_hold = false;
         let change = self.replica.change_tenure(patience, |tenure| {
             ends_hold = tenure.hand_over().is_some_and(|it| it.has_ended(registration.leader_epoch));

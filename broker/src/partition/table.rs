@@ -225,14 +225,17 @@ impl PartitionTable {
         let entry = self.topics.read().get(&topic).filter(|entry| **entry.state.config.load() != config).cloned();
         let Some(entry) = entry else { return Vec::new() };
         let log_config = Arc::new(config.log.clone());
-        if entry.state.config.load().is_relayed != config.is_relayed {
-            entry.partitions.iter().flatten().for_each(|partition| partition.on_path_switched());
-        }
         entry.state.config.store(Arc::new(config));
         for partition in entry.partitions.iter().flatten().filter(|partition| partition.opened_log().is_some()) {
             self.local.logs.set_config(&partition.topic_partition(), log_config.clone());
         }
         entry.partitions.iter().flatten().cloned().collect()
+    }
+
+    /// Precedes a change of settings that sends the producers of a topic to other brokers.
+    pub(crate) fn reroute(&self, topic: TopicId) {
+        let Some(entry) = self.topics.read().get(&topic).cloned() else { return };
+        entry.partitions.iter().flatten().for_each(|partition| partition.reroute());
     }
 
     /// The traffic of each topic with a replica here, by name.

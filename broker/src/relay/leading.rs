@@ -17,7 +17,7 @@ use weir_storage::log::{Log, ReadUpperBound};
 
 use super::decide::{Direct, Ledger, Location, Plan, Wanted};
 use super::pieces::{Extent, Piece};
-use super::{Deposit, Relay, Source};
+use super::{Deposit, DepositOrigin, Relay};
 use crate::partition::{Appended, Partition, PartitionError, PartitionKey};
 
 /// The most bytes of a run, unless one batch is larger.
@@ -80,7 +80,7 @@ impl Relay {
             leadership.lock().ledger.insert(self.now_ms(), gap.start..run.end, || {
                 // The end of a transaction does not wait for an upload of its markers.
                 let deposit = if run.has_records {
-                    self.deposit(Source::Log, self.readers(image, &registration), run.batches)
+                    self.deposit(DepositOrigin::Log, self.readers(image, &registration), run.batches)
                 } else {
                     Err(Direct::Small)
                 };

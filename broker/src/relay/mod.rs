@@ -19,7 +19,7 @@
 //! 5. The leader assembles the request, and handles it as the user's. Followers get the same extent with the final header.
 //!
 //! The leader *stages* the batches that such a client sends to it: it appends them after the upload and the downloads. So
-//! no forwarded batch waits behind them for a second round (`api/records/produce/staged.rs`).
+//! no forwarded batch waits behind them for a second round (`api/relay/produce/staged.rs`).
 //!
 //! # From one route to another
 //!
@@ -78,7 +78,7 @@ pub(crate) use channel::{Channel, FORWARDED_VERSION, Outgoing, Queued};
 pub(crate) use downloads::Load;
 pub(crate) use report::{ClientFault, Report};
 pub use report::{Hop, lacks_zone, without_effect};
-pub(crate) use uploads::{Deposit, Source};
+pub(crate) use uploads::{Deposit, DepositOrigin};
 
 /// The parts that the relay starts from.
 pub struct RelayParts {

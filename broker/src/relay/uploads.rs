@@ -18,7 +18,7 @@ use super::pieces::{Extent, Piece, Section};
 
 /// The origin of deposited batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Source {
+pub(crate) enum DepositOrigin {
     /// The leader's log. Fetches tell the readers of the section.
     Log,
     /// A request that the leader has yet to append. The section is announced to its readers.
@@ -104,7 +104,7 @@ impl Relay {
     /// Adds batches to the open round.
     pub(crate) fn deposit(
         self: &Arc<Self>,
-        source: Source,
+        origin: DepositOrigin,
         readers: Vec<BrokerId>,
         batches: Bytes,
     ) -> Result<Deposit, Direct> {
@@ -126,8 +126,8 @@ impl Relay {
         });
         let deposit = Deposit { fate: section.fate.clone(), start: section.length, length: batches.len() as u32, crc };
         section.length += deposit.length;
-        section.is_announced |= source != Source::Log;
-        if source == Source::Forwarded {
+        section.is_announced |= origin != DepositOrigin::Log;
+        if origin == DepositOrigin::Forwarded {
             section.forwarded.0.push((deposit.start, batches.clone()));
         }
         section.batches.push(batches);
@@ -139,9 +139,9 @@ impl Relay {
     }
 
     fn close_if_due(self: &Arc<Self>, open: &mut Open) {
-        let Some(verdict) = open.rounds.close(self.now_ms()) else { return };
+        let Some(closed) = open.rounds.close(self.now_ms()) else { return };
         let sections: Vec<_> = std::mem::take(&mut open.sections).into_values().collect();
-        match verdict {
+        match closed {
             Ok(bytes) => drop(self.runtime.spawn(self.clone().upload(sections, bytes))),
             Err(reason) => give_up(&sections, reason),
         }

@@ -9,6 +9,7 @@ use weir_private::numbers::RELAY_TAG;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::{FetchRequest, FetchResponse};
 
+use crate::partition::Partition;
 use crate::partition::decide::NO_RECORDS;
 
 /// The least size limit of a fetch for extents. Each answer takes a download, so a small limit would cap the throughput.
@@ -25,6 +26,13 @@ pub trait RelayedRecords: Send + Sync {
 
 /// Set when the relay starts. Until then its lane fetches records.
 pub(super) type RelaySlot = Arc<OnceLock<Weak<dyn RelayedRecords>>>;
+
+impl Partition {
+    /// Whether its records travel between zones through the bucket.
+    pub(crate) fn is_relayed(&self) -> bool {
+        self.topic().config.load().is_relayed
+    }
+}
 
 /// Whether both brokers have a zone, and not the same.
 pub(crate) fn crosses_zones(image: &MetadataImage, one: BrokerId, other: BrokerId) -> bool {

@@ -51,7 +51,7 @@ impl WaitingRoles {
         registration: &Arc<PartitionRegistration>,
         image: &MetadataImage,
     ) -> Option<RoleChange> {
-        let change = partition.take_role(Arc::clone(registration), image, self.patience(partition));
+        let change = take_role(partition, registration, image, self.patience(partition));
         match change {
             Some(_) => drop(self.taking.remove(&partition.key())),
             None => {
@@ -81,7 +81,7 @@ impl WaitingRoles {
             let Some(registration) = image.partition(key.0, key.1).filter(|_| !partition.is_gone()) else {
                 return false;
             };
-            let take = |patience| partition.take_role(Arc::clone(registration), image, patience);
+            let take = |patience| take_role(partition, registration, image, patience);
             match waits.wait(partition, take) {
                 Some(change) => {
                     taken.push((Arc::clone(partition), change));
@@ -129,6 +129,19 @@ impl Waits {
         }
         outcome
     }
+}
+
+fn take_role(
+    partition: &Arc<Partition>,
+    registration: &Arc<PartitionRegistration>,
+    image: &MetadataImage,
+    patience: Duration,
+) -> Option<RoleChange> {
+    // Any change of the ISR can move a producer between a stand-in and the leader.
+    if partition.is_relayed() {
+        partition.expect_retries();
+    }
+    partition.take_role(Arc::clone(registration), image, patience)
 }
 
 #[cfg(test)]

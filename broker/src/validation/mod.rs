@@ -3,7 +3,7 @@
 //! 1. The log shows each record to the validator's screen, in the walk that every append makes. Most batches end here.
 //! 2. If the screen does not pass a record, the log holds the batch back. The validator judges a copy on its own threads,
 //!    while the producer's connection waits.
-//! 3. The append is made again, with that verdict.
+//! 3. The append is made again, with that judgement.
 //!
 //! Rules that only count are applied to a copy after the append, so that no producer waits for them. `figures` counts.
 
@@ -30,7 +30,7 @@ const MAX_UNCOUNTED_BYTES: usize = 32 << 20;
 const CASE_OVERHEAD_BYTES: usize = 4 << 10;
 
 /// The result of judging a batch that was held back.
-pub(crate) type Verdict = Result<Findings, NoVerdict>;
+pub(crate) type Judgement = Result<Findings, NoVerdict>;
 
 /// The validation of one broker.
 pub struct Validation {
@@ -53,25 +53,25 @@ impl Validation {
         self.validator.get_or_init(|| validator);
     }
 
-    /// Calls `append` under `rules`. Without a `verdict`, the batch may be [held back](PartitionError::is_held_back).
+    /// Calls `append` under `rules`. Without a `judgement`, the batch may be [held back](PartitionError::is_held_back).
     pub(crate) fn append(
         &self,
         partition: &Partition,
         rules: &SchemaRules,
-        verdict: Option<Verdict>,
+        judgement: Option<Judgement>,
         batch: &mut [u8],
         append: impl FnOnce(&mut [u8], Option<&mut Screen<'_>>) -> Result<Appended, PartitionError>,
     ) -> Result<Appended, PartitionError> {
         let topic = &partition.topic().name;
-        let appended = match (&verdict, self.validator.get()) {
+        let appended = match (&judgement, self.validator.get()) {
             _ if rules.enforced.is_empty() => append(batch, None),
             (None, Some(validator)) => append(batch, Some(&mut *validator.screen(topic, &rules.enforced))),
             (Some(Ok(findings)), _) if findings.named.is_empty() => append(batch, None),
             // This writes nothing. It succeeds if the log has the batch from another attempt.
             _ => append(batch, Some(&mut |_| false)),
         };
-        let appended = appended.map_err(|error| match verdict {
-            Some(verdict) if error.is_held_back() => partition.refuse(self.refusal(topic, verdict)),
+        let appended = appended.map_err(|error| match judgement {
+            Some(judgement) if error.is_held_back() => partition.refuse(self.refusal(topic, judgement)),
             _ => error,
         })?;
         if !rules.counted.is_empty() && !appended.info.duplicate {
@@ -81,15 +81,15 @@ impl Validation {
     }
 
     /// Judges a batch that was held back.
-    pub(crate) async fn judge(&self, partition: &Partition, batch: &[u8]) -> Verdict {
+    pub(crate) async fn judge(&self, partition: &Partition, batch: &[u8]) -> Judgement {
         let validator = self.validator.get().ok_or_else(|| NoVerdict("the broker is starting".to_owned()))?;
         let topic = partition.topic();
         let (rules, batch) = (topic.config.load().schema_rules.enforced.clone(), Bytes::copy_from_slice(batch));
         validator.judge(Case { topic: topic.name.clone(), rules, batch, is_awaited: true }).await
     }
 
-    fn refusal(&self, topic: &Arc<str>, verdict: Verdict) -> PartitionError {
-        match verdict {
+    fn refusal(&self, topic: &Arc<str>, judgement: Judgement) -> PartitionError {
+        match judgement {
             Ok(findings) => {
                 self.figures.add(topic, Outcome::Refused, &findings);
                 let count = (findings.bad_ids + findings.bad_payloads) as usize;
@@ -114,9 +114,9 @@ impl Validation {
             return self.figures.add_unchecked(records);
         };
         let (topic, batch, figures) = (topic.clone(), Bytes::copy_from_slice(batch), self.figures.clone());
-        let verdict = validator.judge(Case { topic: topic.clone(), rules: rules.to_vec(), batch, is_awaited: false });
+        let judgement = validator.judge(Case { topic: topic.clone(), rules: rules.to_vec(), batch, is_awaited: false });
         tokio::spawn(async move {
-            match verdict.await {
+            match judgement.await {
                 Ok(findings) => figures.add(&topic, Outcome::Written, &findings),
                 Err(_) => figures.add_unchecked(records),
             }

@@ -20,8 +20,11 @@ use crate::api::call::Call;
 use crate::api::topics::names::is_internal;
 use crate::coordinators::transactions::append_admitted_marker;
 use crate::net::Dispatch;
-use crate::partition::Placement;
+use crate::partition::{FIRST_SELF_ASSIGNED_ID, Placement};
 use crate::security::{Operation, Resource};
+
+// A partition rejects the batches of such a producer once it may have forgotten their seal.
+const _: () = assert!(FIRST_SHIPMENT_ID == FIRST_SELF_ASSIGNED_ID);
 
 pub(super) fn handle(call: Call, request: &WriteTxnMarkersRequest) -> Dispatch {
     match seal(&call, request) {

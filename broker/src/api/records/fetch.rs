@@ -10,8 +10,7 @@
 mod answer;
 mod decide;
 mod misrouted;
-mod read_partitions;
-mod relayed;
+pub(in crate::api) mod read_partitions;
 mod watched;
 
 use std::rc::Rc;
@@ -19,13 +18,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use weir_private::numbers::RELAY_TAG;
 use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use weir_protocol::messages::FetchRequest;
 
 use crate::api::call::Call;
 use crate::metering::quota::ClientAccounts;
-use crate::metering::zones::ClientZone;
 use crate::net::{Dispatch, Response};
 use crate::partition::decide::{NO_RECORDS, Pulse, RollCall};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, SessionRequest};
@@ -34,18 +31,18 @@ use crate::partition::{Isolation, Reader};
 use crate::security::{Operation, Resource};
 use answer::{answer, refuse};
 use decide::{Decision, FirstRead, Terms, Urgency, Wait};
-use read_partitions::{FetchResults, Pass, finish, read_again, read_first};
+use read_partitions::{FetchResults, Pass, ReadPartition, finish, read_again, read_first, read_partition};
 pub(in crate::api) use watched::Watched;
 
 /// First version that names topics by id (KIP-516).
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
 /// First version in which a consumer may be sent to, and served by, a follower (KIP-392).
-const FIRST_VERSION_WITH_RACK: i16 = 11;
+pub(in crate::api) const FIRST_VERSION_WITH_RACK: i16 = 11;
 /// First version in which a follower sends its broker epoch (KIP-903).
 const FIRST_VERSION_WITH_REPLICA_STATE: i16 = 15;
 
 /// The sender of a fetch.
-enum Requester {
+pub(in crate::api) enum Requester {
     /// A consumer, with its rack.
     Consumer { rack: String },
     /// A follower, with its broker epoch. It sends one request at a time, so this one left after the roll call that came
@@ -54,14 +51,14 @@ enum Requester {
 }
 
 /// Properties of a request that hold for all its partitions.
-struct FetchParams {
-    requester: Requester,
-    reader: Reader,
+pub(in crate::api) struct FetchParams {
+    pub requester: Requester,
+    pub reader: Reader,
+    /// Reads one partition.
+    pub read_partition: ReadPartition,
     min_bytes: usize,
     max_bytes: usize,
     by_id: bool,
-    /// Set for a follower in the relay's lane: whether it can download at present.
-    can_download: Option<bool>,
     /// The accounts of this request's client id. A later request of the connection may name another.
     accounts: Option<Rc<ClientAccounts>>,
     /// The pulse of a follower's session.
@@ -69,7 +66,7 @@ struct FetchParams {
 }
 
 impl FetchParams {
-    fn new(call: &Call, request: &FetchRequest) -> Self {
+    pub(in crate::api) fn new(call: &Call, request: &FetchRequest) -> Self {
         let version = call.version();
         let (replica, broker_epoch) = if version >= FIRST_VERSION_WITH_REPLICA_STATE {
             (request.replica_state.replica_id.0, request.replica_state.replica_epoch)
@@ -86,7 +83,7 @@ impl FetchParams {
             }
             _ => {
                 let isolation = Isolation::from_wire(request.isolation_level);
-                let takes_followers = version >= FIRST_VERSION_WITH_RACK || has_stand_ins(call);
+                let takes_followers = version >= FIRST_VERSION_WITH_RACK;
                 let requester = Requester::Consumer { rack: request.rack_id.to_string() };
                 (requester, Reader::Consumer { isolation, takes_followers })
             }
@@ -99,7 +96,7 @@ impl FetchParams {
             min_bytes: (request.min_bytes.max(0) as usize).min(max_bytes),
             max_bytes,
             by_id: version >= FIRST_VERSION_WITH_TOPIC_IDS,
-            can_download: request.unknown_tagged_fields.get(&RELAY_TAG).map(|field| field[..] == [1]),
+            read_partition,
             accounts: call.connection.state.accounts.keep(),
             pulse: None,
         }
@@ -126,14 +123,14 @@ impl FetchParams {
     }
 }
 
-/// Whether Metadata may have sent the consumer to a follower.
-fn has_stand_ins(call: &Call) -> bool {
-    call.node.relay.get().is_some() && matches!(call.client_zone(&call.image()), ClientZone::Known(_))
+pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
+    let params = FetchParams::new(&call, &request);
+    serve(call, request, params)
 }
 
-pub(in crate::api) fn handle(call: Call, request: FetchRequest) -> Dispatch {
+/// Reads the partitions as `params` say, and answers once there is enough.
+pub(in crate::api) fn serve(call: Call, request: FetchRequest, mut params: FetchParams) -> Dispatch {
     call.connection.state.session.has_fetched.set(true);
-    let mut params = FetchParams::new(&call, &request);
     let max_wait = Duration::from_millis(request.max_wait_ms.max(0) as u64);
     let mut session = session_request(&call, request, params.by_id);
     let epoch = session.epoch;
@@ -325,7 +322,7 @@ mod tests {
             min_bytes: 1,
             max_bytes: 1,
             by_id: true,
-            can_download: None,
+            read_partition,
             accounts: None,
             pulse: None,
         }

@@ -6,6 +6,6 @@ pub(super) mod fetch;
 pub(super) mod list_offsets;
 pub(super) mod offset_for_leader_epoch;
 pub(super) mod produce;
-mod produce_in_transaction;
+pub(super) mod produce_in_transaction;
 mod produced_batch;
 pub(super) mod search;

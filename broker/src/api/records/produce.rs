@@ -1,19 +1,15 @@
 //! Produce (0): appends batches in place, in the received frame and in arrival order.
 //!
-//! The ordered stage validates and appends. Only the acknowledgement may wait, for replicas (acks=all) or for a
-//! flush. The bytes are received once and written once. The first batch of a transaction in a
-//! partition waits for the coordinator before it is appended, and so do the requests behind it. A batch that the
-//! validator must judge waits in the same way. `answer` makes the response, and `rejection` notes its errors.
-//! `relayed` forwards the batches for which this broker stands in for the leader, and `staged` uploads its own.
-//! `early` lets a request with acks=0 wait for the metadata of a new partition, and `unflushed` lets any request wait for
-//! a disk that is behind. `held` lets it wait for a hand-over.
+//! The ordered stage validates and appends. The bytes are received once and written once. Usually only the acknowledgement
+//! waits, for replicas (acks=all) or for a flush. If a batch meets an [`Obstacle`], it waits before its append, and so do the
+//! requests behind it.
+//!
+//! `answer` makes the response, and `rejection` notes its errors. `early` lets a request with acks=0 wait for the metadata of
+//! a new partition, and `unflushed` lets any request wait for a disk that is behind.
 
-mod answer;
-mod early;
-mod held;
+pub(in crate::api) mod answer;
+pub(in crate::api) mod early;
 mod rejection;
-mod relayed;
-mod staged;
 mod unflushed;
 
 use std::io;
@@ -30,14 +26,13 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{Offset, PartitionIndex};
 use weir_protocol::messages::produce_request::TopicProduceData;
 use weir_protocol::messages::produce_response::TopicProduceResponse;
-use weir_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes, TopicName, TransactionalId};
+use weir_protocol::messages::{ProduceRequest, ProduceResponse, StrBytes, TopicName};
 use weir_protocol::records::Screen;
 use weir_protocol::records::batch::BatchHeader;
-use weir_storage::log::Admission;
+use weir_storage::log::{Admission, AppendInfo};
 
 use super::{produce_in_transaction, produced_batch};
 use crate::api::call::Call;
-use crate::api::relay::inlets::OldRoutes;
 use crate::api::topics::names::is_internal;
 use crate::api::zones::Transfer;
 use crate::coordinators::transactions::Enlistment;
@@ -45,11 +40,9 @@ use crate::metering::clients::Direction;
 use crate::net::{Dispatch, Frame, Response};
 use crate::partition::decide::hand_over::Stage;
 use crate::partition::{Append, Appended, Counted, Partition, PartitionError, Placement, ProduceOrigin};
-use crate::relay::decide::Direct;
-use crate::relay::pieces::Extent;
 use crate::security::refusals::Fault;
 use crate::security::{Operation, Resource};
-use crate::validation::Verdict;
+use crate::validation::Judgement;
 use answer::{Awaited, Pending, acknowledged, name_leaders, partition_answer, unanswered};
 
 /// First version that names topics by id (KIP-516).
@@ -57,68 +50,37 @@ const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 13;
 /// Value of `acks` that asks for every in-sync replica's acknowledgement.
 const ACKS_ALL: i16 = -1;
 
+/// The index of a topic in its request, and that of a part in the topic.
+pub(in crate::api) type Place = (usize, usize);
+
 /// Records of one partition, as a range of the frame.
-pub(super) struct Part {
-    pub(super) partition: Result<Arc<Partition>, PartitionError>,
-    index: i32,
-    pub(super) records: Option<Range<usize>>,
+pub(in crate::api) struct Part {
+    pub partition: Result<Arc<Partition>, PartitionError>,
+    pub index: i32,
+    pub records: Option<Range<usize>>,
     /// Set for a transactional batch of a request that names its transactional id, and for a conditional append.
-    pub(super) admission: Option<Admission>,
+    pub admission: Option<Admission>,
     /// Whether the batch went to the validator.
     is_judged: bool,
-    /// The way of a staged batch to the followers.
-    staged: Option<Box<Result<Extent, Direct>>>,
 }
 
 /// A topic of the request.
-pub(super) struct Topic {
-    name: TopicName,
-    id: uuid::Uuid,
-    pub(super) parts: Vec<Part>,
-}
-
-pub(in crate::api) fn handle(call: Call, request: ProduceRequest, frame: Frame) -> Dispatch {
-    if request.acks == 0 && early::lacks_metadata(&call, &request) {
-        return early::append_when_caught_up(call, request, frame);
-    }
-    locate_and_append(call, request, frame)
-}
-
-fn locate_and_append(call: Call, mut request: ProduceRequest, frame: Frame) -> Dispatch {
-    request.transactional_id.take_if(|id| id.is_empty());
-    let condition = condition(&call, &request);
-    if condition.is_some() {
-        request.acks = ACKS_ALL;
-    }
-    let (acks, timeout_ms) = (request.acks, request.timeout_ms);
-    let refusal = refusal(&call, &request);
-    // Copied, so that it does not keep the frame alive.
-    let transactional_id = request.transactional_id.as_ref().map(|id| StrBytes::from_string(id.to_string()));
-    let mut topics = locate(&call, request, condition, &frame);
-    if let Some(refusal) = refusal {
-        topics.iter_mut().flat_map(|topic| &mut topic.parts).for_each(|part| part.partition = Err(refusal.clone()));
-    }
-    let arrived = call.node.relay.get().filter(|_| transactional_id.is_some()).map(|_| relayed::arrival(&call));
-    let (response, pending, forwarded, in_relay) = Default::default();
-    Appends { call, topics, frame, acks, timeout_ms, arrived, response, pending, forwarded, in_relay, turn: None }
-        .route(transactional_id)
+pub(in crate::api) struct Topic {
+    pub name: TopicName,
+    pub id: uuid::Uuid,
+    pub parts: Vec<Part>,
 }
 
 /// A request whose parts are appended in their order. The parts that have an answer in `response` are done.
-struct Appends {
-    call: Call,
-    topics: Vec<Topic>,
-    frame: Frame,
-    acks: i16,
-    timeout_ms: i32,
-    /// The time at which it has reached its first broker. Set in a transaction while the relay runs, which can delay it.
-    arrived: Option<Instant>,
-    response: ProduceResponse,
-    pending: Vec<Pending>,
-    forwarded: Vec<relayed::Forwarded>,
-    /// Kept until its relayed batches are in their leaders' logs: a hand-over waits for that.
-    in_relay: Vec<Counted>,
-    turn: Option<Box<staged::Turn>>,
+pub(in crate::api) struct Produce {
+    pub call: Call,
+    pub transactional_id: Option<StrBytes>,
+    pub acks: i16,
+    pub timeout_ms: i32,
+    pub topics: Vec<Topic>,
+    pub frame: Frame,
+    pub response: ProduceResponse,
+    pub pending: Vec<Pending>,
 }
 
 /// The reason why the next part is not appended.
@@ -133,112 +95,134 @@ enum Obstacle {
     SharedFrame,
 }
 
-impl Appends {
-    /// Begins at once, or after the batches that the client has sent to other brokers.
-    fn route(self, transactional_id: Option<StrBytes>) -> Dispatch {
-        let Self { call, topics, acks, .. } = &self;
-        let partitions = topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.partition.as_ref().ok());
-        let old_routes = call.node.relay.get().and_then(|relay| call.note_batches(relay, partitions));
-        call.connection.state.activity.borrow_mut().acks = Some(*acks);
-        match old_routes {
-            Some(old_routes) => self.begin_after(old_routes, transactional_id),
-            None => self.begin(transactional_id),
-        }
+/// The steps that another handler of Produce may do in its own way. It shares the order of appends and their waits.
+pub(in crate::api) trait Steps: Sized + 'static {
+    /// Appends the batch of one part. After an [`Obstacle`] it is called for that part again.
+    fn append(
+        &self,
+        call: &Call,
+        _place: Place,
+        part: &mut Part,
+        frame: &mut [u8],
+        acks: i16,
+        judgement: Option<Judgement>,
+    ) -> Result<Appended, Refused> {
+        let Batch { partition, records, admission } = part.batch(call, frame)?;
+        write(call, partition, records, admission, acks, judgement).map_err(|error| Refused::by(partition, error))
     }
 
-    fn begin(self, transactional_id: Option<StrBytes>) -> Dispatch {
-        if self.call.node.partitions.local().is_at_unflushed_limit() {
-            return self.begin_when_flushed(transactional_id);
-        }
-        self.forward_and_append(transactional_id)
+    /// Whether the answer to acks=1 gives the followers of `partition` some time.
+    fn waits_for_followers(&self, _partition: &Partition) -> bool {
+        false
     }
 
-    fn forward_and_append(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
-        if self.call.node.relay.get().is_some()
-            && let Err(partition) = self.enter_relay()
+    /// Whether the records of `part` have come over the connection, and so count as its traffic.
+    fn has_received(&self, _call: &Call, _part: &Part) -> bool {
+        true
+    }
+
+    /// Follows the last append.
+    fn answer(self, produce: Produce) -> Dispatch {
+        produce.answer()
+    }
+}
+
+/// The steps of [`handle`].
+struct Plain;
+
+impl Steps for Plain {}
+
+pub(in crate::api) fn handle(call: Call, request: ProduceRequest, frame: Frame) -> Dispatch {
+    let produce = Produce::new(call, request, frame);
+    produce.note_activity();
+    produce.below_unflushed_limit(|produce| produce.append(Plain))
+}
+
+impl Produce {
+    /// Authorises the request, and finds its partitions.
+    pub(in crate::api) fn new(call: Call, mut request: ProduceRequest, frame: Frame) -> Self {
+        request.transactional_id.take_if(|id| id.is_empty());
+        let condition = condition(&call, &request);
+        if condition.is_some() {
+            request.acks = ACKS_ALL;
+        }
+        let ProduceRequest { acks, timeout_ms, .. } = request;
+        let refusal = refusal(&call, &request);
+        // Copied, so that it does not keep the frame alive.
+        let transactional_id = request.transactional_id.as_ref().map(|id| StrBytes::from_string(id.to_string()));
+        let mut topics = locate(&call, request, condition, &frame);
+        if let Some(refusal) = refusal {
+            topics.iter_mut().flat_map(|topic| &mut topic.parts).for_each(|part| part.partition = Err(refusal.clone()));
+        }
+        let response = ProduceResponse::default();
+        Self { call, transactional_id, acks, timeout_ms, topics, frame, response, pending: Vec::new() }
+    }
+
+    /// Notes that the connection is a producer's.
+    pub(in crate::api) fn note_activity(&self) {
+        self.call.connection.state.activity.borrow_mut().acks = Some(self.acks);
+    }
+
+    /// The partitions of the parts that have not failed.
+    pub(in crate::api) fn partitions(&self) -> impl Iterator<Item = &Arc<Partition>> {
+        self.topics.iter().flat_map(|topic| &topic.parts).flat_map(|part| &part.partition)
+    }
+
+    pub(in crate::api) fn timeout(&self) -> Duration {
+        Duration::from_millis(self.timeout_ms.max(0) as u64)
+    }
+
+    /// Appends all parts, and answers.
+    pub(in crate::api) fn append(mut self, steps: impl Steps) -> Dispatch {
+        if let Some(id) = &self.transactional_id
+            && let Some(enlistment) = produce_in_transaction::admit(&self.call, id, &mut self.topics, &self.frame)
         {
-            return self.route_after(partition, transactional_id);
+            return self.append_after(Obstacle::Coordinator(enlistment), steps);
         }
-        let Self { call, topics, frame, acks, timeout_ms, arrived, forwarded, .. } = &mut self;
-        if let Some(relay) = call.node.relay.get() {
-            let id = transactional_id.clone().map(TransactionalId);
-            let terms =
-                ProduceRequest::default().with_transactional_id(id).with_acks(*acks).with_timeout_ms(*timeout_ms);
-            let age = arrived.map(|time| time.elapsed()).unwrap_or_default();
-            *forwarded = relayed::forward(call, relay, &terms, age, topics, frame);
-            if let Some(staged) = self.stage() {
-                return self.append_after(staged, transactional_id);
-            }
-        }
-        self.append_all(transactional_id)
-    }
-
-    fn append_all(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
-        let Self { call, topics, frame, .. } = &mut self;
-        match transactional_id.and_then(|id| produce_in_transaction::admit(call, &id, topics, frame)) {
-            Some(enlistment) => self.wait(Obstacle::Coordinator(enlistment)),
-            None => match self.advance(None) {
-                Ok(()) => self.answer(),
-                Err(obstacle) => self.wait(obstacle),
-            },
+        match self.append_parts(&steps, None) {
+            Ok(()) => steps.answer(self),
+            Err(obstacle) => self.append_after(obstacle, steps),
         }
     }
 
-    /// Lets the batches go first that the client has sent to other brokers.
-    #[cold]
-    fn begin_after(self, old_routes: OldRoutes, transactional_id: Option<StrBytes>) -> Dispatch {
-        let turn = self.call.connection.hold_later_requests();
-        Dispatch::Waiting(Box::pin(async move {
-            let timeout = Duration::from_millis(self.timeout_ms.max(0) as u64);
-            old_routes.drained(&self.call.connection, timeout, self.is_idempotent()).await;
-            drop(turn);
-            response_of(self.begin(transactional_id)).await
-        }))
-    }
-
-    fn is_idempotent(&self) -> bool {
-        let mut batches = self.topics.iter().flat_map(|topic| &topic.parts).filter_map(|part| part.records.clone());
-        batches.all(|range| BatchHeader::parse(&self.frame.as_slice()[range]).is_ok_and(|it| it.has_producer_id()))
-    }
-
-    /// Appends the parts that are not done. `verdict` is about the first of them.
-    fn advance(&mut self, mut verdict: Option<Verdict>) -> Result<(), Obstacle> {
-        let (call, acks, answers) = (&self.call, self.acks, &mut self.response.responses);
+    /// Appends the parts that are not done. `judgement` is about the first of them.
+    fn append_parts(&mut self, steps: &impl Steps, mut judgement: Option<Judgement>) -> Result<(), Obstacle> {
+        let call = &self.call;
+        let acks = self.acks;
+        let answers = &mut self.response.responses;
         // With acks=1 no follower confirms that this broker leads. After this process was suspended, the answer waits
         // until the controller has confirmed it.
-        let held = acks != ACKS_ALL && !call.node.lifecycle.presence().is_certain();
-        let bytes = self.frame.unshare().map_err(|_| Obstacle::SharedFrame)?;
+        let lacks_presence = acks != ACKS_ALL && !call.node.lifecycle.presence().is_certain();
+        let frame = self.frame.unshare().map_err(|_| Obstacle::SharedFrame)?;
         for (at_topic, topic) in self.topics.iter_mut().enumerate().skip(answers.len().saturating_sub(1)) {
             if at_topic == answers.len() {
                 answers.push(TopicProduceResponse::default().with_name(take(&mut topic.name)).with_topic_id(topic.id));
             }
             let TopicProduceResponse { name, partition_responses: answers, .. } = &mut answers[at_topic];
             for (at_part, part) in topic.parts.iter_mut().enumerate().skip(answers.len()) {
-                if let Some(arrived) = self.arrived {
-                    produce_in_transaction::reject_if_late(call, arrived, part, bytes);
-                }
-                let appended = append(call, part, bytes, acks, verdict.take());
+                debug_assert_eq!(at_part, answers.len(), "each part is appended once, in its order");
+                let place = (at_topic, at_part);
+                let appended = steps.append(call, place, part, frame, acks, judgement.take());
                 match (&appended, &part.partition) {
                     (Ok(appended), Ok(partition)) => {
-                        call.count_records(
-                            Direction::Written,
-                            partition,
-                            appended.info.record_count,
-                            appended.info.bytes,
-                        );
-                        call.charge_append(partition, appended.info.bytes);
+                        let AppendInfo { record_count, bytes, .. } = appended.info;
+                        call.count_records(Direction::Written, partition, record_count, bytes);
+                        call.charge_append(partition, bytes);
                         let flushed = flush(partition, appended);
-                        let awaited = if held {
+                        let awaited = if lacks_presence {
                             Some(Awaited::Presence)
                         } else if flushed.is_some() || acks == ACKS_ALL && !is_replicated(partition, appended) {
                             Some(Awaited::Commit)
+                        } else if acks == 1 && steps.waits_for_followers(partition) {
+                            Some(Awaited::Followers)
                         } else {
-                            (acks == 1 && call.node.relay.get().is_some() && partition.is_relayed())
-                                .then_some(Awaited::Relay)
+                            None
                         };
-                        if let Some(awaited) = awaited.filter(|_| acks != 0) {
+                        if let Some(awaited) = awaited
+                            && acks != 0
+                        {
                             let required = (appended.required_offset, appended.leader_epoch);
-                            let (partition, place) = (partition.clone(), (at_topic, at_part));
+                            let partition = partition.clone();
                             self.pending.push(Pending { partition, required, flushed, awaited, place });
                         }
                     }
@@ -253,7 +237,7 @@ impl Appends {
                     _ => {}
                 }
                 if let (Ok(partition), Some(records)) = (&part.partition, &part.records)
-                    && relayed::origin(call, part).is_none()
+                    && steps.has_received(call, part)
                 {
                     call.count_transfer(Transfer::Produce, partition.key().0, records.len());
                 }
@@ -264,12 +248,12 @@ impl Appends {
     }
 
     /// Goes on in the waiting stage. The connection's later requests wait until the last part is done.
-    fn wait(mut self, mut obstacle: Obstacle) -> Dispatch {
+    fn append_after(mut self, mut obstacle: Obstacle, steps: impl Steps) -> Dispatch {
         let turn = self.call.connection.hold_later_requests();
         Dispatch::Waiting(Box::pin(async move {
             loop {
                 let mut _counted = None;
-                let verdict = match obstacle {
+                let judgement = match obstacle {
                     Obstacle::Coordinator(enlistment) => {
                         produce_in_transaction::confirm(&self.call, enlistment, &mut self.topics, &self.frame).await;
                         None
@@ -278,7 +262,7 @@ impl Appends {
                         Some(judge(&self.call, &partition, &self.frame.as_slice()[batch]).await)
                     }
                     Obstacle::HandOver(partition) => {
-                        _counted = self.wait_for(&partition, Stage::Append).await;
+                        _counted = self.while_held(&partition, Stage::Append).await;
                         None
                     }
                     Obstacle::SharedFrame => {
@@ -286,34 +270,44 @@ impl Appends {
                         return Response::close();
                     }
                 };
-                let Err(next) = self.advance(verdict) else { break };
+                let Err(next) = self.append_parts(&steps, judgement) else { break };
                 obstacle = next;
             }
             drop(turn);
-            response_of(self.answer()).await
+            response_of(steps.answer(self)).await
         }))
     }
 
-    fn answer(self) -> Dispatch {
-        let Self { call, acks, timeout_ms, mut response, pending, forwarded, in_relay, turn, .. } = self;
-        drop(turn);
-        let deadline = || Instant::now() + Duration::from_millis(timeout_ms.max(0) as u64);
-        if !forwarded.is_empty() {
-            return relayed::answer(call, acks, (response, pending), (forwarded, in_relay), deadline());
+    /// Waits until no hand-over holds the batch for `partition`. If that cannot be awaited, the batch fails.
+    pub(in crate::api) async fn while_held(&mut self, partition: &Arc<Partition>, stage: Stage) -> Option<Counted> {
+        let error = match partition.while_held(stage).await {
+            Ok(counted) => return Some(counted),
+            Err(error) => partition.refuse(error),
+        };
+        let is_held = |part: &&mut Part| part.partition.as_ref().is_ok_and(|it| Arc::ptr_eq(it, partition));
+        for part in self.topics.iter_mut().flat_map(|topic| &mut topic.parts).filter(is_held) {
+            part.partition = Err(error.clone());
         }
-        if acks == 0 {
-            return unanswered(&call, &response);
+        None
+    }
+
+    /// Answers once the appends are acknowledged.
+    pub(in crate::api) fn answer(mut self) -> Dispatch {
+        debug_assert_eq!(self.response.responses.len(), self.topics.len(), "every topic is done before the answer");
+        if self.acks == 0 {
+            return unanswered(&self.call, &self.response);
         }
-        if pending.is_empty() {
-            name_leaders(&call, &mut response);
-            return call.ready(&response);
+        if self.pending.is_empty() {
+            name_leaders(&self.call, &mut self.response);
+            return self.call.ready(&self.response);
         }
-        let deadline = deadline();
+        let deadline = Instant::now() + self.timeout();
+        let Self { call, response, pending, .. } = self;
         call.later(move |call| acknowledged(call, response, pending, deadline))
     }
 }
 
-async fn response_of(dispatched: Dispatch) -> Response {
+pub(in crate::api) async fn response_of(dispatched: Dispatch) -> Response {
     match dispatched {
         Dispatch::Ready(response) => response,
         Dispatch::Waiting(response) => response.await,
@@ -323,7 +317,7 @@ async fn response_of(dispatched: Dispatch) -> Response {
 }
 
 /// Has the validator judge a batch, and notes its first invalid record among the last refusals.
-async fn judge(call: &Call, partition: &Partition, batch: &[u8]) -> Verdict {
+async fn judge(call: &Call, partition: &Partition, batch: &[u8]) -> Judgement {
     let findings = call.node.validation.judge(partition, batch).await?;
     if let Some((_, reason)) = findings.named.first() {
         call.access().note_refusal(Fault::Schema {
@@ -400,7 +394,6 @@ fn locate(call: &Call, request: ProduceRequest, condition: Option<Offset>, frame
                 records,
                 admission: condition.map(Admission::LogEndsAt),
                 is_judged: false,
-                staged: None,
             }
         });
         Topic { parts: parts.collect(), id: topic.topic_id, name: owned(&topic.name) }
@@ -414,7 +407,7 @@ fn owned(name: &TopicName) -> TopicName {
 }
 
 /// The error of a partition whose records were not appended, and the log start offset in its answer, -1 for none.
-struct Refused {
+pub(in crate::api) struct Refused {
     error: PartitionError,
     log_start_offset: Offset,
 }
@@ -427,7 +420,7 @@ impl From<PartitionError> for Refused {
 
 impl Refused {
     /// Adds the log start offset to every error of the log itself except these, as Kafka does.
-    fn by(partition: &Partition, error: PartitionError) -> Self {
+    pub(in crate::api) fn by(partition: &Partition, error: PartitionError) -> Self {
         let log_start_offset = match error.code {
             ErrorCode::NotLeaderOrFollower
             | ErrorCode::MessageTooLarge
@@ -440,57 +433,58 @@ impl Refused {
     }
 }
 
-fn append(
+/// The checked batch of a part.
+pub(in crate::api) struct Batch<'a> {
+    pub partition: &'a Partition,
+    pub records: &'a mut [u8],
+    pub admission: &'a Admission,
+}
+
+impl Part {
+    #[inline]
+    pub(in crate::api) fn batch<'a>(&'a self, call: &Call, frame: &'a mut [u8]) -> Result<Batch<'a>, PartitionError> {
+        let partition = self.partition.as_ref().map_err(Clone::clone)?;
+        let records = self.records.clone().and_then(|range| frame.get_mut(range)).unwrap_or_default();
+        let records = produced_batch::only_batch(call.version(), records)?;
+        let admission = match &self.admission {
+            // Errors in the header are reported by the log.
+            None | Some(Admission::LogEndsAt(_))
+                if BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()) =>
+            {
+                return Err(ErrorCode::TransactionalIdAuthorizationFailed.into());
+            }
+            Some(admission) => admission,
+            None => &Admission::Unchecked,
+        };
+        Ok(Batch { partition, records, admission })
+    }
+}
+
+/// Appends a batch to its partition, under the topic's schema rules.
+#[inline]
+pub(in crate::api) fn write(
     call: &Call,
-    part: &Part,
-    frame: &mut [u8],
+    partition: &Partition,
+    records: &mut [u8],
+    admission: &Admission,
     acks: i16,
-    verdict: Option<Verdict>,
-) -> Result<Appended, Refused> {
-    let partition = part.partition.as_ref().map_err(Clone::clone)?;
-    let records = part.records.clone().and_then(|range| frame.get_mut(range)).unwrap_or_default();
-    let records = produced_batch::only_batch(call.version(), records)?;
-    let admission = match &part.admission {
-        // Errors in the header are reported by the log.
-        None | Some(Admission::LogEndsAt(_))
-            if BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()) =>
-        {
-            return Err(PartitionError::from(ErrorCode::TransactionalIdAuthorizationFailed).into());
-        }
-        Some(admission) => admission,
-        None => &Admission::Unchecked,
-    };
+    judgement: Option<Judgement>,
+) -> Result<Appended, PartitionError> {
     // The node's audit events and usage are written also to a nearly full disk, and without a key to a compacted topic.
     let origin =
         if call.connection.state.session.is_node() { ProduceOrigin::Coordinator } else { ProduceOrigin::Client };
+    let acks_all = acks == ACKS_ALL;
     let append = |records: &mut [u8], screen: Option<&mut Screen<'_>>| {
-        let append = |records: &mut [u8]| {
-            let acks_all = acks == ACKS_ALL;
-            partition.append(Append { records, origin, admission, screen, acks_all, now_ms: call.now_ms() })
-        };
-        if part.staged.is_some() || call.connection.state.is_forwarded() {
-            relayed::append(call, part, partition, records, append)
-        } else {
-            append(records)
-        }
+        partition.append(Append { records, origin, admission, screen, acks_all, now_ms: call.now_ms() })
     };
-    let (topic, rules) = (&*partition.topic().name, &partition.topic().config.load().schema_rules);
+    let topic = &*partition.topic().name;
+    let rules = &partition.topic().config.load().schema_rules;
     // No key of a topic may stop the registry, the audit log or the bill.
-    let appended = if rules.is_empty() || topic == SCHEMAS_TOPIC || call.access().is_topic_of_brokers(topic) {
+    if rules.is_empty() || topic == SCHEMAS_TOPIC || call.access().is_topic_of_brokers(topic) {
         append(records, None)
     } else {
-        call.node.validation.append(partition, rules, verdict, records, append)
-    };
-    appended.map_err(|error| {
-        // Soon after a rejection, the second code replaces the first. A new schema rule can cause the third.
-        let may_be_retry = matches!(
-            error.code,
-            ErrorCode::OutOfOrderSequenceNumber | ErrorCode::NotLeaderOrFollower | ErrorCode::InvalidRecord
-        );
-        let is_checked = may_be_retry && call.node.relay.get().is_some();
-        let as_retry = if is_checked { partition.check_older_retry(records).err() } else { None };
-        Refused::by(partition, as_retry.unwrap_or(error))
-    })
+        call.node.validation.append(partition, rules, judgement, records, append)
+    }
 }
 
 /// Flushes the records if their acknowledgement needs that. The receiver gets the outcome.

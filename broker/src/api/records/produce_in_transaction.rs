@@ -1,6 +1,5 @@
 //! The part of Produce that transactions add: the coordinator must know of a partition before records lie in it.
 
-use tokio::time::Instant;
 use weir_coordinator::Producer;
 use weir_coordinator::transaction::TransactionVersion;
 use weir_protocol::error_code::ErrorCode;
@@ -16,7 +15,7 @@ use crate::partition::PartitionError;
 /// First version whose clients know TRANSACTION_ABORTABLE.
 const FIRST_WITH_ABORTABLE: i16 = 11;
 /// First version whose clients send no AddPartitionsToTxn.
-const FIRST_OF_VERSION_2: i16 = 12;
+pub(in crate::api) const FIRST_OF_VERSION_2: i16 = 12;
 
 /// Gives each transactional batch its admission, or refuses its partition. Returns the question for the coordinator, if
 /// there is one.
@@ -44,19 +43,7 @@ pub(super) fn admit(call: &Call, id: &StrBytes, topics: &mut [Topic], frame: &Fr
     enlistment.filter(Enlistment::is_needed)
 }
 
-/// Refuses the partition of a batch that the relay has delayed beyond its transaction. Comes just before the append.
-#[inline(never)]
-pub(super) fn reject_if_late(call: &Call, arrived: Instant, part: &mut Part, frame: &[u8]) {
-    // A client of version 2 may write before the previous marker is appended. Its epoch tells the transactions apart.
-    if call.version() < FIRST_OF_VERSION_2
-        && let (Ok(partition), Some(producer)) = (&part.partition, transactional_producer(part, frame))
-        && let Err(error) = partition.local().recent_markers.check(arrived, partition.key(), producer)
-    {
-        part.partition = Err(partition.refuse(error));
-    }
-}
-
-fn transactional_producer(part: &Part, frame: &[u8]) -> Option<Producer> {
+pub(in crate::api) fn transactional_producer(part: &Part, frame: &[u8]) -> Option<Producer> {
     header(part, frame).filter(BatchHeader::is_transactional).map(|it| Producer::new(it.producer_id, it.producer_epoch))
 }
 

@@ -27,7 +27,7 @@ pub(in crate::api) struct Forwarding {
 
 impl Call {
     /// This connection's channel to `leader`. One that has ended is replaced.
-    pub(in crate::api) fn channel(&self, relay: &Arc<Relay>, leader: BrokerId) -> Rc<Channel> {
+    pub(super) fn channel(&self, relay: &Arc<Relay>, leader: BrokerId) -> Rc<Channel> {
         let mut channels = self.forwarding().channels.borrow_mut();
         channels.retain(|_, channel| channel.is_usable());
         let open = || {
@@ -38,7 +38,7 @@ impl Call {
     }
 
     /// The order of this connection's batches in each partition.
-    pub(in crate::api) fn orders(&self) -> RefMut<'_, BTreeMap<PartitionKey, Order>> {
+    pub(super) fn orders(&self) -> RefMut<'_, BTreeMap<PartitionKey, Order>> {
         self.forwarding().orders.borrow_mut()
     }
 
@@ -47,7 +47,7 @@ impl Call {
     }
 
     /// Encodes a part of this call's request, with its version and client id: both can change the leader's answer.
-    pub(in crate::api) fn frame_of<R: Request>(&self, request: &R) -> Option<Bytes> {
+    pub(super) fn frame_of<R: Request>(&self, request: &R) -> Option<Bytes> {
         let version = self.version();
         // The leader would audit a request without an id, or with the console's, as an action in the console.
         let client_id = self.header.client_id.clone().filter(|id| id.as_str() != CONSOLE_CLIENT_ID);

@@ -44,10 +44,10 @@ pub(super) struct Written {
 
 /// Exists until the leader has answered a forwarded batch, or its channel has failed; or until a staged one is appended.
 #[derive(Debug)]
-pub(in crate::api) struct Unanswered;
+pub(super) struct Unanswered;
 
 /// The brokers that a request waits for, each with its partitions.
-pub(in crate::api) struct OldRoutes {
+pub(super) struct OldRoutes {
     relay: Arc<Relay>,
     brokers: BTreeMap<BrokerId, Vec<Arc<Partition>>>,
 }
@@ -65,8 +65,7 @@ impl ConnectionState {
 
 impl Call {
     /// Notes a batch for each partition, before the request counts as activity. `None` if it need not wait.
-    #[inline(never)]
-    pub(in crate::api) fn note_batches<'p>(
+    pub(super) fn note_batches<'p>(
         &self,
         relay: &Arc<Relay>,
         partitions: impl Iterator<Item = &'p Arc<Partition>>,
@@ -97,7 +96,7 @@ impl Call {
     }
 
     /// Notes that a batch is forwarded or staged. The caller keeps the result until it has the answer.
-    pub(in crate::api) fn note_forwarded(&self, partition: &Partition) -> Rc<Unanswered> {
+    pub(super) fn note_forwarded(&self, partition: &Partition) -> Rc<Unanswered> {
         let unanswered = Rc::new(Unanswered);
         let mut inlets = self.connection.state.inlets();
         inlets.by_partition.entry(partition.key()).or_default().last_forwarded = Rc::downgrade(&unanswered);
@@ -105,13 +104,13 @@ impl Call {
     }
 
     /// The last staged request, unless it is appended. The caller waits for it, and calls [`Self::note_staged`] at once.
-    pub(in crate::api) fn take_last_staged(&self) -> Option<oneshot::Receiver<()>> {
+    pub(super) fn take_last_staged(&self) -> Option<oneshot::Receiver<()>> {
         let mut last = self.connection.state.inlets.get()?.borrow_mut().last_staged.take()?;
         matches!(last.try_recv(), Err(TryRecvError::Empty)).then_some(last)
     }
 
     /// Notes that this request is staged. The caller drops the result after its appends.
-    pub(in crate::api) fn note_staged(&self) -> oneshot::Sender<()> {
+    pub(super) fn note_staged(&self) -> oneshot::Sender<()> {
         let (sender, receiver) = oneshot::channel();
         self.connection.state.inlets().last_staged = Some(receiver);
         sender
@@ -121,7 +120,7 @@ impl Call {
 impl OldRoutes {
     /// Waits for all of them, but ends well before the client gives its request up. For an idempotent producer the
     /// wait only saves retries, so it is short.
-    pub(in crate::api) async fn drained(self, connection: &Connection, request_timeout: Duration, is_idempotent: bool) {
+    pub(super) async fn drained(self, connection: &Connection, request_timeout: Duration, is_idempotent: bool) {
         let state = &connection.state;
         let now = Instant::now();
         state.inlets().skipped_until.retain(|_, until| now < *until);
@@ -132,7 +131,7 @@ impl OldRoutes {
                 user: state.session.principal().name().to_owned(),
                 client_id: state.client_id.borrow().clone(),
                 partitions: partitions.iter().map(|partition| partition.key()).collect(),
-                includes_unread: !is_idempotent && partitions.iter().any(|partition| partition.path_switches() > 0),
+                includes_unread: !is_idempotent && partitions.iter().any(|partition| partition.reroutes() > 0),
             };
             self.drain(state, *broker, writes, limit.min(request_timeout / 2))
         });

@@ -26,12 +26,7 @@ pub(super) struct Inquiry {
 
 impl Call {
     /// The leader's answer to a fetch at `offset`, without records. The first call asks, and a later one gets the answer.
-    pub(in crate::api) fn ask_leader(
-        &self,
-        leader: BrokerId,
-        partition: &Partition,
-        offset: Offset,
-    ) -> Option<PartitionData> {
+    pub(super) fn ask_leader(&self, leader: BrokerId, partition: &Partition, offset: Offset) -> Option<PartitionData> {
         let mut inquiries = self.inquiries();
         let earlier = inquiries.remove(&partition.key()).filter(|it| it.asked == (leader, offset));
         let mut inquiry = earlier.or_else(|| self.inquire(leader, partition, offset))?;

@@ -25,14 +25,14 @@ pub(in crate::api) struct Receiving {
     /// The extents of the request that is in its ordered stage, each with its end in the frame.
     origins: RefCell<Vec<(usize, Extent)>>,
     /// The latest time at which that request can have reached the stand-in.
-    pub(in crate::api) arrived: Cell<Option<Instant>>,
+    pub(super) arrived: Cell<Option<Instant>>,
     /// Set once a request could not be assembled. No later one may overtake it.
     is_broken: Cell<bool>,
 }
 
 impl Receiving {
     /// The extent from which this range of the frame has come.
-    pub(in crate::api) fn origin(&self, range: &Range<usize>) -> Option<Extent> {
+    pub(super) fn origin(&self, range: &Range<usize>) -> Option<Extent> {
         let origins = self.origins.borrow();
         let (_, extent) = origins[origins.binary_search_by_key(&range.end, |(end, _)| *end).ok()?];
         (extent.length as usize == range.len()).then_some(extent)

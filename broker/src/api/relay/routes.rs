@@ -72,7 +72,7 @@ impl Call {
 
     /// The true leader, if a consumer may take this follower for it although it stands in no longer. The consumer would
     /// lag with the follower, and reset its position after OFFSET_OUT_OF_RANGE.
-    pub(in crate::api) fn stood_in_for(
+    pub(super) fn stood_in_for(
         &self,
         image: &MetadataImage,
         partition: &Partition,
@@ -113,7 +113,7 @@ impl Routes<'_> {
 
     /// The true leader, if this broker forwards the client's batches. Every follower in the client's zone does, so that an
     /// old route rejects nothing.
-    pub(in crate::api) fn forwards_to(&self, partition: &Partition) -> Option<BrokerId> {
+    pub(super) fn forwards_to(&self, partition: &Partition) -> Option<BrokerId> {
         let leader = self.registration(partition)?.leader;
         self.choose(leader, &[self.call.node.id()]).map(|_| leader)
     }
@@ -123,7 +123,7 @@ impl Routes<'_> {
         let registration = self.registration(partition)?;
         let near = self.stand_in(registration).filter(|_| self.image.is_relayed(&partition.topic().name));
         let version =
-            RouteVersion { path_switches: partition.path_switches(), partition_epoch: registration.partition_epoch };
+            RouteVersion { path_switches: partition.reroutes(), partition_epoch: registration.partition_epoch };
         (near.unwrap_or(registration.leader) == self.call.node.id()).then_some(version)
     }
 
@@ -139,7 +139,7 @@ impl Routes<'_> {
     fn registration(&self, partition: &Partition) -> Option<&Arc<PartitionRegistration>> {
         let topic = partition.topic();
         let has_key = || self.image.topic_configs(&topic.name).is_some_and(|it| it.contains_key("replication.path"));
-        let has_routes = partition.is_relayed() || partition.path_switches() > 0 || has_key();
+        let has_routes = partition.is_relayed() || partition.reroutes() > 0 || has_key();
         self.image.partition(topic.id, partition.index()).filter(|_| has_routes)
     }
 

@@ -19,7 +19,7 @@ use crate::partition::{Isolation, Partition, PartitionError, Reader};
 /// The longest wait for a look-up by time in the bucket. The next attempt finds the objects in memory.
 const LOOK_UP_TIMEOUT: Duration = Duration::from_millis(500);
 
-pub(super) struct Source<'a> {
+pub(super) struct SearchedLog<'a> {
     partition: &'a Arc<Partition>,
     tiering: Option<&'a Arc<Tiering>>,
     log: WholeLog<'a>,
@@ -54,7 +54,7 @@ impl Located {
     }
 }
 
-impl<'a> Source<'a> {
+impl<'a> SearchedLog<'a> {
     pub(super) fn open(
         partition: &'a Arc<Partition>,
         tiering: Option<&'a Arc<Tiering>>,

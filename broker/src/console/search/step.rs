@@ -9,7 +9,7 @@ use weir_private::search::{Bound, Found, MAX_ANSWER_BYTES, Scan, Scanned, Schema
 use weir_private::{Outcome, Refused};
 use weir_protocol::error_code::ErrorCode;
 
-use super::source::Source;
+use super::source::SearchedLog;
 use super::turn::{Buffers, take_turn};
 use crate::durability::tiering::Tiering;
 use crate::partition::{Partition, PartitionError};
@@ -68,7 +68,7 @@ impl Job {
                 answer.partitions.push((span.partition, Err(ErrorCode::NotLeaderOrFollower.into())));
                 continue;
             };
-            let outcome = Source::open(partition, self.tiering.as_ref(), step.uncommitted).and_then(|source| {
+            let outcome = SearchedLog::open(partition, self.tiering.as_ref(), step.uncommitted).and_then(|source| {
                 let offsets = source.resolve(span.from, span.until)?;
                 let scanned =
                     Scanned { remaining: offsets.clone(), offsets, unstable: source.unstable(), ..Scanned::default() };

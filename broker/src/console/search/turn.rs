@@ -12,7 +12,7 @@ use weir_private::search::{Direction, Scan, Scanned};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::RecordBuffer;
 
-use super::source::{Located, Source};
+use super::source::{Located, SearchedLog};
 use crate::partition::PartitionError;
 
 const FIRST_CHUNK_BYTES: u32 = 16 << 10;
@@ -28,7 +28,7 @@ pub(super) struct Buffers {
 
 /// Scans until about `max_bytes` are read, or the scan ends by itself.
 pub(super) fn take_turn(
-    source: &Source<'_>,
+    source: &SearchedLog<'_>,
     scan: Scan<'_>,
     max_bytes: u64,
     buffers: &mut Buffers,
@@ -45,7 +45,7 @@ pub(super) fn take_turn(
 }
 
 struct Turn<'a, 's> {
-    source: &'a Source<'a>,
+    source: &'a SearchedLog<'a>,
     scan: Scan<'s>,
     max_bytes: u64,
     buffers: &'a mut Buffers,

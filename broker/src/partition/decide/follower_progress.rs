@@ -13,7 +13,7 @@ use weir_protocol::ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 
 use super::pulse::Pulse;
 
-/// The most log ends that are kept for a relayed follower, and the least time between two of them.
+/// The most log ends that are kept for a delayed follower, and the least time between two of them.
 const MAX_GOALS: usize = 64;
 const GOAL_SPACING_MS: i64 = 50;
 
@@ -73,9 +73,9 @@ pub struct FollowerProgress {
     takes_records: bool,
     /// The leader's log end offset at the follower's last fetch.
     seen_end: Offset,
-    /// Whether its last fetch was in the relay's lane.
-    is_relayed: bool,
-    /// For a relayed follower: the earlier ends of the leader's log that it has yet to reach, with their times.
+    /// Whether it gets the records for its last fetch with a delay.
+    is_delayed: bool,
+    /// For a delayed follower: the earlier ends of the leader's log that it has yet to reach, with their times.
     goals: Vec<(Offset, i64)>,
     last_caught_up_ms: i64,
     answered: RollCall,
@@ -96,7 +96,7 @@ impl FollowerProgress {
             last_fetch_ms: i64::MIN,
             takes_records: true,
             seen_end: Offset::NONE,
-            is_relayed: false,
+            is_delayed: false,
             goals: Vec::new(),
             last_caught_up_ms: if was_in_sync { now_ms } else { i64::MIN },
             answered: RollCall::NONE,
@@ -173,7 +173,7 @@ impl FollowerProgress {
         self.last_fetch_ms = now_ms;
         self.takes_records = fetch.takes_records;
         self.seen_end = leader_end;
-        self.is_relayed = false;
+        self.is_delayed = false;
         self.answered = self.answered.max(fetch.sent_after);
         Ok(())
     }
@@ -197,10 +197,10 @@ impl FollowerProgress {
         self.pulse.take()
     }
 
-    /// Judges the last fetch as that of a follower whose records come through the bucket. Under steady load such a follower
-    /// is always an object behind, so it may take several fetches to reach an end that the leader's log has had.
-    pub(super) fn on_relayed_fetch(&mut self) {
-        self.is_relayed = true;
+    /// Judges the last fetch as that of a follower that gets its records with a delay. Under steady load such a follower
+    /// is always behind, so it may take several fetches to reach an end that the leader's log has had.
+    pub(super) fn on_delayed_fetch(&mut self) {
+        self.is_delayed = true;
         let reached = self.goals.partition_point(|(end, _)| self.log_end_offset >= Some(*end));
         for (_, at_ms) in self.goals.drain(..reached) {
             self.last_caught_up_ms = self.last_caught_up_ms.max(at_ms);
@@ -214,11 +214,11 @@ impl FollowerProgress {
     /// Whether the follower has the whole log, or had it no longer than `max_lag_ms` ago. A follower without room is
     /// given no such time: it will not get closer.
     ///
-    /// A relayed follower must also keep fetching. It may be a stand-in, and if it cannot reach this leader, neither can
+    /// A delayed follower must also keep fetching. It may pass writes on, and if it cannot reach this leader, neither can
     /// the writes that would show it to be behind.
     pub(super) fn is_caught_up(&self, now_ms: i64, leader_end: Offset, max_lag_ms: i64) -> bool {
         if self.log_end_offset == Some(leader_end) {
-            !self.is_relayed || !self.is_late(now_ms, max_lag_ms)
+            !self.is_delayed || !self.is_late(now_ms, max_lag_ms)
         } else {
             self.takes_records && !self.is_late(now_ms, max_lag_ms)
         }
@@ -282,13 +282,13 @@ mod tests {
     }
 
     #[test]
-    fn a_relayed_follower_is_in_sync_while_it_stays_an_object_behind_and_not_if_it_falls_back() {
+    fn a_delayed_follower_is_in_sync_while_it_keeps_its_distance_and_not_if_it_falls_back() {
         let is_in_sync = |records_per_fetch: i64| {
             let mut follower = FollowerProgress::new(BrokerId(2), true, 0);
             (0..100).all(|round| {
                 let leader_end = Offset(round * 10 + 15);
                 follower.on_fetch(round * 250, &fetch(round * records_per_fetch), leader_end).unwrap();
-                follower.on_relayed_fetch();
+                follower.on_delayed_fetch();
                 follower.is_caught_up(round * 250, leader_end, MAX_LAG_MS)
             })
         };
@@ -296,23 +296,23 @@ mod tests {
     }
 
     #[test]
-    fn a_relayed_follower_may_lag_by_more_than_half_of_the_allowed_time() {
+    fn a_delayed_follower_may_lag_by_more_than_half_of_the_allowed_time() {
         let mut follower = FollowerProgress::new(BrokerId(2), true, 0);
         for round in 0..20 {
             assert!(!follower.is_late(round * 650, MAX_LAG_MS), "before fetch {round}");
             follower.on_fetch(round * 650, &fetch(round), Offset(round + 3)).unwrap();
-            follower.on_relayed_fetch();
+            follower.on_delayed_fetch();
         }
     }
 
     #[test]
-    fn a_relayed_follower_with_the_whole_log_is_in_sync_only_while_it_fetches() {
+    fn a_delayed_follower_with_the_whole_log_is_in_sync_only_while_it_fetches() {
         let is_in_sync = |follower: &FollowerProgress, now_ms| follower.is_caught_up(now_ms, Offset(100), MAX_LAG_MS);
         let mut follower = FollowerProgress::new(BrokerId(2), true, 0);
         let pulse = Pulse::default();
         follower.on_fetch(10, &fetch(100), Offset(100)).unwrap();
         follower.on_session(&pulse);
-        follower.on_relayed_fetch();
+        follower.on_delayed_fetch();
         pulse.beat(5_000);
         assert!(is_in_sync(&follower, 5_000 + MAX_LAG_MS));
         assert!(!is_in_sync(&follower, 5_001 + MAX_LAG_MS));

@@ -12,8 +12,8 @@ use super::leader::LeaderState;
 /// The next stage of a client's batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
-    /// It is about to be forwarded or uploaded.
-    Relay,
+    /// It is about to leave on a longer way to the leader's log, which the election may change.
+    Transit,
     /// It is about to be appended.
     Append,
 }
@@ -66,15 +66,14 @@ impl HandOver {
 
     /// The latest time until which a batch at this stage waits; `None` if it goes on.
     pub fn holds_until_ms(&self, stage: Stage, leader_epoch: LeaderEpoch, now_ms: i64) -> Option<i64> {
-        let is_held = stage == Stage::Relay || self.log_end.is_some();
+        let is_held = stage == Stage::Transit || self.log_end.is_some();
         (is_held && self.lasts(leader_epoch, now_ms)).then_some(self.until_ms)
     }
 
-    /// Whether a replica whose hold lasts has finished `step`. It has `in_relay` requests that are forwarded or uploaded, and
-    /// not in the leader's log yet.
-    pub fn is_done(&self, step: Step, in_relay: u32, leader: Option<&LeaderState>) -> bool {
+    /// Whether a replica whose hold lasts has finished `step`. It has `in_transit` requests on their way to the leader's log.
+    pub fn is_done(&self, step: Step, in_transit: u32, leader: Option<&LeaderState>) -> bool {
         match step {
-            Step::Finish => in_relay == 0,
+            Step::Finish => in_transit == 0,
             Step::Drain => leader.zip(self.log_end).is_none_or(|(leader, end)| is_replicated(leader, end)),
             Step::Settle => false,
             Step::Resume | Step::End => true,

@@ -358,9 +358,9 @@ impl LeaderState {
         self.followers.iter_mut().filter_map(FollowerProgress::take_pulse).for_each(|pulse| pulse.stop());
     }
 
-    /// Follows [`Self::on_fetch`] for a follower whose records come through the bucket.
-    pub fn on_relayed_fetch(&mut self, broker: BrokerId) {
-        self.followers.iter_mut().filter(|it| it.broker() == broker).for_each(FollowerProgress::on_relayed_fetch);
+    /// Follows [`Self::on_fetch`] for a follower that gets its records with a delay.
+    pub fn on_delayed_fetch(&mut self, broker: BrokerId) {
+        self.followers.iter_mut().filter(|it| it.broker() == broker).for_each(FollowerProgress::on_delayed_fetch);
     }
 
     /// Applies a change of a broker's registration: a broker that was fenced no longer holds up the high watermark.

@@ -69,14 +69,14 @@ fn a_hold_ends_by_itself_if_the_controller_fails() {
 }
 
 #[test]
-fn writes_that_are_in_the_relay_are_appended_first() {
+fn writes_that_are_in_transit_are_appended_first() {
     let world = World::new();
     let leader = world.partition(1);
-    let uploading = leader.enter_relay().unwrap();
+    let in_transit = leader.enter_transit().unwrap();
     assert!(!take(&world, 1, Step::Finish));
-    assert!(leader.enter_relay().is_none());
+    assert!(leader.enter_transit().is_none());
     world.produce(1, 1).unwrap();
-    drop(uploading);
+    drop(in_transit);
     assert!(leader.is_hand_over_step_done(Step::Finish));
 }
 

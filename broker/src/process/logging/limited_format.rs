@@ -13,7 +13,7 @@ use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use super::line_limit::{LineLimits, REFILL, Verdict};
+use super::line_limit::{LineDecision, LineLimits, REFILL};
 use super::{LINES_LEFT_OUT, LogFormat};
 
 /// Formats with `inner`, within the limits.
@@ -37,11 +37,11 @@ where
             return self.inner.format_event(context, writer, event);
         }
         match self.limits.admit(metadata.callsite(), self.started.elapsed()) {
-            Verdict::LeaveOut => {
+            LineDecision::LeaveOut => {
                 LINES_LEFT_OUT.fetch_add(1, Ordering::Relaxed);
                 Ok(())
             }
-            Verdict::Write { left_out, is_last } => {
+            LineDecision::Write { left_out, is_last } => {
                 if left_out > 0 {
                     self.remark(&mut writer, metadata, &format!("{left_out} lines like the next were suppressed"))?;
                 }

@@ -18,7 +18,7 @@ pub const REFILL: Duration = Duration::from_secs(10);
 
 /// The decision about a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum LineDecision {
     /// The line is written.
     Write {
         /// Number of lines of the same place that were omitted since the previous one.
@@ -46,7 +46,7 @@ struct Budget {
 
 impl LineLimits {
     /// Whether `place` may log a line now. `now` counts from any fixed moment.
-    pub fn admit(&self, place: Identifier, now: Duration) -> Verdict {
+    pub fn admit(&self, place: Identifier, now: Duration) -> LineDecision {
         let mut budgets = self.budgets.lock();
         let full = Budget { lines: BURST_LINES, refilled_at: now, left_out: 0 };
         budgets.entry(place).or_insert(full).admit(now)
@@ -54,7 +54,7 @@ impl LineLimits {
 }
 
 impl Budget {
-    fn admit(&mut self, now: Duration) -> Verdict {
+    fn admit(&mut self, now: Duration) -> LineDecision {
         let refills = now.saturating_sub(self.refilled_at).as_nanos() / REFILL.as_nanos();
         let refills = u32::try_from(refills).unwrap_or(u32::MAX);
         if refills >= BURST_LINES - self.lines {
@@ -65,10 +65,10 @@ impl Budget {
         }
         if self.lines == 0 {
             self.left_out += 1;
-            return Verdict::LeaveOut;
+            return LineDecision::LeaveOut;
         }
         self.lines -= 1;
-        Verdict::Write { left_out: std::mem::take(&mut self.left_out), is_last: self.lines == 0 }
+        LineDecision::Write { left_out: std::mem::take(&mut self.left_out), is_last: self.lines == 0 }
     }
 }
 
@@ -80,11 +80,11 @@ mod tests {
         Budget { lines: BURST_LINES, refilled_at: Duration::ZERO, left_out: 0 }
     }
 
-    fn spend(budget: &mut Budget, lines: u32, now: Duration) -> Vec<Verdict> {
+    fn spend(budget: &mut Budget, lines: u32, now: Duration) -> Vec<LineDecision> {
         (0..lines).map(|_| budget.admit(now)).collect()
     }
 
-    const PLAIN: Verdict = Verdict::Write { left_out: 0, is_last: false };
+    const PLAIN: LineDecision = LineDecision::Write { left_out: 0, is_last: false };
 
     #[test]
     fn a_burst_is_written_and_its_last_line_says_so() {
@@ -92,17 +92,17 @@ mod tests {
         let verdicts = spend(&mut budget, BURST_LINES + 2, Duration::ZERO);
         let (last, burst) = verdicts[..BURST_LINES as usize].split_last().unwrap();
         assert!(burst.iter().all(|verdict| *verdict == PLAIN));
-        assert_eq!(*last, Verdict::Write { left_out: 0, is_last: true });
-        assert_eq!(verdicts[BURST_LINES as usize..], [Verdict::LeaveOut; 2]);
+        assert_eq!(*last, LineDecision::Write { left_out: 0, is_last: true });
+        assert_eq!(verdicts[BURST_LINES as usize..], [LineDecision::LeaveOut; 2]);
     }
 
     #[test]
     fn a_spent_budget_gets_one_line_a_period_and_tells_what_was_left_out() {
         let mut budget = budget();
         spend(&mut budget, BURST_LINES + 7, Duration::ZERO);
-        assert_eq!(budget.admit(REFILL - Duration::from_nanos(1)), Verdict::LeaveOut);
-        assert_eq!(budget.admit(REFILL), Verdict::Write { left_out: 8, is_last: true });
-        assert_eq!(budget.admit(REFILL), Verdict::LeaveOut);
+        assert_eq!(budget.admit(REFILL - Duration::from_nanos(1)), LineDecision::LeaveOut);
+        assert_eq!(budget.admit(REFILL), LineDecision::Write { left_out: 8, is_last: true });
+        assert_eq!(budget.admit(REFILL), LineDecision::LeaveOut);
     }
 
     #[test]
@@ -111,7 +111,7 @@ mod tests {
         spend(&mut budget, BURST_LINES, Duration::ZERO);
         let much_later = REFILL * (10 * BURST_LINES);
         let written = spend(&mut budget, 2 * BURST_LINES, much_later);
-        assert_eq!(written.iter().filter(|verdict| **verdict != Verdict::LeaveOut).count(), BURST_LINES as usize);
+        assert_eq!(written.iter().filter(|verdict| **verdict != LineDecision::LeaveOut).count(), BURST_LINES as usize);
     }
 
     #[test]

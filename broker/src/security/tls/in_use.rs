@@ -9,7 +9,7 @@ use super::error::Fault;
 use super::flaws::Trial;
 use super::nodes::Nodes;
 use super::peers;
-use super::source::{Loaded, Source, Uses};
+use super::source::{Loaded, TlsInputs, Uses};
 use crate::net::TlsServerConfig;
 
 /// Time after which settings that were not taken are tried again although nothing has changed. The file may have been
@@ -30,7 +30,7 @@ pub(super) struct InUse {
 
 /// The present source was not taken, so older settings are in use.
 struct Failure {
-    source: Source,
+    source: TlsInputs,
     reason: String,
     at_seconds: i64,
 }
@@ -55,8 +55,8 @@ impl InUse {
     }
 
     /// The source of these settings, as it is now.
-    pub(super) fn present_source(&self, layers: Layers<'_>) -> Source {
-        Source::of(layers, &self.listener, self.loaded.source.has_login())
+    pub(super) fn present_source(&self, layers: Layers<'_>) -> TlsInputs {
+        TlsInputs::of(layers, &self.listener, self.loaded.source.has_login())
     }
 
     /// The reason why the present source is not in use.
@@ -64,7 +64,7 @@ impl InUse {
         self.failure.as_ref().map(|failure| &*failure.reason)
     }
 
-    pub(super) fn is_due(&self, source: &Source, now_seconds: i64) -> bool {
+    pub(super) fn is_due(&self, source: &TlsInputs, now_seconds: i64) -> bool {
         match &self.failure {
             Some(failure) => *source != failure.source || now_seconds.abs_diff(failure.at_seconds) >= RETRY_SECONDS,
             None => *source != self.loaded.source,
@@ -72,7 +72,7 @@ impl InUse {
     }
 
     /// Loads `source`, unless this node alone can tell that it is worse than the settings in use.
-    pub(super) fn load(&self, source: &Source, nodes: &Nodes, now_seconds: i64) -> Result<Loaded, Fault> {
+    pub(super) fn load(&self, source: &TlsInputs, nodes: &Nodes, now_seconds: i64) -> Result<Loaded, Fault> {
         let new = source.load(self.uses(), now_seconds)?;
         if let (Some(old), Some(new)) = (&self.loaded.expiries.own, &new.expiries.own)
             && old.is_valid_at(now_seconds)
@@ -115,7 +115,7 @@ impl InUse {
     }
 
     /// Keeps the settings in use. `None` if there is nothing new to say.
-    pub(super) fn keep(&mut self, source: Source, fault: &Fault, now_seconds: i64) -> Option<Outcome> {
+    pub(super) fn keep(&mut self, source: TlsInputs, fault: &Fault, now_seconds: i64) -> Option<Outcome> {
         let reason = fault.to_string();
         let is_known = self.failure.as_ref().is_some_and(|it| it.source == source && it.reason == reason);
         self.failure = Some(Failure { source, reason: reason.clone(), at_seconds: now_seconds });

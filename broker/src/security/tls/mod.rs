@@ -50,7 +50,7 @@ use error::Fault;
 use in_use::{InUse, Outcome};
 use nodes::Nodes;
 use reload::Reload;
-use source::{Source, Uses};
+use source::{TlsInputs, Uses};
 
 pub use error::TlsSettingsError;
 pub use principal_rules::{InvalidRule, PrincipalRules};
@@ -65,7 +65,7 @@ const WARNING_INTERVAL_SECONDS: u64 = 24 * 3600;
 /// The name by which other nodes with these settings know this node on their SSL `listener`; `None` if it asks for no
 /// certificate.
 pub(crate) fn own_name(settings: &Settings, listener: &str) -> Result<Option<String>, TlsSettingsError> {
-    let name = Source::of(Layers::of_settings(settings), listener, false).own_name();
+    let name = TlsInputs::of(Layers::of_settings(settings), listener, false).own_name();
     name.map_err(|fault| TlsSettingsError { listener: listener.to_owned(), fault })
 }
 
@@ -195,7 +195,7 @@ impl Certificates {
         let index = state.in_use.iter().position(|used| used.listener == listener).unwrap_or(state.in_use.len());
         let before = state.in_use.get(index).map(InUse::uses).unwrap_or_default();
         let uses = Uses { accepts: uses.accepts || before.accepts, dials: uses.dials || before.dials };
-        let source = Source::of(self.layers(&self.changed.load()), listener, protocol.uses_sasl());
+        let source = TlsInputs::of(self.layers(&self.changed.load()), listener, protocol.uses_sasl());
         let loaded = source.load(uses, now_seconds()).map_err(error)?;
         if self.watcher.get().is_none() {
             let certificates = Arc::downgrade(self);
@@ -221,7 +221,7 @@ impl Certificates {
         sealed_settings::open(security.logins.sealing_key.as_ref(), &ConfigResource::broker(config.node_id), set)
     }
 
-    fn present_sources(&self, state: &State) -> Vec<Source> {
+    fn present_sources(&self, state: &State) -> Vec<TlsInputs> {
         let changed = self.changed.load_full();
         state.in_use.iter().map(|used| used.present_source(self.layers(&changed))).collect()
     }

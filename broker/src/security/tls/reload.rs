@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::error::Fault;
 use super::in_use::{InUse, Outcome};
 use super::nodes::Nodes;
-use super::source::{Loaded, Source};
+use super::source::{Loaded, TlsInputs};
 
 /// The new settings of the listeners whose source has changed.
 pub(super) struct Reload(Vec<Attempt>);
@@ -16,17 +16,17 @@ pub(super) struct Reload(Vec<Attempt>);
 struct Attempt {
     /// The listener's place among those in use.
     index: usize,
-    source: Source,
+    source: TlsInputs,
     loaded: Result<Loaded, Fault>,
 }
 
 impl Reload {
     /// Loads those of `sources` that are not in use. There is one source for each listener.
-    pub(super) fn load(in_use: &[InUse], sources: &[Source], nodes: &Nodes, now_seconds: i64) -> Self {
+    pub(super) fn load(in_use: &[InUse], sources: &[TlsInputs], nodes: &Nodes, now_seconds: i64) -> Self {
         let listeners = in_use.iter().zip(sources).enumerate();
         let changed =
             listeners.filter(|(_, (used, source))| used.failure().is_some() || used.loaded.source != **source);
-        let attempt = |(index, (used, source)): (usize, (&InUse, &Source))| Attempt {
+        let attempt = |(index, (used, source)): (usize, (&InUse, &TlsInputs))| Attempt {
             index,
             source: source.clone(),
             loaded: used.load(source, nodes, now_seconds),

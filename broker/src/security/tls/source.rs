@@ -23,7 +23,7 @@ const RULES: &str = "ssl.principal.mapping.rules";
 
 /// The values of a listener's keys, and the state of its files. It holds passwords, so it has no `Debug`.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) struct Source {
+pub(super) struct TlsInputs {
     /// Whether clients log in with SASL, which then names their principals.
     has_login: bool,
     keys: SslKeys,
@@ -54,7 +54,7 @@ pub(super) struct Uses {
 
 /// The settings that a source makes.
 pub(super) struct Loaded {
-    pub(super) source: Source,
+    pub(super) source: TlsInputs,
     pub(super) identity: Option<Identity>,
     /// `None` if no certificate of a peer is checked.
     pub(super) trust_store: Option<Arc<TrustStore>>,
@@ -87,7 +87,7 @@ impl Stamp {
     }
 }
 
-impl Source {
+impl TlsInputs {
     /// The present source of `listener`. Keys with the listener's prefix win over those without (KIP-103).
     pub(super) fn of(layers: Layers<'_>, listener: &str, has_login: bool) -> Self {
         // A listener's own key store also wins over the two files that are named for all listeners.

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use weir_private::numbers::{ARRIVAL_TAG, RELAY_TAG};
+use weir_private::numbers::ARRIVAL_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::fetch_response;
 use weir_protocol::messages::fetch_response::{
@@ -10,7 +10,7 @@ use weir_protocol::messages::fetch_response::{
 };
 use weir_protocol::messages::{BrokerId, FetchResponse, ProducerId, StrBytes, TopicName};
 
-use super::read_partitions::{FetchResults, PartitionResult};
+use super::read_partitions::{FetchResults, PartitionResult, Reference};
 use super::{FetchParams, Requester};
 use crate::api::call::Call;
 use crate::api::leaders::{Leader, node_endpoints};
@@ -20,7 +20,6 @@ use crate::metering::clients::Direction;
 use crate::net::{Chunk, FileSlice, Response};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, NO_SESSION};
 use crate::partition::{Partition, Read, ReplicaSide};
-use crate::relay::pieces;
 
 /// First version whose response contains the endpoints of the leaders that it names (KIP-951).
 const FIRST_VERSION_WITH_ENDPOINTS: i16 = 16;
@@ -49,7 +48,7 @@ pub(super) fn answer(call: &Call, plan: &FetchPlan, params: &FetchParams, result
 fn is_catching_up(plan: &FetchPlan, results: &FetchResults) -> bool {
     plan.partitions.iter().zip(&results.partitions).all(|(wanted, result)| match result {
         PartitionResult::Read(_, read) => read.slice.is_none() || wanted.fetch_offset < read.high_watermark,
-        PartitionResult::Relayed(..) => false,
+        PartitionResult::ByReference(..) => false,
         _ => true,
     })
 }
@@ -200,13 +199,12 @@ fn partition_data(
             let batches = (!batches.is_empty()).then_some(Chunk::Bytes(batches));
             with_read(data, call, params, (&partition, &read), batches)
         }
-        PartitionResult::Relayed(partition, read, pieces) => {
-            let message = pieces::encode(&pieces);
+        PartitionResult::ByReference(partition, read, Reference { tag, message, .. }) => {
             if let Requester::Follower { broker, .. } = params.requester {
                 call.count_transfer(Transfer::Replica(broker), partition.key().0, message.len());
             }
             let (mut data, _) = with_read(data, call, params, (&partition, &read), None);
-            data.unknown_tagged_fields.insert(RELAY_TAG, message);
+            data.unknown_tagged_fields.insert(tag, message);
             (data, None)
         }
         PartitionResult::FromBucket(partition, read, FromBucket::Later) => {

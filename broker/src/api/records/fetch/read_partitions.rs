@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ahash::AHashSet;
+use bytes::Bytes;
 use tokio::time::Instant;
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
@@ -14,14 +15,13 @@ use weir_protocol::ids::{BrokerId, Offset};
 use weir_storage::access::Access;
 
 use super::decide::{Findings, News, Urgency};
-use super::{FetchParams, Requester, misrouted, relayed};
+use super::{FetchParams, Requester, misrouted};
 use crate::api::call::Call;
 use crate::api::limiting::LimitedRead;
 use crate::durability::tiering::{FromBucket, ReadRequest, WholeLog, WholeRead};
 use crate::partition::decide::{EpochEnd, FollowerFetch};
 use crate::partition::fetch_session::{FetchPartition, FetchPlan, PartitionAnswer};
 use crate::partition::{Partition, PartitionError, PartitionKey, Placement, Read, ReadFailure, Reader, ReplicaSide};
-use crate::relay::pieces::Piece;
 use crate::security::{Operation, Resource};
 
 /// The result of reading all partitions of a request.
@@ -55,13 +55,13 @@ impl FetchResults {
 }
 
 /// A look-up that needs the disk.
-pub(super) struct ColdRead {
+pub(in crate::api) struct ColdRead {
     partition: Arc<Partition>,
     request: ReadRequest,
 }
 
 /// The reason why a partition has no result.
-pub(super) enum NoResult {
+pub(in crate::api) enum NoResult {
     /// It cannot be read.
     Failed(ReadFailure),
     /// It can be read once the disk has answered.
@@ -83,14 +83,23 @@ pub(super) enum Pass {
     Later,
 }
 
+/// Tells a follower where it finds records that the answer does not carry.
+pub(in crate::api) struct Reference {
+    /// The number of the partition's tagged field that has `message`.
+    pub tag: i32,
+    pub message: Bytes,
+    /// The size of the records.
+    pub records_bytes: usize,
+}
+
 /// The result for one partition.
-pub(super) enum PartitionResult {
+pub(in crate::api) enum PartitionResult {
     /// A read, possibly without records.
     Read(Arc<Partition>, Read),
     /// A read from the bucket, with the offsets of the log. The records may not have come yet.
     FromBucket(Arc<Partition>, Read, FromBucket),
-    /// A read whose records a follower downloads.
-    Relayed(Arc<Partition>, Read, Vec<Piece>),
+    /// A read that has a reference in the place of its records.
+    ByReference(Arc<Partition>, Read, Reference),
     /// Another replica is closer to the consumer.
     Elsewhere { replica: BrokerId, high_watermark: Offset, last_stable_offset: Offset, log_start_offset: Offset },
     /// The follower's log diverges from this one.
@@ -105,7 +114,7 @@ impl PartitionResult {
         match self {
             PartitionResult::Read(partition, _)
             | PartitionResult::FromBucket(partition, ..)
-            | PartitionResult::Relayed(partition, ..) => Some(partition.key()),
+            | PartitionResult::ByReference(partition, ..) => Some(partition.key()),
             _ => None,
         }
     }
@@ -139,7 +148,7 @@ impl PartitionResult {
         let (high_watermark, log_start_offset) = match self {
             PartitionResult::Read(_, read)
             | PartitionResult::FromBucket(_, read, _)
-            | PartitionResult::Relayed(_, read, _) => (read.high_watermark, read.log_start_offset),
+            | PartitionResult::ByReference(_, read, _) => (read.high_watermark, read.log_start_offset),
             PartitionResult::Elsewhere { high_watermark, log_start_offset, .. }
             | PartitionResult::Diverging { high_watermark, log_start_offset, .. } => {
                 (*high_watermark, *log_start_offset)
@@ -159,11 +168,11 @@ impl PartitionResult {
         }
     }
 
-    pub(super) fn records_bytes(&self) -> usize {
+    pub(in crate::api) fn records_bytes(&self) -> usize {
         match self {
             PartitionResult::Read(_, read) => read.slice.as_ref().map_or(0, |slice| slice.length as usize),
             PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => batches.len(),
-            PartitionResult::Relayed(_, _, pieces) => pieces.iter().map(Piece::size_bytes).sum(),
+            PartitionResult::ByReference(_, _, reference) => reference.records_bytes,
             _ => 0,
         }
     }
@@ -241,7 +250,8 @@ fn read_partitions(
             };
             let request = ReadRequest::new(wanted.fetch_offset, wanted.current_leader_epoch, params.reader, max_bytes);
             let request = ReadRequest { min_one, access, ..request };
-            read_partition(call, partition, &image, wanted, params, request, pass == Pass::First)
+            let read = PartitionRead { call, image: &image, params, wanted, request, is_first: pass == Pass::First };
+            (params.read_partition)(&read, partition)
         };
         let known = unchanged.next().flatten().filter(|_| !waits_for_presence);
         let result = match known.map_or_else(read, Ok) {
@@ -288,7 +298,7 @@ fn read_partitions(
                 }
             }
             PartitionResult::Read(..) => {}
-            PartitionResult::Relayed(..) => findings.urgency = Some(Urgency::MoreRecords),
+            PartitionResult::ByReference(..) => findings.urgency = Some(Urgency::MoreRecords),
             PartitionResult::FromBucket(_, _, FromBucket::Batches(batches)) => {
                 if !batches.is_empty() {
                     findings.urgency = Some(Urgency::MoreRecords);
@@ -394,138 +404,119 @@ fn authorise(call: &Call, topic: &str, params: &FetchParams) -> Result<(), Error
     }
 }
 
-fn read_partition(
-    call: &Call,
+/// The type of [`read_partition`]. Another handler of Fetch may compose the steps of a [`PartitionRead`] in its own way.
+pub(in crate::api) type ReadPartition = fn(&PartitionRead<'_>, Arc<Partition>) -> Result<PartitionResult, NoResult>;
+
+pub(in crate::api) fn read_partition(
+    read: &PartitionRead<'_>,
     partition: Arc<Partition>,
-    image: &MetadataImage,
-    wanted: &FetchPartition,
-    params: &FetchParams,
-    request: ReadRequest,
-    is_first: bool,
 ) -> Result<PartitionResult, NoResult> {
-    let log = WholeLog::new(&partition, call.node.durability.tiering());
-    match &params.requester {
-        Requester::Follower { broker, broker_epoch, sent_after } if is_first && let Some(pulse) = &params.pulse => {
-            let fetch = FollowerFetch {
-                broker: *broker,
-                broker_epoch: *broker_epoch,
-                current_leader_epoch: wanted.current_leader_epoch,
-                fetch_offset: wanted.fetch_offset,
-                last_fetched_epoch: wanted.last_fetched_epoch,
-                log_start_offset: wanted.log_start_offset,
-                takes_records: params.takes_records(wanted),
-                sent_after: *sent_after,
-            };
-            if let Some(end) = partition.on_follower_fetch(&fetch, pulse, image)? {
-                let here = log.offsets()?;
-                return Ok(PartitionResult::Diverging {
-                    end,
-                    high_watermark: here.high_watermark,
-                    log_start_offset: here.start,
-                });
-            }
-        }
-        Requester::Consumer { rack }
-            if call.node.relay.get().is_some()
-                && let Some(leader) = call.stood_in_for(image, &partition, rack, wanted.fetch_offset) =>
-        {
-            return Ok(as_leader_says(call, leader, &partition, wanted.fetch_offset)?);
-        }
-        Requester::Consumer { rack } if !rack.is_empty() && may_redirect(call, log, wanted, params, is_first) => {
-            if let Some(replica) = partition.preferred_replica(rack, wanted.fetch_offset, image) {
-                partition.check_leadership(wanted.current_leader_epoch)?;
-                let here = log.offsets()?;
-                return Ok(PartitionResult::Elsewhere {
-                    replica,
-                    high_watermark: here.high_watermark,
-                    last_stable_offset: here.last_stable,
-                    log_start_offset: here.start,
-                });
-            }
-        }
-        Requester::Follower { .. } | Requester::Consumer { .. } => {}
+    if let Some(diverging) = read.note_progress(&partition)? {
+        return Ok(diverging);
     }
-    if let (Some(can_download), Requester::Follower { broker, .. }) = (params.can_download, &params.requester)
-        && let Some(relay) = call.node.relay.get().filter(|_| partition.is_relayed())
-    {
-        if is_first {
-            partition.on_relayed_fetch(*broker);
-        }
-        let read = |request| read_log(call, partition.clone(), wanted, params, request);
-        return relayed::read(relay, &partition, image, (*broker, can_download), request, read);
+    if let Some(elsewhere) = read.closer_replica(&partition)? {
+        return Ok(elsewhere);
     }
-    if !params.is_follower()
-        && let Some(leader) = call.stands_in_for(image, &partition.topic().name, partition.index())
-    {
-        return match read_log(call, partition.clone(), wanted, params, request) {
-            Err(NoResult::Failed(failure)) if failure.error.code == ErrorCode::OffsetOutOfRange => {
-                Ok(as_leader_says(call, leader, &partition, wanted.fetch_offset)?)
-            }
-            outcome => outcome,
+    read.read_log(partition, read.request)
+}
+
+/// One read of a partition that the sender may read.
+pub(in crate::api) struct PartitionRead<'a> {
+    pub call: &'a Call,
+    pub image: &'a MetadataImage,
+    pub params: &'a FetchParams,
+    pub wanted: &'a FetchPartition,
+    pub request: ReadRequest,
+    /// Whether it is the first read of its request.
+    pub is_first: bool,
+}
+
+impl PartitionRead<'_> {
+    /// Tells the leader a follower's progress, in the first read. Returns the result if the follower's log diverges.
+    #[inline]
+    pub(in crate::api) fn note_progress(
+        &self,
+        partition: &Arc<Partition>,
+    ) -> Result<Option<PartitionResult>, NoResult> {
+        let Self { image, params, wanted, is_first, .. } = *self;
+        let Requester::Follower { broker, broker_epoch, sent_after } = params.requester else { return Ok(None) };
+        let (true, Some(pulse)) = (is_first, &params.pulse) else { return Ok(None) };
+        let fetch = FollowerFetch {
+            broker,
+            broker_epoch,
+            current_leader_epoch: wanted.current_leader_epoch,
+            fetch_offset: wanted.fetch_offset,
+            last_fetched_epoch: wanted.last_fetched_epoch,
+            log_start_offset: wanted.log_start_offset,
+            takes_records: params.takes_records(wanted),
+            sent_after,
         };
+        let Some(end) = partition.on_follower_fetch(&fetch, pulse, image)? else { return Ok(None) };
+        let here = self.whole_log(partition).offsets()?;
+        Ok(Some(PartitionResult::Diverging { end, high_watermark: here.high_watermark, log_start_offset: here.start }))
     }
-    read_log(call, partition, wanted, params, request)
-}
 
-/// The answer of a former stand-in, or of one that lacks the offset. If the leader has the offset, the consumer is sent
-/// there (KIP-392). That also moves a librdkafka that no Metadata answer moves any more.
-#[cold]
-fn as_leader_says(
-    call: &Call,
-    leader: BrokerId,
-    partition: &Partition,
-    offset: Offset,
-) -> Result<PartitionResult, ReadFailure> {
-    match call.ask_leader(leader, partition, offset) {
-        Some(answer) if answer.error_code == ErrorCode::OffsetOutOfRange.code() => {
-            Err(failed(ErrorCode::OffsetOutOfRange))
+    /// The result that sends a consumer to a replica in its rack (KIP-392).
+    #[inline]
+    pub(in crate::api) fn closer_replica(
+        &self,
+        partition: &Arc<Partition>,
+    ) -> Result<Option<PartitionResult>, NoResult> {
+        let Requester::Consumer { rack } = &self.params.requester else { return Ok(None) };
+        if rack.is_empty() || !self.may_redirect(partition) {
+            return Ok(None);
         }
-        Some(answer) if answer.error_code == 0 && call.version() >= super::FIRST_VERSION_WITH_RACK => {
-            Ok(PartitionResult::Elsewhere {
-                replica: leader,
-                high_watermark: Offset(answer.high_watermark),
-                last_stable_offset: Offset(answer.last_stable_offset),
-                log_start_offset: Offset(answer.log_start_offset),
-            })
+        let Some(replica) = partition.preferred_replica(rack, self.wanted.fetch_offset, self.image) else {
+            return Ok(None);
+        };
+        partition.check_leadership(self.wanted.current_leader_epoch)?;
+        let here = self.whole_log(partition).offsets()?;
+        Ok(Some(PartitionResult::Elsewhere {
+            replica,
+            high_watermark: here.high_watermark,
+            last_stable_offset: here.last_stable,
+            log_start_offset: here.start,
+        }))
+    }
+
+    /// Whether a read may send its consumer to a closer replica. An application moves there at once. A node's service keeps
+    /// waiting at the leader, and is sent on whenever there are records ([`weir_client::Client::fetch_batches_nearby`]).
+    fn may_redirect(&self, partition: &Arc<Partition>) -> bool {
+        if !self.call.connection.state.session.is_internal() {
+            return self.is_first;
         }
-        _ => Err(failed(ErrorCode::NotLeaderOrFollower)),
+        self.whole_log(partition).offsets().is_ok_and(|here| {
+            let end = if self.params.reader.sees_aborted() { here.last_stable } else { here.high_watermark };
+            self.wanted.fetch_offset < end
+        })
     }
-}
 
-#[inline]
-fn read_log(
-    call: &Call,
-    partition: Arc<Partition>,
-    wanted: &FetchPartition,
-    params: &FetchParams,
-    request: ReadRequest,
-) -> Result<PartitionResult, NoResult> {
-    match WholeLog::new(&partition, call.node.durability.tiering()).read(request) {
-        Ok(WholeRead::Disk(read))
-            if params.is_follower()
-                && read.slice.is_some()
-                && partition.is_cut_below(wanted.fetch_offset, wanted.last_fetched_epoch) =>
-        {
-            Err(failed(ErrorCode::NotLeaderOrFollower).into())
+    #[inline]
+    pub(in crate::api) fn read_log(
+        &self,
+        partition: Arc<Partition>,
+        request: ReadRequest,
+    ) -> Result<PartitionResult, NoResult> {
+        match self.whole_log(&partition).read(request) {
+            Ok(WholeRead::Disk(read))
+                if self.params.is_follower()
+                    && read.slice.is_some()
+                    && partition.is_cut_below(self.wanted.fetch_offset, self.wanted.last_fetched_epoch) =>
+            {
+                Err(failed(ErrorCode::NotLeaderOrFollower).into())
+            }
+            Ok(WholeRead::Disk(read)) => Ok(PartitionResult::Read(partition, read)),
+            Ok(WholeRead::Bucket(read, found)) => Ok(PartitionResult::FromBucket(partition, read, found)),
+            Err(failure) if failure.is_cold => Err(NoResult::Cold(Box::new(ColdRead { partition, request }))),
+            Err(failure) => Err(failure.into()),
         }
-        Ok(WholeRead::Disk(read)) => Ok(PartitionResult::Read(partition, read)),
-        Ok(WholeRead::Bucket(read, found)) => Ok(PartitionResult::FromBucket(partition, read, found)),
-        Err(failure) if failure.is_cold => Err(NoResult::Cold(Box::new(ColdRead { partition, request }))),
-        Err(failure) => Err(failure.into()),
+    }
+
+    fn whole_log<'p>(&'p self, partition: &'p Arc<Partition>) -> WholeLog<'p> {
+        WholeLog::new(partition, self.call.node.durability.tiering())
     }
 }
 
-/// Whether a read may send its consumer to a closer replica. An application moves there at once. A node's service keeps
-/// waiting at the leader, and is sent on whenever there are records ([`weir_client::Client::fetch_batches_nearby`]).
-fn may_redirect(call: &Call, log: WholeLog<'_>, wanted: &FetchPartition, params: &FetchParams, is_first: bool) -> bool {
-    if !call.connection.state.session.is_internal() {
-        return is_first;
-    }
-    log.offsets().is_ok_and(|here| {
-        wanted.fetch_offset < if params.reader.sees_aborted() { here.last_stable } else { here.high_watermark }
-    })
-}
-
-fn failed(code: ErrorCode) -> ReadFailure {
+pub(in crate::api) fn failed(code: ErrorCode) -> ReadFailure {
     PartitionError::from(code).into()
 }

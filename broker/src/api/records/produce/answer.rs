@@ -13,7 +13,7 @@ use weir_protocol::messages::produce_response::{
 };
 use weir_protocol::messages::{BrokerId, ProduceResponse, StrBytes};
 
-use super::{Part, Refused};
+use super::{Part, Place, Refused};
 use crate::api::call::Call;
 use crate::api::leaders::{Leader, endpoints};
 use crate::net::Dispatch;
@@ -21,19 +21,19 @@ use crate::partition::{Appended, Partition};
 
 /// First version whose answer names the current leader if this broker does not lead.
 const FIRST_VERSION_WITH_LEADERS: i16 = 10;
-/// The longest time for which a request with acks=1 waits for the followers of its relayed partitions.
+/// The longest time for which a request with acks=1 waits for followers, if it does.
 const FOLLOWER_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The conditions that an acknowledgement still waits for.
-pub(super) struct Pending {
+pub(in crate::api) struct Pending {
     pub(super) partition: Arc<Partition>,
     /// The offset that the high watermark must reach, and the leader epoch in which it must.
     pub(super) required: (Offset, LeaderEpoch),
     /// Receives the outcome of the flush, if the topic asks for one.
     pub(super) flushed: Option<oneshot::Receiver<io::Result<()>>>,
     pub(super) awaited: Awaited,
-    /// Topic and partition index of its answer in the response.
-    pub(super) place: (usize, usize),
+    /// The place of its answer in the response.
+    pub(super) place: Place,
 }
 
 /// The event that an acknowledgement waits for, after the flush.
@@ -42,8 +42,8 @@ pub(super) enum Awaited {
     Commit,
     /// This broker is sure that it still leads.
     Presence,
-    /// The followers of a relayed partition have had their time, with acks=1.
-    Relay,
+    /// The followers have the records, or have had their time. Only with acks=1.
+    Followers,
 }
 
 pub(super) fn partition_answer(
@@ -76,7 +76,7 @@ pub(super) fn partition_answer(
 
 /// Names the leaders of the partitions that this broker does not lead, and their addresses, so that the client need not
 /// ask (KIP-951).
-pub(super) fn name_leaders(call: &Call, response: &mut ProduceResponse) {
+pub(in crate::api) fn name_leaders(call: &Call, response: &mut ProduceResponse) {
     if call.version() < FIRST_VERSION_WITH_LEADERS {
         return;
     }
@@ -116,7 +116,7 @@ pub(super) fn name_leaders(call: &Call, response: &mut ProduceResponse) {
 }
 
 /// Handles acks=0, which has no answer. A failure closes the connection, as in Kafka.
-pub(super) fn unanswered(call: &Call, response: &ProduceResponse) -> Dispatch {
+pub(in crate::api) fn unanswered(call: &Call, response: &ProduceResponse) -> Dispatch {
     let failed = response.responses.iter().flat_map(|topic| &topic.partition_responses).find(|p| p.error_code != 0);
     match failed {
         None => Dispatch::None,
@@ -134,7 +134,7 @@ fn followers_deadline(now: Instant, deadline: Instant) -> Instant {
 }
 
 /// Waits for all pending acknowledgements, and puts the error of each one that fails into the response.
-pub(super) async fn acknowledged(
+pub(in crate::api) async fn acknowledged(
     call: Call,
     mut response: ProduceResponse,
     pending: Vec<Pending>,
@@ -145,7 +145,7 @@ pub(super) async fn acknowledged(
         let reached = match wait.awaited {
             Awaited::Commit => wait.partition.replicated(wait.required, wait.flushed, deadline).await,
             Awaited::Presence => call.node.still_led(&wait.partition, wait.required.1, wait.flushed, deadline).await,
-            Awaited::Relay => {
+            Awaited::Followers => {
                 let until = *for_followers.get_or_insert_with(|| followers_deadline(Instant::now(), deadline));
                 // Boxed, so that the futures of other topics do not grow.
                 Box::pin(wait.partition.replicated_if_possible(wait.required, until)).await

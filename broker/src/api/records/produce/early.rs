@@ -10,15 +10,27 @@
 use weir_protocol::ids::PartitionIndex;
 use weir_protocol::messages::ProduceRequest;
 
-use super::{FIRST_VERSION_WITH_TOPIC_IDS, locate_and_append, response_of};
+use super::{FIRST_VERSION_WITH_TOPIC_IDS, response_of};
 use crate::api::call::Call;
 use crate::net::{Dispatch, Frame};
 use crate::partition::Placement;
 use crate::security::{Operation, Resource};
 
+/// A handler of Produce.
+type Handler = fn(Call, ProduceRequest, Frame) -> Dispatch;
+
+/// Passes a request to `handle`: at once, unless its records would be lost.
+#[inline]
+pub(in crate::api) fn with_metadata(call: Call, request: ProduceRequest, frame: Frame, handle: Handler) -> Dispatch {
+    if request.acks == 0 && lacks_metadata(&call, &request) {
+        return when_caught_up(call, request, frame, handle);
+    }
+    handle(call, request, frame)
+}
+
 /// Whether the request needs a topic, a partition or an ACL that this broker does not know.
 #[inline(never)]
-pub(super) fn lacks_metadata(call: &Call, request: &ProduceRequest) -> bool {
+fn lacks_metadata(call: &Call, request: &ProduceRequest) -> bool {
     let (image, by_id) = (call.image(), call.version() >= FIRST_VERSION_WITH_TOPIC_IDS);
     request.topic_data.iter().any(|data| {
         let topic = if by_id { image.topic(data.topic_id) } else { image.topic_by_name(&data.name) };
@@ -39,11 +51,11 @@ pub(super) fn lacks_metadata(call: &Call, request: &ProduceRequest) -> bool {
 
 /// Handles the request with the controller's current metadata. The connection's later requests wait for it.
 #[cold]
-pub(super) fn append_when_caught_up(call: Call, request: ProduceRequest, frame: Frame) -> Dispatch {
+fn when_caught_up(call: Call, request: ProduceRequest, frame: Frame, handle: Handler) -> Dispatch {
     let turn = call.connection.hold_later_requests();
     Dispatch::Waiting(Box::pin(async move {
         call.node.administration.controller_client.catch_up().await;
         drop(turn);
-        response_of(locate_and_append(call, request, frame)).await
+        response_of(handle(call, request, frame)).await
     }))
 }

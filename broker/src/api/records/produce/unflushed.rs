@@ -3,28 +3,31 @@
 //! The request waits until the directory's flusher has caught up, and so do the later requests of its connection. The
 //! network thread serves other connections meanwhile.
 
-use std::time::Duration;
-
 use tokio::time::{Instant, timeout_at};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::messages::StrBytes;
 
-use super::{Appends, response_of};
+use super::{Produce, response_of};
 use crate::net::Dispatch;
 use crate::partition::PartitionError;
 
 const TOO_SLOW: &str = "the leader's disk is slower than its producers: nothing was appended";
 
-impl Appends {
-    /// Appends once the directories of all parts are below their limits. Parts that still wait at the request's timeout fail.
-    #[cold]
-    pub(super) fn begin_when_flushed(mut self, transactional_id: Option<StrBytes>) -> Dispatch {
-        let mut partitions = self.topics.iter().flat_map(|topic| &topic.parts).flat_map(|part| &part.partition);
-        if !partitions.any(|partition| partition.is_at_unflushed_limit()) {
-            return self.forward_and_append(transactional_id);
+impl Produce {
+    /// Calls `then` once the directories of all parts are below their limits. Parts that still wait at the request's timeout fail.
+    #[inline]
+    pub(in crate::api) fn below_unflushed_limit(self, then: impl FnOnce(Self) -> Dispatch + 'static) -> Dispatch {
+        if self.call.node.partitions.local().is_at_unflushed_limit()
+            && self.partitions().any(|partition| partition.is_at_unflushed_limit())
+        {
+            return self.when_flushed(then);
         }
+        then(self)
+    }
+
+    #[cold]
+    fn when_flushed(mut self, then: impl FnOnce(Self) -> Dispatch + 'static) -> Dispatch {
         let turn = self.call.connection.hold_later_requests();
-        let deadline = Instant::now() + Duration::from_millis(self.timeout_ms.max(0) as u64);
+        let deadline = Instant::now() + self.timeout();
         Dispatch::Waiting(Box::pin(async move {
             for part in self.topics.iter_mut().flat_map(|topic| &mut topic.parts) {
                 let Ok(partition) = part.partition.clone() else { continue };
@@ -37,7 +40,7 @@ impl Appends {
                 }
             }
             drop(turn);
-            response_of(self.forward_and_append(transactional_id)).await
+            response_of(then(self)).await
         }))
     }
 }

@@ -171,7 +171,7 @@ impl Partition {
         };
         self.state.on_fetch(around.now_ms, &fetch, Offset(0), None, false, None).map_err(|_| "a fetch is rejected")?;
         if self.is_relayed && !around.has(Bug::JudgeAsDirect) {
-            self.state.on_relayed_fetch(fetch.broker);
+            self.state.on_delayed_fetch(fetch.broker);
         }
         self.fetchers[follower].next_fetch_ms = around.now_ms + FETCH_WAIT_MS;
         Ok(())

@@ -1,4 +1,4 @@
-//! Produce for a relayed topic: a stand-in forwards batches, and the leader notes where they have come from.
+//! A stand-in forwards batches to their leaders, and joins the leaders' answers with its own.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -13,20 +13,19 @@ use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{BrokerId, ProducerEpoch, ProducerId};
 use weir_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use weir_protocol::messages::produce_response::PartitionProduceResponse;
-use weir_protocol::messages::{ProduceRequest, ProduceResponse, RequestKind};
+use weir_protocol::messages::{ProduceRequest, ProduceResponse, RequestKind, TransactionalId};
 use weir_protocol::records::batch::BatchHeader;
 use weir_protocol::request::{decode_body, decode_header};
 use weir_protocol::response::decode;
 
-use super::answer::{Pending, acknowledged, name_leaders, unanswered};
-use super::{Part, Topic};
 use crate::api::call::Call;
+use crate::api::records::produce::answer::{acknowledged, name_leaders, unanswered};
+use crate::api::records::produce::{Produce, Topic};
 use crate::api::relay::inlets::Unanswered;
-use crate::net::{Dispatch, Frame, Response};
-use crate::partition::{Appended, Counted, Partition, PartitionError};
+use crate::net::{Dispatch, Response};
+use crate::partition::{Counted, Partition};
 use crate::relay::decide::{Direct, Sequence};
-use crate::relay::pieces::Extent;
-use crate::relay::{Channel, Outgoing, Relay, Source};
+use crate::relay::{Channel, DepositOrigin, Outgoing, Relay};
 
 /// The part of a request that goes to one leader.
 pub(super) struct Forwarded {
@@ -49,17 +48,9 @@ struct Draft {
     batches: Vec<Batch>,
 }
 
-/// Takes the parts for which this broker stands in out of `topics`, and queues them for their leaders. `terms` is the
-/// request without its topics.
-#[inline(never)]
-pub(super) fn forward(
-    call: &Call,
-    relay: &Arc<Relay>,
-    terms: &ProduceRequest,
-    age: Duration,
-    topics: &mut [Topic],
-    frame: &mut Frame,
-) -> Vec<Forwarded> {
+/// Takes the parts for which this broker stands in out of the request, and queues them for their leaders.
+pub(super) fn forward(relay: &Arc<Relay>, produce: &mut Produce, age: Duration) -> Vec<Forwarded> {
+    let Produce { call, transactional_id, acks, timeout_ms, topics, frame, .. } = produce;
     let image = call.image();
     let Some(routes) = call.zone_routes(&image) else { return Vec::new() };
     let mut drafts = BTreeMap::<BrokerId, Draft>::new();
@@ -104,7 +95,12 @@ pub(super) fn forward(
         });
     }
     let send = |Draft { channel, topics, batches }| {
-        let request = outgoing(call, relay, terms.clone().with_topic_data(topics), age, &batches);
+        let request = ProduceRequest::default()
+            .with_transactional_id(transactional_id.clone().map(TransactionalId))
+            .with_acks(*acks)
+            .with_timeout_ms(*timeout_ms)
+            .with_topic_data(topics);
+        let request = outgoing(call, relay, request, age, &batches);
         Forwarded { answered: request.map(|request| channel.send(relay, request)), batches }
     };
     drafts.into_values().filter(|draft| !draft.batches.is_empty()).map(send).collect()
@@ -154,7 +150,7 @@ fn outgoing(
         if !registration.isr.contains(&call.node.id()) {
             return Some((range, Err(Direct::Behind)));
         }
-        Some((range, relay.deposit(Source::Forwarded, relay.readers(&image, registration), records)))
+        Some((range, relay.deposit(DepositOrigin::Forwarded, relay.readers(&image, registration), records)))
     });
     let batches = deposits.collect();
     let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
@@ -194,21 +190,15 @@ impl Forwarded {
 }
 
 /// Answers once the leaders and the local partitions have.
-#[inline(never)]
-pub(super) fn answer(
-    call: Call,
-    acks: i16,
-    (response, pending): (ProduceResponse, Vec<Pending>),
-    (forwarded, in_relay): (Vec<Forwarded>, Vec<Counted>),
-    deadline: Instant,
-) -> Dispatch {
-    let is_congested = call.node.relay.get().is_some_and(|relay| relay.is_congested());
-    let turn = is_congested.then(|| call.connection.hold_later_requests());
+pub(super) fn answer(relay: &Relay, produce: Produce, forwarded: Vec<Forwarded>, in_transit: Vec<Counted>) -> Dispatch {
+    let deadline = Instant::now() + produce.timeout();
+    let Produce { call, acks, response, pending, .. } = produce;
+    let turn = relay.is_congested().then(|| call.connection.hold_later_requests());
     Dispatch::Waiting(Box::pin(async move {
         let of_leaders = join_all(forwarded.into_iter().map(|forwarded| forwarded.answers(&call)));
         let (mut response, of_leaders) =
             tokio::join!(acknowledged(call.clone(), response, pending, deadline), of_leaders);
-        drop((turn, in_relay));
+        drop((turn, in_transit));
         for (throttle_time_ms, answers) in of_leaders {
             // Only the leader knows a partition's debt in serverless mode.
             response.throttle_time_ms = response.throttle_time_ms.max(throttle_time_ms);
@@ -226,31 +216,4 @@ pub(super) fn answer(
         name_leaders(&call, &mut response);
         call.reply(&response)
     }))
-}
-
-/// The time at which a request that begins its ordered stage has reached its first broker.
-pub(super) fn arrival(call: &Call) -> Instant {
-    call.connection.state.receiving.get().and_then(|it| it.arrived.get()).unwrap_or_else(Instant::now)
-}
-
-/// The extent from which a forwarded part has come to the leader.
-#[inline]
-pub(super) fn origin(call: &Call, part: &Part) -> Option<Extent> {
-    call.connection.state.receiving.get()?.origin(part.records.as_ref()?)
-}
-
-/// Has `append` write a batch that was forwarded or staged.
-#[inline(never)]
-pub(super) fn append(
-    call: &Call,
-    part: &Part,
-    partition: &Partition,
-    batch: &mut [u8],
-    append: impl FnOnce(&mut [u8]) -> Result<Appended, PartitionError>,
-) -> Result<Appended, PartitionError> {
-    let way = part.staged.as_deref().copied().unwrap_or_else(|| origin(call, part).ok_or(Direct::Forwarded));
-    match call.node.relay.get().filter(|_| partition.is_relayed()) {
-        Some(relay) => relay.append_uploaded(partition, way, batch, append),
-        None => append(batch),
-    }
 }
