@@ -329,6 +329,17 @@ fn readers_reach_a_log_only_over_disk_and_bucket_together() {
     }
 }
 
+/// The table of APIs branches once, into `api/relay`. Comments count too.
+#[test]
+fn produce_fetch_and_partitions_name_neither_the_relay_nor_dead_letters() {
+    const PLACES: [&str; 2] = ["api/records", "partition"];
+    const WORDS: [&str; 7] = ["relay", "stand in", "stands in", "staged", "redriv", "dead letter", "shipment"];
+    for file in PLACES.iter().flat_map(|place| sources(&repository().join("broker/src").join(place))) {
+        let text = fs::read_to_string(&file).unwrap().to_lowercase().replace(['_', '-'], " ");
+        assert_eq!(WORDS.iter().find(|word| text.contains(*word)), None, "{}", file.display());
+    }
+}
+
 #[test]
 fn only_the_quorum_depends_on_openraft() {
     let with_openraft: Vec<_> = CRATES.into_iter().filter(|name| manifest(name).contains("openraft")).collect();

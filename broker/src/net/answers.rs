@@ -78,6 +78,11 @@ impl Answers {
                 self.release(response, outbox);
             }
         }
+        debug_assert_eq!(
+            self.slots.iter().filter(|it| matches!(it, Slot::Waiting(_))).count(),
+            self.waiting,
+            "each waiting answer is polled"
+        );
         if self.slots.is_empty() && self.slots.capacity() > MAX_KEPT_SLOTS {
             self.slots = VecDeque::new();
         }

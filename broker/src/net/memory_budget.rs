@@ -40,7 +40,8 @@ impl MemoryBudget {
     }
 
     fn give(&self, bytes: u64) {
-        self.used_bytes.fetch_sub(bytes, Ordering::SeqCst);
+        let before = self.used_bytes.fetch_sub(bytes, Ordering::SeqCst);
+        debug_assert!(before >= bytes, "only reserved memory is returned");
         self.wake_waiting();
     }
 
@@ -100,6 +101,7 @@ impl Reservation {
         }
         self.bytes = bytes;
         if bytes == 0 && self.overdraws {
+            debug_assert!(self.budget.overdrawn.load(Ordering::SeqCst), "only one connection overdraws");
             self.overdraws = false;
             self.budget.overdrawn.store(false, Ordering::SeqCst);
             self.budget.wake_waiting();

@@ -75,6 +75,8 @@ impl Outbox {
                 self.chunks.pop_front();
             }
         }
+        debug_assert!(!self.chunks.is_empty() || self.memory_bytes == 0, "an empty outbox counts no memory");
+        debug_assert!(self.chunks.front().is_none_or(|it| !it.is_empty()), "the first chunk has bytes to send");
         if self.chunks.is_empty() && self.chunks.capacity() > MAX_KEPT_CHUNKS {
             self.chunks = VecDeque::new();
         }

@@ -210,9 +210,15 @@ impl Partition {
         append: impl FnOnce(&Log) -> Result<AppendInfo, PartitionError>,
     ) -> Result<AppendInfo, PartitionError> {
         let log = held.log();
+        debug_assert!(
+            held.tenure().check_leadership(LeaderEpoch::NONE).is_ok(),
+            "nothing is written after a leadership"
+        );
+        debug_assert!(self.opened_log().is_some_and(|it| Arc::ptr_eq(&it, log)), "no move replaces a log that is held");
         if let Some(state) = held.leader_state() {
             return self.append_with_followers(log, state, acks_all, append);
         }
+        debug_assert_eq!(held.tenure().role(), Role::Sole, "a leader with followers commits nothing alone");
         let mut info = append(log)?;
         self.flush_unreplicated(log, &mut info, acks_all);
         // A repeated batch adds nothing, and records appended after its first attempt may not be flushed yet.

@@ -255,6 +255,7 @@ impl Partition {
         if tenure.role() != Role::Follower || tenure.registration().leader_epoch != fetched.leader_epoch {
             return Err(FollowError::Over);
         }
+        debug_assert!(tenure.known_leader_state().is_none(), "a follower has no leader state");
         let mut following = self.following.try_lock().ok_or(FollowError::Overtaken)?;
         if held.log().log_end_offset() != fetched.fetch_offset {
             return Err(FollowError::Overtaken);

@@ -22,7 +22,8 @@ pub(crate) struct Counted {
 
 impl Drop for Counted {
     fn drop(&mut self) {
-        (self.counter)(&self.partition).fetch_sub(1, Ordering::Release);
+        let before = (self.counter)(&self.partition).fetch_sub(1, Ordering::Release);
+        debug_assert!(before > 0, "a request is counted until it is dropped");
     }
 }
 

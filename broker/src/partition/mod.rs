@@ -415,6 +415,7 @@ impl Partition {
 
     /// Deletes the log of a replica that is no longer here; a second time does nothing.
     pub(crate) fn delete(&self) -> Result<(), DeleteError> {
+        debug_assert!(self.is_gone(), "only the log of a replica that has left is deleted");
         let mut files = self.files.lock();
         if files.deleted {
             return Ok(());

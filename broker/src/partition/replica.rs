@@ -39,6 +39,7 @@ impl Replica {
 
     /// Sets the log when it is opened.
     pub(super) fn open(&self, log: Arc<Log>) {
+        debug_assert!(self.log.load().is_none(), "only a move replaces an open log");
         self.log.store(Some(log));
     }
 
@@ -123,6 +124,7 @@ impl Held<'_> {
     pub(super) fn leader_state(&self) -> Option<&Mutex<LeaderState>> {
         self.tenure.leader_state_or(|| {
             let (log, registration, local) = (&self.log, self.tenure.registration(), &self.partition.local);
+            debug_assert_eq!(registration.leader, local.id(), "only the elected broker has a leader state");
             let log_end = log.log_end_offset();
             self.partition.begin_epoch(log, registration.leader_epoch);
             let is_flushed = log.config().flush_messages == 1;

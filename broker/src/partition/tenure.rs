@@ -60,6 +60,10 @@ impl Tenure {
         if change != RoleChange::None {
             self.forget_leader_state();
         }
+        debug_assert!(
+            self.role() == Role::Leader || self.leader_state.get().is_none(),
+            "a leader state ends with its role"
+        );
         change
     }
 
@@ -74,6 +78,7 @@ impl Tenure {
     }
 
     fn end_leadership(&mut self, committed_end: Offset) {
+        debug_assert!(self.leads(), "only a leadership leaves writes to acknowledge");
         let epochs = self.leads_since..=self.registration().leader_epoch;
         self.ended = Some(Box::new(Ended { epochs, committed_end }));
     }

@@ -81,7 +81,8 @@ pub(crate) struct Queued(Arc<Relay>, u64);
 
 impl Drop for Queued {
     fn drop(&mut self) {
-        self.0.report.queued_bytes.fetch_sub(self.1, Ordering::Relaxed);
+        let before = self.0.report.queued_bytes.fetch_sub(self.1, Ordering::Relaxed);
+        debug_assert!(before >= self.1, "queued bytes are released once");
     }
 }
 
@@ -218,6 +219,7 @@ async fn describe(relay: &Relay, leader: BrokerId, request: &Outgoing, deadline:
     let mut pieces = Vec::new();
     let mut described = 0;
     for (range, way) in &request.batches {
+        debug_assert!(described <= range.start, "a request's batches ascend");
         let extent = match way {
             Ok(deposit) => tokio::select! {
                 biased;
@@ -233,6 +235,11 @@ async fn describe(relay: &Relay, leader: BrokerId, request: &Outgoing, deadline:
         }
     }
     pieces.push(Piece { literal: request.frame.slice(described..), extent: None });
+    debug_assert_eq!(
+        pieces.iter().map(Piece::size_bytes).sum::<usize>(),
+        request.frame.len(),
+        "the pieces are the frame"
+    );
     pieces
 }
 

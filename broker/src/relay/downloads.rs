@@ -96,6 +96,7 @@ impl Cache {
     fn remove(&mut self, section: &Section) {
         if self.sections.remove(section).is_some() {
             self.bytes -= section.length as usize;
+            debug_assert!(!self.sections.is_empty() || self.bytes == 0, "the cache counts only its sections");
         }
     }
 }
@@ -147,6 +148,7 @@ impl Relay {
 
     /// Keeps the parts of an uploaded section that this broker will read as a follower.
     pub(super) fn keep(&self, section: Section, content: Content) {
+        debug_assert!(content.0.is_sorted_by_key(|(start, _)| *start), "the parts of a section ascend");
         let unread_bytes = content.0.iter().map(|(_, part)| part.len()).sum();
         let download = Arc::new(SetOnce::new_with(Some(Some(content))));
         self.cache.lock().insert(self.now_ms(), section, Cached { download, unread_bytes });

@@ -125,7 +125,9 @@ impl Relay {
         if let Some((offsets, location)) = run {
             leadership.ledger.insert(self.now_ms(), offsets, || Place::Known(location));
         }
-        if let Some(at) = leadership.appending.iter().position(|it| *it == log_end) {
+        let noted = leadership.appending.iter().position(|it| *it == log_end);
+        debug_assert!(noted.is_some(), "an append is noted while it runs");
+        if let Some(at) = noted {
             leadership.appending.swap_remove(at);
         }
         outcome
@@ -156,6 +158,7 @@ impl Leadership {
 
 /// Describes an appended `batch` that is in the bucket at `origin` with the header `sent`.
 fn with_final_header(origin: Extent, sent: &[u8], batch: &[u8]) -> Piece {
+    debug_assert!(batch.len() <= origin.length as usize, "the extent has the whole batch");
     let changed = sent.iter().zip(batch).rposition(|(sent, stored)| sent != stored).map_or(0, |last| last + 1);
     let (head, rest) = batch.split_at(changed);
     let extent =

@@ -148,6 +148,7 @@ impl Relay {
     }
 
     async fn upload(self: Arc<Self>, sections: Vec<OpenSection>, bytes: usize) {
+        debug_assert_eq!(sections.iter().map(|it| it.length as usize).sum::<usize>(), bytes, "an object is its round");
         hold_point::reach("relay-before-upload");
         let object = self.put(sections.iter().flat_map(|section| section.batches.iter().cloned()).collect()).await;
         hold_point::reach("relay-after-upload");
@@ -155,6 +156,11 @@ impl Relay {
         let Some(object) = object else { return give_up(&sections, Direct::Failed) };
         let mut start = 0;
         for OpenSection { batches, length, is_announced, forwarded, fate } in sections {
+            debug_assert_eq!(
+                batches.iter().map(Bytes::len).sum::<usize>(),
+                length as usize,
+                "a section is its batches"
+            );
             // A staged request must copy its frame if that is still shared when it is appended.
             drop(batches);
             let section = Section { object, start, length };

@@ -253,6 +253,8 @@ impl Fetch {
     }
 
     fn answer(mut self) -> Response {
+        debug_assert!(self.results.is_finished(), "no partition still waits for the disk");
+        debug_assert_eq!(self.results.partitions.len(), self.plan.partitions.len(), "every partition has one result");
         let in_session = self.plan.incremental.is_some() || self.plan.started.is_some();
         if in_session {
             self.watch();

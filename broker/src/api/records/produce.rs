@@ -221,6 +221,10 @@ impl Produce {
                         if let Some(awaited) = awaited
                             && acks != 0
                         {
+                            debug_assert!(
+                                flushed.is_none() || !matches!(awaited, Awaited::Followers),
+                                "no answer skips its flush"
+                            );
                             let required = (appended.required_offset, appended.leader_epoch);
                             let partition = partition.clone();
                             self.pending.push(Pending { partition, required, flushed, awaited, place });
@@ -294,6 +298,13 @@ impl Produce {
     /// Answers once the appends are acknowledged.
     pub(in crate::api) fn answer(mut self) -> Dispatch {
         debug_assert_eq!(self.response.responses.len(), self.topics.len(), "every topic is done before the answer");
+        debug_assert!(
+            self.topics
+                .iter()
+                .zip(&self.response.responses)
+                .all(|(it, done)| it.parts.len() == done.partition_responses.len()),
+            "every part has one answer"
+        );
         if self.acks == 0 {
             return unanswered(&self.call, &self.response);
         }

@@ -112,7 +112,8 @@ impl Call {
     /// Notes that this request is staged. The caller drops the result after its appends.
     pub(super) fn note_staged(&self) -> oneshot::Sender<()> {
         let (sender, receiver) = oneshot::channel();
-        self.connection.state.inlets().last_staged = Some(receiver);
+        let previous = self.connection.state.inlets().last_staged.replace(receiver);
+        debug_assert!(previous.is_none(), "a staged request waits for the one before it");
         sender
     }
 }

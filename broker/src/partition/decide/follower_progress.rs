@@ -201,6 +201,7 @@ impl FollowerProgress {
     /// is always behind, so it may take several fetches to reach an end that the leader's log has had.
     pub(super) fn on_delayed_fetch(&mut self) {
         self.is_delayed = true;
+        debug_assert!(self.goals.is_sorted_by_key(|(end, _)| *end), "the goals rise with the leader's log");
         let reached = self.goals.partition_point(|(end, _)| self.log_end_offset >= Some(*end));
         for (_, at_ms) in self.goals.drain(..reached) {
             self.last_caught_up_ms = self.last_caught_up_ms.max(at_ms);

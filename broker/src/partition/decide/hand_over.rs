@@ -50,6 +50,10 @@ impl HandOver {
             Step::Resume => return None,
             Step::Settle | Step::End => return before,
         };
+        debug_assert!(
+            log_end.is_some() || before.is_none_or(|it| it.log_end.is_none()),
+            "appends stay held until the hold ends"
+        );
         Some(Self { leader_epoch: notice.leader_epoch, until_ms: now_ms + HOLD_LIMIT.as_millis() as i64, log_end })
     }
 

@@ -166,6 +166,11 @@ impl InSyncReplicas {
         added: Option<BrokerId>,
         epoch_of: impl Fn(BrokerId) -> BrokerEpoch,
     ) -> Vec<IsrMember> {
+        debug_assert!(!self.is_pending(), "at most one proposal is pending");
+        debug_assert!(
+            added.is_none_or(|it| !self.committed.contains(&it)),
+            "a replica joins only from outside the ISR"
+        );
         let kept = self.committed.iter().copied().filter(|broker| keep(*broker));
         kept.chain(added).map(|broker| IsrMember { broker, broker_epoch: epoch_of(broker) }).collect()
     }

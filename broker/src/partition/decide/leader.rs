@@ -284,6 +284,7 @@ impl LeaderState {
             }
         }
         self.stored_end = self.stored_end.max(stored_end).min(self.log_end);
+        debug_assert!(self.high_watermark <= self.log_end, "a leader's log never shrinks");
         self.advance_high_watermark(now_ms)
     }
 
@@ -480,6 +481,14 @@ impl LeaderState {
         let moved = everyone_has > self.high_watermark;
         if moved {
             debug_assert!(everyone_has <= self.log_end, "the high watermark stays within the log");
+            debug_assert!(everyone_has <= self.stored_end, "the high watermark follows the flush");
+            debug_assert!(!self.isr.has_eligible(), "nothing is committed while there are eligible leader replicas");
+            debug_assert!(
+                self.followers
+                    .iter()
+                    .all(|it| !self.isr.is_in_maximal(it.broker()) || it.log_end_offset() >= Some(everyone_has)),
+                "every replica that may be in sync has the committed records"
+            );
             self.high_watermark = everyone_has;
         }
         moved.then_some(everyone_has)

@@ -77,6 +77,7 @@ impl Slots {
 
     /// Ends a session if one must make way for a new one with `size` partitions. Returns whether there was one.
     pub(super) fn make_way(&mut self, size: usize, now_ms: i64) -> bool {
+        debug_assert!(self.by_size.len() <= self.sessions.len(), "only live sessions are ordered by size");
         let idle = self.find_idle(now_ms);
         let smaller = || self.by_size.first().filter(|(smallest, _)| *smallest < size).map(|(_, id)| *id);
         let Some(id) = idle.or_else(smaller) else { return false };

@@ -96,6 +96,7 @@ impl<P> Ledger<P> {
         if self.runs.len() == MAX_RUNS {
             self.runs.pop_first();
         }
+        debug_assert!(self.runs.range(offsets.clone()).next().is_none(), "runs never overlap");
         self.runs.insert(offsets.start, Run { end: offsets.end, noted_ms: now_ms, place: place() });
     }
 
@@ -115,6 +116,7 @@ impl<P> Ledger<P> {
                 return Plan::Wait;
             }
             let until = end.or_else(|| self.next_start(wanted.from)).unwrap_or(self.searched_to);
+            debug_assert!(until > wanted.from, "a direct answer brings the follower forward");
             return Plan::Direct { until: Some(until), reason: Direct::Behind };
         };
         // A slow store can keep a follower falling behind although no request times out.

@@ -43,6 +43,7 @@ impl Order {
             return false;
         }
         self.awaited.retain(|(awaited, _)| batch.is_none_or(|batch| batch.producer != awaited.producer));
+        debug_assert!(self.in_flight == 0 || self.channel == channel, "the batches in flight share one channel");
         self.channel = channel;
         self.in_flight += 1;
         true

@@ -78,6 +78,7 @@ impl Relayed {
                 let _ = previous.await;
             }
             for (place, deposit) in deposits {
+                debug_assert!(!self.staged.contains_key(&place), "a batch takes one way");
                 let way = deposit.delivered(deadline).await;
                 self.staged.insert(place, way);
             }
