@@ -164,6 +164,10 @@ impl Plan {
 
     /// The rounds that follow it, once `image` has its outcome.
     pub fn after_election(&self, image: &MetadataImage) -> Vec<Round> {
+        debug_assert!(
+            self.replicas.iter().all(|(broker, _)| self.brokers.contains(broker)),
+            "a broker is drained, and would miss the end of the hand-over"
+        );
         let is_unchanged = |(_, notice): &&(BrokerId, Notice)| {
             image.partition(notice.topic_id, notice.partition).is_some_and(|it| it.leader_epoch == notice.leader_epoch)
         };

@@ -13,7 +13,7 @@ use weir_admin::records::payload::Part;
 use weir_client::naming::Naming;
 use weir_delivery::filter::query::{Matcher, SchemaSource};
 use weir_private::Refused;
-use weir_private::search::{self, Filter, TopicRights, Verdict};
+use weir_private::search::{self, Filter, MatchOutcome, TopicRights};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::records::RecordView;
 use weir_schema::Schema;
@@ -71,8 +71,8 @@ impl search::Matcher for Contained {
         contain(|| self.0.begin_batch(records));
     }
 
-    fn judge(&mut self, record: &RecordView<'_>, timestamp_ms: i64) -> Verdict {
-        contain(|| self.0.judge(record, timestamp_ms)).unwrap_or(Verdict::Undecoded)
+    fn judge(&mut self, record: &RecordView<'_>, timestamp_ms: i64) -> MatchOutcome {
+        contain(|| self.0.judge(record, timestamp_ms)).unwrap_or(MatchOutcome::Undecoded)
     }
 
     fn unseen_fields(&self) -> Option<Vec<String>> {

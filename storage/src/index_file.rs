@@ -112,6 +112,8 @@ impl<const BYTES: usize> IndexTail<BYTES> {
         let excess = self.entries.len().saturating_sub(KEEP_ENTRIES).min(in_file);
         self.entries.drain(..excess);
         self.first += excess as u32;
+        debug_assert!(self.first <= self.written, "entries are neither in the file nor in memory");
+        debug_assert!(self.first == 0 || !self.entries.is_empty(), "the last entry has left memory");
     }
 }
 

@@ -84,6 +84,10 @@ impl LeaderEpochCache {
         self.dirty_from = None;
     }
 
+    fn ascends(&self) -> bool {
+        self.entries.is_sorted_by(|one, next| one.epoch < next.epoch && one.start_offset < next.start_offset)
+    }
+
     fn note_change(&mut self, offset: Offset) {
         self.dirty_from = Some(self.dirty_from.map_or(offset, |from| from.min(offset)));
     }
@@ -94,6 +98,7 @@ impl LeaderEpochCache {
         if self.dirty_from.is_none() {
             return Ok(false);
         }
+        debug_assert!(self.ascends(), "leader epochs would be stored out of order");
         checkpoint::replace(&dir.join(LEADER_EPOCH_FILE), checkpoint::encode(&self.entries).as_bytes(), durability)?;
         self.dirty_from = None;
         self.has_file = true;
@@ -190,6 +195,7 @@ impl LeaderEpochCache {
         }
         self.entries.drain(..holder);
         self.entries[0].start_offset = start_offset;
+        debug_assert!(self.ascends(), "the first epoch starts within a later one");
         self.note_change(Offset(0));
     }
 

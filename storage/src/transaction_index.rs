@@ -156,9 +156,11 @@ impl TransactionIndex {
     /// Adds an entry in memory; [`Self::write_out`] writes it to the file. Its marker is the last one in the log, so
     /// entries of later markers are dropped.
     pub fn push(&mut self, entry: AbortedTransaction) -> io::Result<()> {
+        debug_assert_ne!(self.written, usize::MAX, "a sealed index gets an entry");
         if entry.last_offset <= self.last_offset {
             self.truncate_to(entry.last_offset)?;
         }
+        debug_assert!(self.is_empty() || self.last_offset < entry.last_offset, "markers are out of order");
         self.last_offset = entry.last_offset;
         self.unwritten.push(entry);
         Ok(())

@@ -17,7 +17,7 @@ use super::{Key, Text};
 /// The layer that a value comes from, with the protocol's number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(i8)]
-pub enum Source {
+pub enum ConfigSource {
     /// Set on the topic.
     DynamicTopic = 1,
     /// Set on this broker while it ran.
@@ -42,7 +42,7 @@ pub struct Entry {
     /// Its value, in the unit of `name`.
     pub value: String,
     /// The layer.
-    pub source: Source,
+    pub source: ConfigSource,
 }
 
 /// A key with its effective value, and its values in all layers.
@@ -55,7 +55,7 @@ pub struct Effective {
     /// The effective value, in the key's own unit; `None` is Kafka's null.
     pub value: Option<String>,
     /// The layer of the effective value.
-    pub source: Source,
+    pub source: ConfigSource,
     /// The values in every layer that sets the key, the effective one first.
     pub synonyms: Vec<Entry>,
 }
@@ -67,7 +67,7 @@ impl Effective {
         value: Option<String>,
         synonyms: Vec<Entry>,
     ) -> Self {
-        let source = synonyms.first().map_or(Source::Default, |entry| entry.source);
+        let source = synonyms.first().map_or(ConfigSource::Default, |entry| entry.source);
         let value = value.map(|value| definition.canonical(&value).into_owned());
         Self { name, definition, value, source, synonyms }
     }
@@ -77,7 +77,8 @@ impl Effective {
 pub static NOTHING_SET: ResourceConfigs = ResourceConfigs::new();
 
 /// The layers in which a broker key can be set, in order of precedence. The key's default comes last.
-const SET: [Source; 3] = [Source::DynamicBroker, Source::DynamicDefaultBroker, Source::StaticBroker];
+const SET: [ConfigSource; 3] =
+    [ConfigSource::DynamicBroker, ConfigSource::DynamicDefaultBroker, ConfigSource::StaticBroker];
 
 /// The layers of settings that apply to a broker, its topics and its groups.
 #[derive(Clone, Copy, Debug)]
@@ -99,13 +100,13 @@ impl<'a> Layers<'a> {
 
 impl Layers<'_> {
     /// The value of `name` in the layer `source`. Blanks around it are removed, because a stored value may have them.
-    fn at(&self, source: Source, name: &str) -> Option<&str> {
+    fn at(&self, source: ConfigSource, name: &str) -> Option<&str> {
         let value = match source {
-            Source::DynamicBroker => self.broker.get(name).map(|value| &**value),
-            Source::DynamicDefaultBroker => self.cluster.get(name).map(|value| &**value),
-            Source::StaticBroker => self.settings.set(name),
-            Source::Default => broker_key(name)?.default,
-            Source::DynamicTopic | Source::ClientMetrics | Source::Group => None,
+            ConfigSource::DynamicBroker => self.broker.get(name).map(|value| &**value),
+            ConfigSource::DynamicDefaultBroker => self.cluster.get(name).map(|value| &**value),
+            ConfigSource::StaticBroker => self.settings.set(name),
+            ConfigSource::Default => broker_key(name)?.default,
+            ConfigSource::DynamicTopic | ConfigSource::ClientMetrics | ConfigSource::Group => None,
         };
         value.map(str::trim)
     }
@@ -115,7 +116,7 @@ impl Layers<'_> {
         let entry = |source, name: &Cow<'static, str>| {
             Some(Entry { name: name.clone(), value: self.at(source, name)?.to_owned(), source })
         };
-        let layers = SET.into_iter().chain([Source::Default]);
+        let layers = SET.into_iter().chain([ConfigSource::Default]);
         layers.flat_map(|source| names.iter().filter_map(move |name| entry(source, name))).collect()
     }
 
@@ -195,11 +196,11 @@ impl Layers<'_> {
         let names: Vec<_> = key.synonyms.iter().map(|(name, _)| Cow::Borrowed(*name)).collect();
         let mut synonyms = self.entries(&names);
         // Kafka lists no default that belongs to another key than the first.
-        if synonyms.first().is_some_and(|entry| entry.source == Source::Default && entry.name != names[0]) {
+        if synonyms.first().is_some_and(|entry| entry.source == ConfigSource::Default && entry.name != names[0]) {
             synonyms.clear();
         }
         if let Some(set) = topic.get(definition.name) {
-            synonyms.insert(0, entry(definition.name, &definition.canonical(set), Source::DynamicTopic));
+            synonyms.insert(0, entry(definition.name, &definition.canonical(set), ConfigSource::DynamicTopic));
         }
         let value = self.topic_text(topic, key).map(Cow::into_owned);
         Effective::of(Cow::Borrowed(definition.name), definition, value, synonyms)
@@ -218,13 +219,13 @@ impl Layers<'_> {
         let (mut value, mut synonyms) = match brokers {
             Some(brokers) => (brokers.value, brokers.synonyms),
             None => {
-                let default = definition.default.map(|value| entry(definition.name, value, Source::Default));
+                let default = definition.default.map(|value| entry(definition.name, value, ConfigSource::Default));
                 (definition.default.map(str::to_owned), default.into_iter().collect())
             }
         };
         if let Some(set) = group.get(definition.name) {
             value = Some(set.to_string());
-            synonyms.insert(0, entry(definition.name, set.trim(), Source::Group));
+            synonyms.insert(0, entry(definition.name, set.trim(), ConfigSource::Group));
         }
         Effective::of(Cow::Borrowed(definition.name), definition, value, synonyms)
     }
@@ -238,7 +239,7 @@ impl Layers<'_> {
 /// The value that was set on another broker while it ran. Its other layers are unknown here.
 pub fn other_broker_value(broker: &ResourceConfigs, name: &str) -> Option<Effective> {
     let (definition, value) = (broker_key(name)?, broker.get(name)?.trim());
-    let synonyms = vec![entry(definition.name, value, Source::DynamicBroker)];
+    let synonyms = vec![entry(definition.name, value, ConfigSource::DynamicBroker)];
     Some(Effective::of(Cow::Borrowed(definition.name), definition, Some(value.to_owned()), synonyms))
 }
 
@@ -246,11 +247,12 @@ pub fn other_broker_value(broker: &ResourceConfigs, name: &str) -> Option<Effect
 pub fn client_metrics_value(subscription: &ResourceConfigs, definition: &'static Definition) -> Effective {
     let set = subscription.get(definition.name);
     let value = set.map(|value| value.to_string()).or_else(|| definition.default.map(str::to_owned));
-    let synonyms = set.map(|value| entry(definition.name, value.trim(), Source::ClientMetrics)).into_iter().collect();
+    let synonyms =
+        set.map(|value| entry(definition.name, value.trim(), ConfigSource::ClientMetrics)).into_iter().collect();
     Effective::of(Cow::Borrowed(definition.name), definition, value, synonyms)
 }
 
-fn entry(name: &'static str, value: &str, source: Source) -> Entry {
+fn entry(name: &'static str, value: &str, source: ConfigSource) -> Entry {
     Entry { name: Cow::Borrowed(name), value: value.to_owned(), source }
 }
 
@@ -296,7 +298,7 @@ mod tests {
         effective.synonyms.iter().map(|entry| format!("{}={}", entry.name, entry.value)).collect()
     }
 
-    fn check(topic: &[(&str, &str)], cluster: &[(&str, &str)], file: &[&str], expected: (&str, Source)) {
+    fn check(topic: &[(&str, &str)], cluster: &[(&str, &str)], file: &[&str], expected: (&str, ConfigSource)) {
         let (broker, cluster, settings) = (configs(&[]), configs(cluster), settings(file));
         let layers = Layers { broker: &broker, cluster: &cluster, settings: &settings };
         let found = layers.topic_value(&configs(topic), topic_key("retention.ms").unwrap());
@@ -306,17 +308,17 @@ mod tests {
     #[test]
     fn the_topic_wins_then_the_cluster_then_the_file_then_the_default() {
         let cluster = [("log.retention.ms", "6")];
-        check(&[("retention.ms", "5")], &cluster, &["log.retention.ms=7"], ("5", Source::DynamicTopic));
-        check(&[], &cluster, &["log.retention.ms=7"], ("6", Source::DynamicDefaultBroker));
-        check(&[], &[], &["log.retention.ms=7"], ("7", Source::StaticBroker));
-        check(&[], &[], &[], ("604800000", Source::Default));
+        check(&[("retention.ms", "5")], &cluster, &["log.retention.ms=7"], ("5", ConfigSource::DynamicTopic));
+        check(&[], &cluster, &["log.retention.ms=7"], ("6", ConfigSource::DynamicDefaultBroker));
+        check(&[], &[], &["log.retention.ms=7"], ("7", ConfigSource::StaticBroker));
+        check(&[], &[], &[], ("604800000", ConfigSource::Default));
     }
 
     #[test]
     fn the_finer_unit_wins_and_the_coarser_is_converted() {
-        check(&[], &[], &["log.retention.hours=2", "log.retention.minutes=3"], ("180000", Source::StaticBroker));
-        check(&[], &[], &["log.retention.hours=2"], ("7200000", Source::StaticBroker));
-        check(&[], &[], &["log.retention.hours=-1"], ("-1", Source::StaticBroker));
+        check(&[], &[], &["log.retention.hours=2", "log.retention.minutes=3"], ("180000", ConfigSource::StaticBroker));
+        check(&[], &[], &["log.retention.hours=2"], ("7200000", ConfigSource::StaticBroker));
+        check(&[], &[], &["log.retention.hours=-1"], ("-1", ConfigSource::StaticBroker));
     }
 
     #[test]
@@ -339,7 +341,7 @@ mod tests {
         assert_eq!(shown(&value("log.retention.ms")), ["log.retention.ms=-1", "log.retention.hours=168"]);
         assert_eq!(shown(&value("log.retention.hours")), ["log.retention.hours=168"]);
         assert_eq!(shown(&value("log.roll.ms")), Vec::<String>::new());
-        assert_eq!((value("log.roll.ms").value, value("log.roll.ms").source), (None, Source::Default));
+        assert_eq!((value("log.roll.ms").value, value("log.roll.ms").source), (None, ConfigSource::Default));
     }
 
     #[test]
@@ -349,7 +351,7 @@ mod tests {
         let layers = Layers { broker: &broker, cluster: &none, settings: &settings };
         let values = layers.broker_values();
         let own = values.iter().find(|value| value.name.starts_with("listener.name.")).unwrap();
-        assert_eq!(own.source, Source::DynamicBroker);
+        assert_eq!(own.source, ConfigSource::DynamicBroker);
         assert_eq!(
             shown(own),
             ["listener.name.external.ssl.keystore.location=/new.pem", "ssl.keystore.location=/old.pem"]
@@ -365,7 +367,7 @@ mod tests {
             let found = layers.group_value(&configs(group), key);
             (found.value.clone().unwrap(), found.source, shown(&found).len())
         };
-        assert_eq!(value(&[]), ("50000".to_owned(), Source::StaticBroker, 2));
-        assert_eq!(value(&[("consumer.session.timeout.ms", "47000")]), ("47000".to_owned(), Source::Group, 3));
+        assert_eq!(value(&[]), ("50000".to_owned(), ConfigSource::StaticBroker, 2));
+        assert_eq!(value(&[("consumer.session.timeout.ms", "47000")]), ("47000".to_owned(), ConfigSource::Group, 3));
     }
 }

@@ -211,6 +211,7 @@ pub(super) fn partition_change(
     target.complete_reassignment();
     let mut eligible = rules.min_isr.map_or_else(Vec::new, |min_isr| eligible::eligible(partition, &target, min_isr));
     let elected = elect(partition, &target, &eligible, rules, is_acceptable);
+    debug_assert!(elected == Elected::NoLeader || is_acceptable(elected.leader()), "{elected:?} is out of service");
     let unclean = matches!(elected, Elected::Uncleanly(leader) if leader != partition.leader);
     if let Elected::Eligible(leader) | Elected::Uncleanly(leader) = elected
         && leader != partition.leader
@@ -225,6 +226,10 @@ pub(super) fn partition_change(
         eligible.retain(|id| *id != leader && !is_enough && target.replicas.contains(id));
     }
     if unclean {
+        debug_assert!(
+            rules.min_isr.is_some() || matches!(rules.election, Election::Unclean | Election::UncleanBesideBalancer),
+            "an unclean election that the topic does not allow"
+        );
         // The new leader's log replaces what was committed, so no other replica counts as complete.
         eligible.clear();
         target.leader_recovery_state = LeaderRecoveryState::Recovering;
@@ -233,6 +238,26 @@ pub(super) fn partition_change(
         Some(min_isr) if !unclean => eligible::last_known(partition, &target, &eligible, min_isr),
         _ => Vec::new(),
     };
+    debug_assert!(
+        [BrokerId::NONE, partition.leader].contains(&elected.leader()) || target.isr.contains(&elected.leader()),
+        "the new leader is not in the ISR"
+    );
+    debug_assert!(last_known.iter().all(|id| !target.isr.contains(id)), "a last known replica is in the ISR");
+    debug_assert!(
+        eligible.is_empty() || rules.min_isr.is_some_and(|min_isr| !eligible::has_enough(&target, min_isr)),
+        "the leader could commit records that an eligible replica lacks"
+    );
+    for id in &eligible {
+        debug_assert!(
+            target.replicas.contains(id) && !target.isr.contains(id),
+            "eligible {id} is no replica outside the ISR"
+        );
+        debug_assert!(
+            partition.isr.contains(id) || partition.eligible_leader_replicas().contains(id),
+            "eligible {id} may lack committed records"
+        );
+    }
+
     let mut change = PartitionChangeRecord::new(topic_id, index);
     change.leader = (elected.leader() != partition.leader).then(|| elected.leader());
     let may_be_empty = rules.min_isr.is_some();

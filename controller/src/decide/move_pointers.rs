@@ -111,6 +111,7 @@ pub(super) fn decide(
         check_leader(image, request.broker, asked)?;
         let before = image.bucket().pointer(topic_id, partition);
         let pointer = asked.change.apply(before, image.bucket().state())?;
+        asked.change.assert_allows(before, &pointer, image.bucket().state());
         if before != Some(&pointer) {
             records.push(BucketPointerRecord { topic_id, partition, pointer: Some(pointer) }.into());
         }
@@ -180,6 +181,24 @@ impl PointerChange {
             }
             Self::CutBack { before: expected, after } => swapped(before == Some(expected), after, state),
         }
+    }
+
+    /// Asserts the rules on which replicas and the sweep rely when they delete.
+    fn assert_allows(&self, before: Option<&BucketPointer>, after: &BucketPointer, state: BucketStateRecord) {
+        let is_same_manifest = after.end.manifest == before.and_then(|before| before.end.manifest);
+        assert!(
+            is_same_manifest || after.end.manifest.is_none_or(|at| state.accepts(at.object.sweep)),
+            "a pointer would name an object that the sweep may have deleted"
+        );
+        let Some(before) = before else { return };
+        assert!(
+            matches!(self, Self::CutBack { .. }) || after.end.offset >= before.end.offset,
+            "a pointer would drop records that have left the disks"
+        );
+        debug_assert!(
+            !matches!(self, Self::Trim(_)) || after.start.offset >= before.start.offset,
+            "a trim moves the log start back"
+        );
     }
 }
 

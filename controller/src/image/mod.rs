@@ -127,6 +127,7 @@ impl MetadataImage {
 
     /// Notes that the entry at `offset` has been applied.
     pub fn set_applied(&mut self, offset: Offset, epoch: LeaderEpoch) {
+        debug_assert_eq!(self.topics.len(), self.topic_ids.len(), "a topic is found only by id or only by name");
         self.applied = Some(AppliedPosition { offset, epoch });
     }
 
@@ -253,7 +254,8 @@ impl MetadataImage {
         self.configs.of(resource_type).into_iter().flat_map(|resources| resources.iter())
     }
 
-    /// The ACLs. The pointer changes whenever they do, as long as a `Weak` of it exists.
+    /// The ACLs. A caller that keeps a `Weak` of this `Arc` can detect a change by comparing addresses: a change then
+    /// allocates anew, and the `Weak` keeps the old address from being reused.
     pub fn acls(&self) -> &Arc<Acls> {
         &self.acls
     }

@@ -237,6 +237,11 @@ impl Liveness {
     /// Returns the actions that are due. A broker to fence is named again a quarter of a session later, unless the
     /// image shows it fenced by then.
     pub fn poll(&mut self, now: Instant) -> Actions {
+        debug_assert!(self.is_active || self.sessions.is_empty(), "an inactive controller would fence brokers");
+        debug_assert!(
+            self.sessions.values().all(|session| session.serves || session.probe == Probe::Quiet),
+            "a fenced broker is probed"
+        );
         let mut actions = Actions::default();
         let late = now.saturating_duration_since(self.last_poll + self.clock_check());
         self.last_poll = now;

@@ -180,7 +180,8 @@ impl Division {
         self.elsewhere.get(tenant).copied().unwrap_or_default()
     }
 
-    /// The amount that a tenant may use on all brokers that are heard.
+    /// A tenant's share of the whole cluster. If this broker lacks the claims of the others, it is only this broker's
+    /// even part of that share.
     fn in_cluster(&self, tenant: &str, own_limit: Option<f64>) -> Share {
         let own = own_limit.map_or(f64::INFINITY, |own| if self.is_heard { own } else { own / self.brokers.max(1.0) });
         let wanted = self.wanted.get(tenant).copied().unwrap_or(0.0);

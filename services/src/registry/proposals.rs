@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tokio::time::timeout_at;
 use weir_protocol::acl::Operation;
 
-use super::decide::register::{self, Verdict};
+use super::decide::register::{self, RegisterOutcome};
 use super::decide::{Candidate, Proposal, Survey};
 use super::rights::Rights;
 use super::state::{Entry, Shown, State};
@@ -36,13 +36,13 @@ impl Registry {
         loop {
             match self.judge(rights, name, &proposal).await {
                 // Producers that start while the topic has no leader still get their ids.
-                Ok((_, Verdict::Known(entry))) => return Ok(entry),
+                Ok((_, RegisterOutcome::Known(entry))) => return Ok(entry),
                 _ if !is_current => {
                     self.store.catch_up(deadline).await?;
                     is_current = true;
                 }
                 Err(refusal) => return Err(refusal),
-                Ok((survey, Verdict::New(admission))) => {
+                Ok((survey, RegisterOutcome::New(admission))) => {
                     let admit = |state: &State| register::admit(state, &proposal, &survey, &admission);
                     if let Some(entry) = self.store.commit(rights.0, deadline, admit).await? {
                         return Ok(entry);
@@ -64,7 +64,7 @@ impl Registry {
         rights: Rights<'_>,
         name: &str,
         proposal: &Arc<Proposal>,
-    ) -> Result<(Survey, Verdict), Refusal> {
+    ) -> Result<(Survey, RegisterOutcome), Refusal> {
         let survey = self
             .store
             .state()

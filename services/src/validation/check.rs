@@ -112,7 +112,7 @@ impl<'a, S: Schemas> Check<'a, S> {
             if frame.is_some_and(|it| it.is_in_header()) {
                 return Err(Fault::IdInHeader);
             }
-            return self.bare(rule.field, subject, data);
+            return self.check_unframed(rule.field, subject, data);
         }
         let Some(frame) = frame else { return Err(Fault::NoId) };
         if frame.is_compressed() && self.quick_bytes.is_some() && (rule.decodes || rule.strategy != NameStrategy::Topic)
@@ -129,7 +129,8 @@ impl<'a, S: Schemas> Check<'a, S> {
         }
     }
 
-    fn bare(&mut self, field: Field, subject: &str, payload: &[u8]) -> Result<(), Fault> {
+    /// Checks a payload without a schema id against the versions of its subject.
+    fn check_unframed(&mut self, field: Field, subject: &str, payload: &[u8]) -> Result<(), Fault> {
         let versions = match &mut self.versions[field as usize] {
             Some(versions) => versions,
             none => none.insert(self.schemas.versions(subject)?),

@@ -97,6 +97,8 @@ impl<'a> Rewriter<'a> {
 
     /// Cleans the segments `run`, which follow one another.
     pub(super) fn clean(&mut self, run: &[ReplaceableSegment], reader: &mut Reader<'_>) -> Result<Outcome, Stop> {
+        // A segment within a gap of the run would be replaced without being read.
+        assert!(run.is_sorted_by(|one, next| one.end_offset == next.base_offset), "a run of segments has a gap");
         let mut new = NewSegment::begin(self.attempt, run)?;
         if run[run.len() - 1].end_offset < self.log_end {
             new.replacement.allow_earlier_end();
@@ -225,6 +227,8 @@ impl<'a> Rewriter<'a> {
         });
         chosen.map_err(|error| error.to_string())?;
         if expiry == Some(Expiry::Expired) {
+            debug_assert!(!ends_log, "the last batch loses a tombstone or a marker");
+            debug_assert!(header.delete_horizon().is_some(), "a tombstone or a marker goes in its first pass");
             assert!(horizons.is_cleaned_everywhere(header), "a replica may need offset {}", header.base_offset);
         }
         let new_horizon = match expiry {

@@ -23,6 +23,11 @@ pub(super) enum Fate {
 }
 
 /// The fate of a user's record.
+///
+/// A record goes only for a later one with its key. The search reads only below the last stable offset, so that later
+/// record is committed and not aborted, and a reader that continues to the end still finds the key's last value. If a
+/// truncation removes it after all, the replacement is rejected or the log starts over
+/// ([`crate::log::Log::truncate_to`]).
 pub(super) fn of_data(record: &RecordView<'_>, is_replaced: impl FnOnce(&[u8]) -> bool) -> Fate {
     match (record.key, record.value) {
         // A record without a key was written before the topic was compacted. No other record can replace it, so it

@@ -42,7 +42,7 @@ struct Extent {
 
 /// Where an append comes from, and on which grounds.
 #[derive(Clone, Copy)]
-struct Source<'a> {
+struct Provenance<'a> {
     origin: AppendOrigin,
     admission: &'a Admission,
 }
@@ -87,7 +87,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
         let config = self.config();
-        let source = Source { origin, admission };
+        let source = Provenance { origin, admission };
         let summary = match validate(records, &self.topic_partition, &config, origin, screen, now_ms) {
             Err(AppendError::HeldBack) => return self.earlier_append(records, &config)?.ok_or(AppendError::HeldBack),
             validated => validated?,
@@ -120,7 +120,7 @@ impl Log {
         records: &mut [u8],
         mut summary: Summary,
         leader_epoch: LeaderEpoch,
-        source: Source<'_>,
+        source: Provenance<'_>,
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<AppendInfo, AppendError> {
@@ -184,7 +184,7 @@ impl Log {
         if extent.last_offset + 1 != state.log_end + summary.offset_count {
             state.gaps_end = extent.last_offset + 1;
         }
-        let source = Source { origin: AppendOrigin::Replication, admission: &Admission::Unchecked };
+        let source = Provenance { origin: AppendOrigin::Replication, admission: &Admission::Unchecked };
         self.write_numbered(&mut state, records, &extent, source, &config, now_ms)?;
         Ok(self.info(&state, &extent, records.len(), &config))
     }
@@ -222,10 +222,11 @@ impl Log {
         state: &mut MutexGuard<'_, State>,
         records: &[u8],
         extent: &Extent,
-        source: Source<'_>,
+        source: Provenance<'_>,
         config: &LogConfig,
         now_ms: i64,
     ) -> Result<Written, AppendError> {
+        debug_assert!(extent.first_offset >= state.log_end, "an offset would get a second record");
         let mut pending = PendingProducers::default();
         let mut judged = judge_producers(&mut pending, state, records, source, config.first_own_epoch, now_ms);
         if let Err(AppendError::Producer(ProducerStateError::OutOfOrderSequence { .. })) = judged
@@ -268,6 +269,11 @@ impl Log {
                 epoch => drop(state.epochs.assign(epoch, Offset(header.base_offset))),
             }
         }
+        debug_assert_eq!(
+            state.active.last_batch.map(|last| last.end_offset),
+            Some(extent.last_offset + 1),
+            "the log would not end with its last batch"
+        );
         state.log_end = extent.last_offset + 1;
         state.progress.appended_bytes += records.len() as u64;
         state.bytes_since_snapshot += records.len() as u64;
@@ -308,6 +314,8 @@ impl Log {
     /// Writes at the end of the active segment. If that fails, restores the length of the file.
     fn write(&self, state: &mut State, records: &[u8]) -> Result<(), AppendError> {
         let active = &mut state.active;
+        debug_assert_eq!(active.has_fresh_key, self.context.keyring().is_some(), "a key would cover a position twice");
+        debug_assert_eq!(active.segment.is_encrypted(), active.has_fresh_key, "records would be stored unencrypted");
         let at = u64::from(active.size);
         let file = active.segment.data(&state.dir, &self.context, true).map_err(|error| self.fail("open", error))?;
         let written = self.write_at(&file, records, at);
@@ -473,7 +481,7 @@ fn judge_producers(
     pending: &mut PendingProducers,
     state: &State,
     records: &[u8],
-    Source { origin, admission }: Source<'_>,
+    Provenance { origin, admission }: Provenance<'_>,
     first_own_epoch: LeaderEpoch,
     now_ms: i64,
 ) -> Result<Option<BatchMetadata>, AppendError> {

@@ -87,6 +87,7 @@ impl Log {
         if closing == Closing::Complete || state.needs_indexes() {
             state.active.complete_indexes(&state.dir).map_err(|error| self.fail("index write", error))?;
         }
+        debug_assert!(!state.active.has_unwritten_aborts(), "a clean stop would lose an abort");
         state.producers.set_end_offset(state.log_end);
         state.stop_entry = if closing == Closing::Lean { self.new_stop_entry(state) } else { None };
         let State { dir, producers, epochs, log_end, stop_entry, .. } = state;

@@ -63,6 +63,7 @@ impl Log {
             if buffer.is_empty() {
                 return Ok(None);
             }
+            debug_assert!(from < end && end <= upper, "an export of {from}..{upper} ends at {end}");
             let aborted = log.find_aborted(from, end)?;
             Ok(Some(Export { batches: buffer.split().freeze(), end, aborted, arrived_ms }))
         })

@@ -45,6 +45,10 @@ impl Log {
     /// Compares the state with the offsets that were published last.
     fn assert_invariants(&self, state: &State) {
         state.assert_offsets_in_order();
+        debug_assert!(
+            state.sealed.last().is_none_or(|last| last.base_offset() < state.active.base_offset()),
+            "the active segment is not the last"
+        );
         // Readers notice a new generation, and then know that an offset may have another record.
         let is_truncated = state.generation != self.generation();
         let goes_back = state.log_start < self.log_start_offset()

@@ -264,6 +264,10 @@ impl Replacement<'_> {
         if let Some(last) = self.last_batch.filter(|last| last.next_offset() > self.new.next_offset().0) {
             self.write(&emptied(&last))?;
         }
+        debug_assert!(
+            self.last_batch.is_none_or(|last| last.next_offset() <= self.new.next_offset().0),
+            "the new segment ends early"
+        );
         let files = self.new.complete(&log.context).map_err(|error| log.fail_to_replace(&self.offsets, error))?;
         files.iter().try_for_each(|file| log.fsync(|| file.sync_all()))?;
         let _segments = log.lock_segments()?;
@@ -300,6 +304,8 @@ impl Replacement<'_> {
         // Step 3.
         {
             let mut state = log.state.lock();
+            assert!(self.has_old(&state), "a swap would remove other segments than it replaces");
+            debug_assert!(self.offsets.end <= state.high_watermark, "a swap replaces uncommitted records");
             let first = self.position(&state);
             state.sealed.edit(|segments| drop(segments.splice(first..first + self.old.len(), [swap.clone()])));
             log.publish_checked(&state);
@@ -351,6 +357,7 @@ impl Replacement<'_> {
         let (data, indexes) = kinds.split_at(1);
         self.rename(&swap.segment, &segment, data)?;
         let at = self.position(state);
+        debug_assert!(state.sealed[at].segment.is_same(&swap.segment), "the segments have changed during a swap");
         state.sealed[at].segment = segment.clone();
         if swap.has_transaction_index {
             // A start makes the other indexes again if it removes them, but not this one.
@@ -375,14 +382,18 @@ impl Replacement<'_> {
         state.sealed.partition_point(|sealed| sealed.base_offset() < self.offsets.start)
     }
 
+    /// Whether the log still has the old segments.
+    fn has_old(&self, state: &State) -> bool {
+        let now = state.sealed[self.position(state)..].iter().take(self.old.len());
+        now.len() == self.old.len() && now.zip(&self.old).all(|(now, old)| now.segment.is_same(&old.segment))
+    }
+
     /// Fails unless the log still has the old segments, in the folder that they were in, and every committed record
     /// that it had.
     fn check_old(&self) -> Result<(), ReplaceError> {
         let state = self.log.lock_answering()?;
         self.log.check_online()?;
-        let now = state.sealed[self.position(&state)..].iter().take(self.old.len());
-        let are_there = now.len() == self.old.len()
-            && now.zip(&self.old).all(|(now, old)| now.segment.is_same(&old.segment))
+        let are_there = self.has_old(&state)
             && state.dir == self.dir
             && !state.closed
             && self.log.cleaned_mark().cuts == self.cuts

@@ -3,6 +3,12 @@
 //! Segments are deleted whole, from the front, and never beyond the high watermark. Their files are renamed to
 //! `.deleted` and queued at the directory's context. A log that is only compacted loses only the segments below its log
 //! start. Retention waits for the log's holds ([`crate::retention_hold`]).
+//!
+//! A deletion needs one of two reasons: the log start has passed the segment, or `cleanup.policy` includes `delete` and
+//! the segment is beyond a retention limit. Deleting from the front leaves no gap. Stopping at the high watermark keeps
+//! every record that an in-sync follower has yet to fetch, and every record of a pending `acks=all` write. The rule is
+//! evaluated without the lock, because it may read the disk, so the segment is compared again under the lock. If an
+//! append, a truncation or a replacement has changed it meanwhile, it stays until the next check.
 
 use std::sync::atomic::Ordering;
 
@@ -53,6 +59,11 @@ impl Log {
 
     /// Deletes the segments of a tiered log that are `uploaded` and beyond its local retention, and those below its log start.
     /// A disk that is nearly full keeps no uploaded segment. Returns their number.
+    ///
+    /// Such a segment has a second copy only if the bucket holds the same records, and equal offsets do not prove that
+    /// after an unclean election. So the log must have the pointer's leader epoch at the pointer's end. A log that ends
+    /// before the pointer needs no such check: the uploaded records are final, and replace whatever this replica has at
+    /// their offsets.
     pub fn delete_tiered_segments(&self, uploaded: &Uploaded, now_ms: i64) -> Result<usize, StorageError> {
         let config = self.config();
         let Some(local) = config.local_retention else { return Ok(0) };
@@ -193,6 +204,7 @@ impl Log {
             let log_end = state.log_end;
             self.roll_to(&mut state, log_end, now_ms)?;
         }
+        assert!(state.end_offset_at(0) <= state.high_watermark, "retention would delete uncommitted records");
         if state.sealed.len() == 1 && state.active.size == 0 {
             // Only the name of the empty file preserves the log end over a restart.
             self.make_active_file(&state)?;
@@ -227,6 +239,7 @@ impl Log {
         dir: &std::path::Path,
         config: &LogConfig,
     ) -> Result<(), StorageError> {
+        debug_assert!(self.segments.is_locked(), "a deletion may race with a replacement of segments");
         let files = gone.segment.rename_deleted(dir).map_err(|error| self.fail("deletion of a segment", error))?;
         gone.segment.close();
         let delay_ms = i64::try_from(config.file_delete_delay_ms).unwrap_or(i64::MAX);

@@ -47,8 +47,13 @@ impl Log {
             return Ok(());
         }
         active.complete_indexes(dir).map_err(|error| self.fail("index write", error))?;
+        debug_assert!(!active.has_unwritten_aborts(), "a snapshot would hide an abort from a recovery");
         producers.set_end_offset(base_offset);
         producers.take_snapshot(dir).map_err(|error| self.fail("producer snapshot", error))?;
+        debug_assert!(
+            active.last_batch.is_none_or(|last| last.end_offset <= base_offset),
+            "two segments would overlap"
+        );
         let sealed = active.seal();
         let next = ActiveSegment::new(base_offset, now_ms);
         state.bytes_since_snapshot = 0;

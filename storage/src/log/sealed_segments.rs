@@ -23,6 +23,10 @@ impl SealedSegments {
     /// Adds or removes segments.
     pub(super) fn edit<T>(&mut self, edit: impl FnOnce(&mut Vec<SealedSegment>) -> T) -> T {
         let result = edit(&mut self.segments);
+        debug_assert!(
+            self.segments.is_sorted_by(|one, next| one.base_offset() < next.base_offset()),
+            "segments are out of order"
+        );
         self.size_bytes = self.segments.iter().map(|segment| u64::from(segment.size)).sum();
         result
     }

@@ -10,6 +10,11 @@
 //!
 //! A truncation may stop half-way for lack of disk space, file handles or memory. It then leaves the folder as a crash
 //! would, and the log is read again before its next use.
+//!
+//! The log does not decide where to truncate. A follower passes the offset at which its leader epochs diverge from its
+//! leader's (KIP-101). A cleanly elected leader has every committed record, so the records beyond that offset were
+//! never acknowledged with `acks=all`. Segments are deleted from the end, so a crash leaves a prefix of the old log,
+//! which the follower truncates again.
 
 use std::io;
 use std::path::Path;
@@ -231,6 +236,7 @@ impl Log {
         now_ms: i64,
     ) -> Result<(), SegmentLoadError> {
         let dir = Arc::clone(&state.dir);
+        debug_assert_ne!(state.generation, self.generation(), "readers would miss a truncation");
         // The reload below would lose index entries that are only in memory.
         state.active.write_indexes(&dir)?;
         state.active.write_transactions()?;
@@ -315,6 +321,15 @@ impl Log {
             state.active.transaction_index = (!index.is_empty()).then(|| Box::new(index));
         }
         self.reload_producers(state, now_ms)?;
+        debug_assert_eq!(
+            state.producers.end_offset(),
+            log_end,
+            "the producers describe other batches than the log has"
+        );
+        debug_assert!(
+            state.producers.latest_snapshot_offset() <= Some(log_end),
+            "a snapshot describes truncated batches"
+        );
         // The reloaded producers do not know the high watermark, which may not move again soon.
         let high_watermark = state.high_watermark;
         state.producers.on_high_watermark_updated(high_watermark);

@@ -3,6 +3,10 @@
 //! That follows from a crash in the last step of a move, from a directory that was away for a while, or from one that was
 //! restored from a backup. Decides which folder is used. The other one is removed only if a completed move has replaced it;
 //! otherwise it is set aside and kept. Without clear evidence neither is used.
+//!
+//! Removing the original of a move is safe because the copy names the directory that it came from, and gets the
+//! partition's name only once it has every record. An original that was written to later than its copy has served
+//! again, so it is kept.
 
 use std::fs;
 use std::path::{Path, PathBuf};

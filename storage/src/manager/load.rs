@@ -387,6 +387,9 @@ fn shutdown(last_stop: LastStop) -> Shutdown {
 
 /// Renames a partition that does not belong to this node, so that a new one of its name starts empty and no data is
 /// lost.
+///
+/// The folder is never deleted. A topic that is missing from the metadata proves no deletion: the metadata may be older
+/// than the disk, or the disk may be that of another broker. Only an operator can tell.
 fn set_aside(shared: &Shared, directory: &Directory, partition: &TopicPartition, dir: &Path) -> io::Result<()> {
     let stray = directory.path.join(partition_dir::stray_name(partition, (shared.config.new_id)()));
     fs::rename(dir, &stray)?;

@@ -236,6 +236,10 @@ impl PendingProducers {
             }
             _ => {}
         }
+        debug_assert!(
+            validation == Validation::Replication || entry.producer_epoch() <= batch.producer_epoch,
+            "a fenced producer writes"
+        );
         entry.add_batch(batch.producer_epoch, BatchMetadata::of(batch));
         entry.heard_at(batch.appended_ms);
         Ok(())
@@ -265,6 +269,10 @@ impl PendingProducers {
                 return Err(ProducerStateError::LateMarker { producer_id: marker.producer_id, offset: marker.offset });
             }
         }
+        debug_assert!(
+            validation == Validation::Replication || entry.producer_epoch() <= marker.producer_epoch,
+            "the marker of a fenced producer ends a transaction"
+        );
         if let Some(first_offset) = entry.current_transaction_first_offset() {
             self.completed.push(CompletedTransaction {
                 producer_id: marker.producer_id,

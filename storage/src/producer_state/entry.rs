@@ -202,6 +202,7 @@ impl ProducerStateEntry {
     }
 
     pub(super) fn begin_transaction(&mut self, first_offset: Offset) {
+        debug_assert_eq!(self.current_transaction_first_offset(), None, "a producer has two open transactions");
         self.transaction_first_offset = first_offset;
     }
 

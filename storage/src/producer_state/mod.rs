@@ -215,6 +215,10 @@ impl ProducerState {
 
     /// Forgets producers that have been silent for `expiration_ms` and have no ongoing transaction. Returns their
     /// number.
+    ///
+    /// The state serves to recognise a retry, and a client stops retrying after `delivery.timeout.ms`, by default far
+    /// sooner than a producer expires. A forgotten producer may continue at any sequence, so none of its writes is
+    /// rejected. A producer with an open transaction stays, because its marker needs the transaction's first offset.
     pub fn remove_expired(&mut self, now_ms: i64, expiration_ms: i64) -> usize {
         let Some(table) = self.table.as_mut() else { return 0 };
         let before = table.producers.len();
@@ -259,6 +263,10 @@ impl ProducerState {
         while let Some((offset, read)) = self.read_latest_snapshot(dir) {
             match read {
                 Ok(entries) => {
+                    debug_assert!(
+                        (log_start..=log_end).contains(&offset),
+                        "the snapshot at {offset} is outside the log"
+                    );
                     self.load(entries);
                     if let Some(table) = &mut self.table {
                         table.told_by_snapshot = Some(offset);
@@ -336,6 +344,7 @@ impl ProducerState {
         if let Err(at) = self.snapshots.binary_search(&self.end_offset) {
             self.snapshots.insert(at, self.end_offset);
         }
+        debug_assert!(self.snapshots.is_sorted_by(|one, next| one < next), "snapshots are out of order");
         self.last_snapshot_offset = self.end_offset;
         Ok(true)
     }

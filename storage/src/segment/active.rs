@@ -130,6 +130,9 @@ impl ActiveSegment {
     /// Takes in a batch that was written at the end of the file.
     #[inline]
     pub(crate) fn take_in(&mut self, header: &BatchHeader, index_interval_bytes: u32) {
+        debug_assert!(self.last_batch.is_none_or(|last| last.position + last.size == self.size), "a gap in the file");
+        debug_assert!(self.last_batch.is_none_or(|last| last.end_offset.0 <= header.base_offset), "an offset repeats");
+        debug_assert!(i32::try_from(self.size as usize + header.size_bytes()).is_ok(), "a position exceeds 31 bits");
         self.recent.push(RecentBatch {
             base_offset: header.base_offset,
             position: self.size,
@@ -250,6 +253,7 @@ impl ActiveSegment {
 
     /// Makes the offset and time index files and their names durable.
     pub(crate) fn sync_indexes(&mut self, dir: &Path) -> io::Result<()> {
+        debug_assert!(!self.offset_index.tail.is_dirty(), "an fsync would miss entries that are only in memory");
         for kind in [SegmentFile::OffsetIndex, SegmentFile::TimeIndex] {
             let file = self.segment.open_index(dir, kind)?;
             faults::meet(Operation::Sync)?;
@@ -297,6 +301,11 @@ impl ActiveSegment {
     pub(crate) fn transaction_index(&mut self, dir: &Path) -> &mut TransactionIndex {
         let path = || self.segment.path(dir, SegmentFile::TransactionIndex);
         self.transaction_index.get_or_insert_with(|| Box::new(TransactionIndex::absent(path())))
+    }
+
+    /// Whether the transaction index has entries that its file lacks.
+    pub(crate) fn has_unwritten_aborts(&self) -> bool {
+        self.transaction_index.as_ref().is_some_and(|index| index.is_dirty())
     }
 
     /// Writes the aborted transactions that the file lacks. This must happen before a snapshot of the producers: a

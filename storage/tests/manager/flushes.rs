@@ -162,7 +162,8 @@ fn a_folder_that_is_removed_before_that_checkpoint_takes_no_directory_offline() 
     let manager = node.start();
     let log = create(&manager, &partition("t", 0));
     append(&log, 10);
-    log.flush_records(Offset(1)).unwrap();
+    manager.commit_flush(&log, Offset(1), Result::unwrap);
+    manager.flush_waiting();
     manager.housekeep(NOW_MS);
     std::fs::remove_dir_all(log.dir()).unwrap();
     manager.housekeep(node.advance(node.config.checkpoint_interval_ms));

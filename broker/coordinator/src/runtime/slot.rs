@@ -61,6 +61,10 @@ struct Refused<R> {
 impl<S: CoordinatorShard> Slot<S> {
     /// Puts `next` into the slot. Requests that wait at the previous shard are told to look for their coordinator.
     pub(super) fn replace(mut locked: MutexGuard<'_, Slot<S>>, next: Slot<S>, now: Now) {
+        debug_assert!(
+            next.leader_epoch().is_none_or(|epoch| locked.leader_epoch() <= Some(epoch)),
+            "a shard returns to an earlier leader epoch"
+        );
         let before = std::mem::replace(&mut *locked, next);
         drop(locked);
         if let Slot::Active(shard) = before {
@@ -107,6 +111,7 @@ impl<S: CoordinatorShard> ActiveShard<S> {
                 self.persist(log, partition, max_batch_bytes, now, effects.records, Some((producer, admission)))
             }
             Some(Transactional::End(marker)) => {
+                debug_assert!(effects.records.is_empty(), "records beside a marker would not be written");
                 self.persist_marker(log, partition, now, marker).map_err(|code| Refused { code, records: Vec::new() })
             }
         };
@@ -156,6 +161,7 @@ impl<S: CoordinatorShard> ActiveShard<S> {
             }
             self.log_end = offset;
         }
+        debug_assert_eq!(records.len(), 0, "records are confirmed that no batch holds");
         Ok(())
     }
 

@@ -193,6 +193,11 @@ impl SharePartition {
             self.take_new(&mut taking, held, now, batches);
         }
         if taking.room < room {
+            debug_assert!(self.may_fetch(member), "a member gets records before the write that follows its arrival");
+            debug_assert!(
+                self.ledger.count(Kind::Held) <= rules.window,
+                "members hold more records than the window allows"
+            );
             *self.books.held.entry(member).or_default() += room - taking.room;
         }
         self.need_report(now);

@@ -130,6 +130,10 @@ impl Books {
     }
 
     pub(super) fn unhold(&mut self, member: MemberNumber, count: usize) {
+        debug_assert!(
+            count <= self.held.get(&member).copied().unwrap_or(0),
+            "a member loses locks that it does not have"
+        );
         match self.held.get_mut(&member) {
             Some(held) if *held > count => *held -= count,
             _ => _ = self.held.remove(&member),
@@ -354,6 +358,11 @@ impl SharePartition {
     /// [`Self::on_written`].
     pub fn begin_write(&mut self, now: Now) -> Option<(Sequence, stored::State)> {
         self.write_by_ms.take_if(|by_ms| *by_ms <= now.monotonic_ms && self.writing.is_none())?;
+        debug_assert_eq!(
+            self.books.held.values().sum::<usize>(),
+            self.ledger.count(Kind::Held),
+            "the members and the ledger count different locks"
+        );
         self.writing = Some(std::mem::take(&mut self.books.withheld));
         let changed = self.ledger.take_changed().into_iter();
         let pages = changed.map(|number| (number, self.encode_page(number))).collect();

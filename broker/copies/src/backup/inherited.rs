@@ -6,7 +6,7 @@
 use weir_config::Settings;
 use weir_config::broker_keys::broker_key;
 use weir_config::definition::Update;
-use weir_config::effective::{Effective, Layers, NOTHING_SET, Source};
+use weir_config::effective::{ConfigSource, Effective, Layers, NOTHING_SET};
 use weir_config::in_metadata::layers;
 use weir_config::topic_keys::TOPIC_KEYS;
 use weir_controller::image::{ConfigResource, MetadataImage};
@@ -51,7 +51,7 @@ pub(super) fn bring_back(image: &mut MetadataImage, former: &[(String, String)],
     let differing = defaults(layers(BrokerId::NONE, settings, image)).filter_map(|(name, own)| {
         let (_, value) = former.iter().find(|(key, _)| key == name)?;
         let own_value = own.value?;
-        let is_own_choice = own.source == Source::StaticBroker && !keeps_less(name, &own_value, value);
+        let is_own_choice = own.source == ConfigSource::StaticBroker && !keeps_less(name, &own_value, value);
         (own_value != *value && !is_own_choice).then_some((name, value, own_value))
     });
     for (name, value, own_value) in differing.collect::<Vec<_>>() {

@@ -101,6 +101,7 @@ impl Tiering {
         if is_overtaken || end <= before.start.offset {
             return Ok(empty(before, if is_overtaken { source_start } else { before.start.offset }));
         }
+        debug_assert!(end <= at, "the pointer would keep records of the drill");
         let epoch = loader.until_loaded(|| self.last_epoch(&entries, end)).await.map_err(failed)?;
         let dropped_bytes = manifest.bytes();
         // The link brings the producers back with their next batches.

@@ -51,6 +51,7 @@ impl Draft {
 
     /// Notes a part that is added to the manifest.
     pub fn note(&mut self, part: &Part) {
+        debug_assert_eq!(part.start, self.end, "the parts of an upload leave a gap");
         if self.is_empty() {
             self.from_epoch = part.first_epoch;
         }
@@ -66,12 +67,20 @@ impl Draft {
 
     /// The change to ask the controller for, once the manifest is stored at `manifest`.
     pub fn commit(&self, manifest: Extent) -> Upload {
+        debug_assert!(
+            self.is_empty() || self.manifest.entries.last().is_some_and(|last| last.end == self.end),
+            "the pointer would cover records that its manifest lacks"
+        );
         let Self { previous, from, from_epoch, end, end_epoch, bytes, .. } = *self;
         Upload { previous, from, from_epoch, end, end_epoch, bytes, newest_ms: self.manifest.newest_ms(), manifest }
     }
 }
 
 /// `retention.ms` and `retention.bytes` of a whole log, applied to its parts from the oldest on.
+///
+/// A part expires by age only if its newest record has, and by size only if the log reaches the limit without it. The
+/// walk stops at the first part that stays, so the log gets no gap even if timestamps go back. Expiry only raises the
+/// pointer's start. The sweep deletes the objects later, once no reader and no kept backup can reach them.
 #[derive(Clone, Copy, Debug)]
 pub struct Expiry<'a> {
     pointer: BucketPointer,

@@ -98,6 +98,7 @@ impl Packed {
         });
         let part =
             Part::new(from, export.batches, aborted.collect(), export.arrived_ms).map_err(|error| error.to_string())?;
+        debug_assert!(part.end <= *upper, "an upload passes the last stable offset");
         self.draft.note(&part);
         self.parts.push((object.id(), part.end));
         self.draft.manifest.producers = producers;

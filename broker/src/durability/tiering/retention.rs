@@ -2,6 +2,10 @@
 //! that are uploaded or below that start, so retention makes no gap between the bucket and a leader's disk.
 //!
 //! There are two tasks, because the one for the disks must go on while the store is unavailable.
+//!
+//! A segment counts as uploaded only below the end of the committed pointer, only before the first offset that the
+//! bucket is known to have lost, and only once the bucket has proved to be this cluster's. A partition with a gap, or
+//! whose pointer the metadata may have lost, deletes no segment, because its disk may hold the only copy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -89,6 +93,7 @@ fn delete_and_measure(
         if !is_proved {
             safe = Uploaded { newest_ms: safe.newest_ms, ..Uploaded::NOTHING };
         }
+        assert!(safe.end <= uploaded(pointer.as_ref()).end.max(Offset(0)), "segments would go before their upload");
         let may_have_lost_pointer = tiering.may_have_lost_pointer(partition);
         let is_stopped = may_have_lost_pointer || partition.gap().is_some();
         let leader_epoch = partition.check_leadership(LeaderEpoch::NONE).ok();
@@ -179,6 +184,7 @@ impl Due {
             });
             walked.await.ok()?
         };
+        debug_assert!(start.offset >= before.start.offset, "retention moves the log start back");
         (start != before.start).then(|| pointer_move(&partition, leader_epoch, PointerChange::Trim(start)))
     }
 }

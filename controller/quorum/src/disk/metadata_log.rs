@@ -403,6 +403,10 @@ impl MetadataLog {
     }
 
     fn delete_segments_below(&self, index: u64) -> io::Result<()> {
+        assert!(
+            self.purged().is_some_and(|last| index <= last.index() + 1),
+            "entries would go that no snapshot covers"
+        );
         let now_ms = now_ms();
         match self.log.roll(now_ms) {
             // The active segment stays until the next purge. Deleting the segments before it makes room.

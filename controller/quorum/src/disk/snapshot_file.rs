@@ -235,6 +235,10 @@ impl SnapshotFile {
 }
 
 /// Removes all but the newest `RETAINED_SNAPSHOTS` snapshots of `directory`.
+///
+/// A snapshot holds the whole image, so a newer one replaces every older one. A snapshot gets its name only once it is
+/// durable. The log is kept from the older of the retained snapshots on, so a start can fall back to that one if the
+/// newest is corrupt.
 pub(crate) fn remove_older_snapshots(directory: &Path) -> io::Result<()> {
     let snapshots = SnapshotFile::list(directory, None)?;
     for old in snapshots.chunk_by(|one, other| one.id == other.id).skip(RETAINED_SNAPSHOTS).flatten() {

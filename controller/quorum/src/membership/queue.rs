@@ -96,7 +96,7 @@ impl MembershipQueue {
 
     /// Reports that a broker was unregistered: its learner is forgotten sooner than a member that is merely silent.
     pub(crate) fn unregistered(&self, broker: BrokerId) {
-        // If the queue is full, the learner is forgotten as late as any silent one.
+        // A full queue drops the report. The learner is then removed later, by the timeout for silent learners.
         let _ = self.0.try_send(Request::Unregistered(broker));
     }
 

@@ -33,12 +33,12 @@ pub struct AcquiredRecords {
     pub records: Vec<ShareRecord>,
     /// Duration of their locks, from the fetch and from each renewal.
     pub lock: Duration,
-    pub(super) source: Source,
+    pub(super) source: LockSession,
 }
 
 /// The session that holds the locks of some records.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Source {
+pub(super) struct LockSession {
     pub(super) broker: BrokerId,
     pub(super) session: u64,
     pub(super) key: PartitionKey,

@@ -13,7 +13,7 @@ use weir_protocol::ids::{BrokerId, LeaderEpoch};
 use weir_protocol::messages::ApiKey;
 use weir_protocol::messages::share_fetch_response::PartitionData;
 
-use super::acquired::{AcquiredRecords, Source, pick};
+use super::acquired::{AcquiredRecords, LockSession, pick};
 use super::exchange::{self, Answer, Demand};
 use super::routes::Routes;
 use super::session::{Session, Step};
@@ -248,7 +248,7 @@ impl Leader {
                 errors.push(ClientError::CorruptRecords { partition, offset, source });
             } else if !picked.records.is_empty() {
                 self.had_records = true;
-                let source = Source { broker: self.broker, session: self.session_number, key };
+                let source = LockSession { broker: self.broker, session: self.session_number, key };
                 let (records, lock) = (picked.records, answer.lock);
                 inbox.polled.acquired.push(AcquiredRecords { partition, records, lock, source });
             }

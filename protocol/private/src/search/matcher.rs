@@ -25,7 +25,7 @@ pub trait Matcher {
     fn begin_batch(&mut self, _records: &[u8]) {}
 
     /// Decides about a record. May block while it loads a schema.
-    fn judge(&mut self, record: &RecordView<'_>, timestamp_ms: i64) -> Verdict;
+    fn judge(&mut self, record: &RecordView<'_>, timestamp_ms: i64) -> MatchOutcome;
 
     /// The fields of the query for which no record has had a value. `None` before the first record.
     fn unseen_fields(&self) -> Option<Vec<String>>;
@@ -38,7 +38,7 @@ pub trait Matcher {
 
 /// The decision about one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum MatchOutcome {
     /// It meets the filter.
     Match,
     /// It does not.

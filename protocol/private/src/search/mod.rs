@@ -18,6 +18,6 @@ mod tests;
 
 pub use filter::{FieldCondition, Filter, HeaderCondition};
 pub use found::Found;
-pub use matcher::{Matcher, Schemas, TopicRights, Verdict};
+pub use matcher::{MatchOutcome, Matcher, Schemas, TopicRights};
 pub use scan::{Chunk, Damage, Scan};
 pub use step::{Bound, Direction, MAX_ANSWER_BYTES, MAX_SPANS, Scanned, Span, Step, StepAnswer, Times};

@@ -8,7 +8,7 @@ use std::ops::{ControlFlow, Range};
 use weir_protocol::records::batch::verify_crc;
 use weir_protocol::records::{Aborts, BatchError, BatchHeader, RecordBuffer, RecordView, RecordViews, batches};
 
-use super::{Direction, Found, Matcher, Scanned, Span, Step, Verdict};
+use super::{Direction, Found, MatchOutcome, Matcher, Scanned, Span, Step};
 
 /// The most bytes to which a batch is decompressed. A larger one counts as unreadable.
 const MAX_DECOMPRESSED_BYTES: usize = 64 << 20;
@@ -113,9 +113,9 @@ impl Scan<'_> {
             self.scanned.reached_ms = Some(timestamp_ms);
             if self.step.times.admits(timestamp_ms) {
                 match self.matcher.judge(record, timestamp_ms) {
-                    Verdict::Match => self.keep(header, record)?,
-                    Verdict::Undecoded => self.scanned.undecoded += 1,
-                    Verdict::Miss => {}
+                    MatchOutcome::Match => self.keep(header, record)?,
+                    MatchOutcome::Undecoded => self.scanned.undecoded += 1,
+                    MatchOutcome::Miss => {}
                 }
             }
             let offset = record.offset(header);

@@ -11,9 +11,9 @@ use super::*;
 struct WholeValue<'a>(&'a Filter);
 
 impl Matcher for WholeValue<'_> {
-    fn judge(&mut self, record: &RecordView<'_>, _: i64) -> Verdict {
+    fn judge(&mut self, record: &RecordView<'_>, _: i64) -> MatchOutcome {
         let is_match = self.0.text.as_ref().is_none_or(|text| record.value == Some(text.as_bytes()));
-        if is_match { Verdict::Match } else { Verdict::Miss }
+        if is_match { MatchOutcome::Match } else { MatchOutcome::Miss }
     }
 
     fn unseen_fields(&self) -> Option<Vec<String>> {

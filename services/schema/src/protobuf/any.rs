@@ -9,7 +9,7 @@ use prost_reflect::prost_types::Any;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value};
 use weir_json::Json;
 
-use super::source::Source;
+use super::source::SubmittedFile;
 use crate::limits::MAX_PAYLOAD_DEPTH;
 use crate::terms::BadPayload;
 
@@ -26,7 +26,7 @@ static OPAQUE: LazyLock<MessageDescriptor> = LazyLock::new(|| {
                         optional bytes value = 2 [json_name = '{CONTENT_KEY}']; }}"
     );
     let mut pool = DescriptorPool::new();
-    let file = Source::Text(&text).read(None).expect("the text is valid");
+    let file = SubmittedFile::Text(&text).read(None).expect("the text is valid");
     pool.add_file_descriptor_proto(file).expect("the fields need no import");
     pool.get_message_by_name("Any").expect("the file has this message")
 });

@@ -7,7 +7,7 @@ use prost_reflect::{DescriptorPool, FileDescriptor};
 
 use super::editions::{self, Edition};
 use super::limits::{MAX_IMPORT_DEPTH, MAX_ITEMS, MAX_MEMBERS, at_most};
-use super::source::Source;
+use super::source::SubmittedFile;
 use super::{builtin, check, tree};
 use crate::terms::Import;
 
@@ -90,7 +90,7 @@ impl Linker<'_> {
         let builtin = builtin::text(path);
         let text = self.texts.get(path).copied().or(builtin.as_deref());
         let text = text.ok_or_else(|| format!("the import {path:?} is unknown: add a reference with that name"))?;
-        Source::of(text).read(None).map_err(|reason| within(path, reason))
+        SubmittedFile::of(text).read(None).map_err(|reason| within(path, reason))
     }
 
     fn count(&mut self, declarations: usize) -> Result<(), String> {

@@ -50,7 +50,7 @@ use prost_reflect::prost_types::FileDescriptorProto;
 use self::editions::{Edition, features};
 use self::limits::shorten;
 use self::options::Options;
-use self::source::Source;
+use self::source::SubmittedFile;
 use self::tables::{Table, Tables};
 pub(crate) use self::unfold::{Step, unfold};
 pub(crate) use self::walk::walk;
@@ -74,10 +74,10 @@ impl ProtobufSchema {
     }
 
     fn read(text: &str, imports: &[Import<'_>], origin: Origin) -> Result<Self, String> {
-        let source = Source::of(text);
+        let source = SubmittedFile::of(text);
         let mut written = source.read(None)?;
         let linked = link::link(&written, imports)?;
-        if matches!(source, Source::Descriptor(_)) {
+        if matches!(source, SubmittedFile::Descriptor(_)) {
             // The names of custom options are known only now.
             written = source.read(Some(linked.parent_pool()))?;
         }
@@ -87,7 +87,7 @@ impl ProtobufSchema {
             check::message_sets(&schema.written)?;
             // Printing can take a schema beyond a limit, and the registry must be able to read what it stores.
             for printed in [schema.text(), schema.normalized()] {
-                Source::Text(&printed).read(None).map_err(|reason| format!("in its printed form, {reason}"))?;
+                SubmittedFile::Text(&printed).read(None).map_err(|reason| format!("in its printed form, {reason}"))?;
             }
         }
         Ok(schema)
@@ -178,11 +178,11 @@ impl ProtobufSchema {
 }
 
 pub(crate) fn imports(text: &str) -> Result<Vec<String>, InvalidSchema> {
-    Source::of(text).read(None).map(|file| file.dependency).map_err(|reason| InvalidSchema(shorten(reason)))
+    SubmittedFile::of(text).read(None).map(|file| file.dependency).map_err(|reason| InvalidSchema(shorten(reason)))
 }
 
 pub(crate) fn is_descriptor(text: &str) -> bool {
-    matches!(Source::of(text), Source::Descriptor(_))
+    matches!(SubmittedFile::of(text), SubmittedFile::Descriptor(_))
 }
 
 pub(crate) fn is_built_in(path: &str) -> bool {

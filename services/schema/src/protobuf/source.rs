@@ -13,13 +13,13 @@ use super::{check, editions, literal, normalize, print, tokens, tree};
 const FILE_NAME: &str = "default";
 
 /// A file as a client sends it.
-pub(super) enum Source<'a> {
+pub(super) enum SubmittedFile<'a> {
     Text(&'a str),
     /// An encoded `FileDescriptorProto`.
     Descriptor(Vec<u8>),
 }
 
-impl<'a> Source<'a> {
+impl<'a> SubmittedFile<'a> {
     /// Tells the forms apart. Each statement has a `;` or a `{`, so no `.proto` text is base64.
     pub(super) fn of(text: &'a str) -> Self {
         match BASE64_STANDARD_NO_PAD.decode(text.trim().trim_end_matches('=')) {

@@ -12,7 +12,7 @@ use crate::registry::state::{Content, Entry, Fact, Mode, State};
 use crate::web::Refusal;
 
 /// The outcome of [`judge`].
-pub(crate) enum Verdict {
+pub(crate) enum RegisterOutcome {
     /// The subject has the schema already.
     Known(Arc<Entry>),
     New(Admission),
@@ -26,9 +26,9 @@ pub(crate) struct Admission {
     content: Arc<Content>,
 }
 
-pub(crate) fn judge(candidate: &Candidate<'_>) -> Result<Verdict, Refusal> {
+pub(crate) fn judge(candidate: &Candidate<'_>) -> Result<RegisterOutcome, Refusal> {
     if let Some(known) = candidate.registered() {
-        return Ok(Verdict::Known(known.clone()));
+        return Ok(RegisterOutcome::Known(known.clone()));
     }
     let Survey { subject, mode, id, .. } = candidate.survey;
     names::check_subject(subject)?;
@@ -36,14 +36,14 @@ pub(crate) fn judge(candidate: &Candidate<'_>) -> Result<Verdict, Refusal> {
     annotations::check_size(candidate.content.extras())?;
     let wrong_mode = |fault| Err(errors::not_permitted(format!("Subject {subject} is not in {fault}")));
     match (mode, id) {
-        (Mode::Import, Some(id)) => judge_import(candidate, Some(*id)).map(Verdict::New),
+        (Mode::Import, Some(id)) => judge_import(candidate, Some(*id)).map(RegisterOutcome::New),
         // AWS Glue has no ids, and its records name a schema by its GUID alone.
         (Mode::Import, None) if candidate.proposal.body.guid.is_some() => {
-            judge_import(candidate, None).map(Verdict::New)
+            judge_import(candidate, None).map(RegisterOutcome::New)
         }
         (Mode::Import, None) => wrong_mode("read-write mode: an import needs an id"),
         (_, Some(_)) => wrong_mode("import mode: leave out the id"),
-        (_, None) => judge_successor(candidate).map(Verdict::New),
+        (_, None) => judge_successor(candidate).map(RegisterOutcome::New),
     }
 }
 

@@ -34,9 +34,9 @@ pub async fn write(mut lease: Lease, topic: &str, records: Vec<NewRecord>) -> Re
         for (index, (record, outcome)) in records.into_iter().zip(sent).enumerate() {
             match outcome.map_err(|error| verdict(&error, index, places.len())) {
                 Ok(delivery) => outcomes[places[index]] = Some(Ok(delivery)),
-                Err(Verdict::Failed(refusal)) => outcomes[places[index]] = Some(Err(refusal)),
+                Err(RecordFate::Failed(refusal)) => outcomes[places[index]] = Some(Err(refusal)),
                 Err(verdict) => {
-                    halves |= matches!(verdict, Verdict::AgainInHalves);
+                    halves |= matches!(verdict, RecordFate::AgainInHalves);
                     again.extend([(places[index], record)]);
                 }
             }
@@ -52,7 +52,7 @@ pub async fn write(mut lease: Lease, topic: &str, records: Vec<NewRecord>) -> Re
     Ok(outcomes.into_iter().map(|outcome| outcome.unwrap_or_else(unsent)).collect())
 }
 
-enum Verdict {
+enum RecordFate {
     Failed(Refusal),
     Again,
     /// The broker has not told which record is at fault.
@@ -60,14 +60,14 @@ enum Verdict {
 }
 
 /// Decides on the record at `index` among `count` that were sent together.
-fn verdict(error: &ClientError, index: usize, count: usize) -> Verdict {
+fn verdict(error: &ClientError, index: usize, count: usize) -> RecordFate {
     match (error, error.code()) {
         (ClientError::RefusedRecords { reasons, .. }, Some(code)) => {
-            reasons.get(&index).map_or(Verdict::Again, |reason| Verdict::Failed(of_code(code, Some(reason))))
+            reasons.get(&index).map_or(RecordFate::Again, |reason| RecordFate::Failed(of_code(code, Some(reason))))
         }
-        (_, Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge)) if count > 1 => Verdict::AgainInHalves,
+        (_, Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge)) if count > 1 => RecordFate::AgainInHalves,
         // The topic was replaced while the producer lay in the pool. The producer has a new id by the next send.
-        (_, Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId)) => Verdict::Again,
-        _ => Verdict::Failed(of_client(error)),
+        (_, Some(ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId)) => RecordFate::Again,
+        _ => RecordFate::Failed(of_client(error)),
     }
 }

@@ -53,7 +53,7 @@ struct Failure {
 }
 
 /// A record's delivery, and the way in which it ends.
-pub(super) type Verdict = (Receipt, AcknowledgeType);
+pub(super) type DeliveryEnd = (Receipt, AcknowledgeType);
 
 pub(in crate::rest) async fn answer(call: &Call<'_>, body: Body) -> Result<Response, Refusal> {
     formats::expect_json(call.request)?;
@@ -76,7 +76,7 @@ pub(in crate::rest) async fn answer(call: &Call<'_>, body: Body) -> Result<Respo
     Ok(response)
 }
 
-fn parse(body: &[u8]) -> Result<Vec<Verdict>, Refusal> {
+fn parse(body: &[u8]) -> Result<Vec<DeliveryEnd>, Refusal> {
     use AcknowledgeType::{Accept, Reject, Release, Renew};
     let sent: Sent = input::parse(body, r#"{"accept":["RECEIPT"]}"#)?;
     let (mut verdicts, mut seen) = (Vec::new(), BTreeSet::new());
@@ -97,7 +97,7 @@ fn parse(body: &[u8]) -> Result<Vec<Verdict>, Refusal> {
 }
 
 /// Sends verdicts to their leaders, and returns the receipts that were not confirmed.
-pub(super) async fn settle(lease: &Lease, group: &GroupId, verdicts: &[Verdict]) -> Vec<(Receipt, Refusal)> {
+pub(super) async fn settle(lease: &Lease, group: &GroupId, verdicts: &[DeliveryEnd]) -> Vec<(Receipt, Refusal)> {
     send_all(lease, group, verdicts, OPENING_EPOCH).await
 }
 
@@ -107,8 +107,8 @@ pub(super) async fn hand_back(lease: &Lease, group: &GroupId, receipts: Vec<Rece
     send_all(lease, group, &verdicts, CLOSING_EPOCH).await;
 }
 
-async fn send_all(lease: &Lease, group: &GroupId, verdicts: &[Verdict], epoch: i32) -> Vec<(Receipt, Refusal)> {
-    let mut by_origin = BTreeMap::<Origin, Vec<Verdict>>::new();
+async fn send_all(lease: &Lease, group: &GroupId, verdicts: &[DeliveryEnd], epoch: i32) -> Vec<(Receipt, Refusal)> {
+    let mut by_origin = BTreeMap::<Origin, Vec<DeliveryEnd>>::new();
     verdicts.iter().for_each(|verdict| by_origin.entry(verdict.0.origin).or_default().push(*verdict));
     let sender = Sender { lease, group, epoch, deadline: Instant::now() + PATIENCE };
     join_all(by_origin.into_values().map(|verdicts| sender.settle(verdicts))).await.concat()
@@ -123,7 +123,7 @@ struct Sender<'a> {
 
 impl Sender<'_> {
     /// Settles receipts of one origin.
-    async fn settle(&self, mut verdicts: Vec<Verdict>) -> Vec<(Receipt, Refusal)> {
+    async fn settle(&self, mut verdicts: Vec<DeliveryEnd>) -> Vec<(Receipt, Refusal)> {
         verdicts.sort_by_key(|(receipt, _)| receipt.offset);
         let outcomes = match self.send(&verdicts).await {
             // The leader applies all or none, and one lock that has ended must not cost the others.
@@ -139,7 +139,7 @@ impl Sender<'_> {
             .collect()
     }
 
-    async fn send(&self, verdicts: &[Verdict]) -> Result<(), Refusal> {
+    async fn send(&self, verdicts: &[DeliveryEnd]) -> Result<(), Refusal> {
         let Origin { leader, topic, partition, claim } = verdicts[0].0.origin;
         let batches = verdicts.iter().map(|(Receipt { offset, .. }, kind)| {
             let batch = AcknowledgementBatch::default().with_first_offset(*offset).with_last_offset(*offset);

@@ -18,7 +18,7 @@ pub struct Times {
 
 /// The fate of a file at one cutoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum FileFate {
     /// The file stays as it is until the cutoff has passed this time.
     KeepUntil(i64),
     /// All its rows are older than the cutoff.
@@ -51,17 +51,17 @@ impl Times {
 
     /// Rows without a time stay. A file is rewritten only for a row that is overdue by `slack`, so that it is not
     /// rewritten for every row, and can mostly be dropped as a whole before that.
-    pub fn judge(self, cutoff: i64, slack: i64) -> Verdict {
+    pub fn judge(self, cutoff: i64, slack: i64) -> FileFate {
         let drop_after = self.newest.filter(|_| self.nulls == Some(0)).unwrap_or(i64::MAX);
         let rewrite_after = self.oldest.map_or(i64::MIN, |oldest| oldest.saturating_add(slack));
         if self.nulls == Some(self.rows) {
-            Verdict::KeepUntil(i64::MAX)
+            FileFate::KeepUntil(i64::MAX)
         } else if drop_after < cutoff {
-            Verdict::Drop
+            FileFate::Drop
         } else if rewrite_after < cutoff {
-            Verdict::Rewrite
+            FileFate::Rewrite
         } else {
-            Verdict::KeepUntil(drop_after.min(rewrite_after))
+            FileFate::KeepUntil(drop_after.min(rewrite_after))
         }
     }
 }
@@ -71,24 +71,24 @@ mod tests {
     use super::*;
     use crate::parquet::{ColumnStats, Written};
 
-    fn verdict(nulls: Option<u64>, bounds: Option<[i64; 2]>) -> Verdict {
+    fn verdict(nulls: Option<u64>, bounds: Option<[i64; 2]>) -> FileFate {
         Times { rows: 5, nulls, oldest: bounds.map(|it| it[0]), newest: bounds.map(|it| it[1]) }.judge(100, 10)
     }
 
     #[test]
     fn a_file_is_dropped_only_if_its_statistics_prove_that_every_row_is_old() {
-        assert_eq!(verdict(Some(0), Some([95, 99])), Verdict::Drop);
-        assert_eq!(verdict(Some(0), Some([95, 100])), Verdict::KeepUntil(100));
-        assert_eq!(verdict(Some(1), Some([0, 1])), Verdict::Rewrite);
-        assert_eq!(verdict(None, Some([0, 1])), Verdict::Rewrite);
-        assert_eq!(verdict(Some(0), None), Verdict::Rewrite);
-        assert_eq!(verdict(Some(5), None), Verdict::KeepUntil(i64::MAX));
+        assert_eq!(verdict(Some(0), Some([95, 99])), FileFate::Drop);
+        assert_eq!(verdict(Some(0), Some([95, 100])), FileFate::KeepUntil(100));
+        assert_eq!(verdict(Some(1), Some([0, 1])), FileFate::Rewrite);
+        assert_eq!(verdict(None, Some([0, 1])), FileFate::Rewrite);
+        assert_eq!(verdict(Some(0), None), FileFate::Rewrite);
+        assert_eq!(verdict(Some(5), None), FileFate::KeepUntil(i64::MAX));
     }
 
     #[test]
     fn a_file_is_rewritten_only_for_an_overdue_row() {
-        assert_eq!(verdict(Some(0), Some([90, 500])), Verdict::KeepUntil(100));
-        assert_eq!(verdict(Some(0), Some([89, 500])), Verdict::Rewrite);
+        assert_eq!(verdict(Some(0), Some([90, 500])), FileFate::KeepUntil(100));
+        assert_eq!(verdict(Some(0), Some([89, 500])), FileFate::Rewrite);
     }
 
     #[test]

@@ -29,6 +29,11 @@ pub fn is_rolled_back(table: &Metadata, sequence: i64) -> bool {
 
 /// The snapshots that may be removed. Those of tags and of other branches stay, and so do those that the settings of the
 /// main branch ask for. Age counts from the commit of a snapshot's child, since readers were given it until then.
+///
+/// Removing a snapshot removes no row: the head always stays, and each snapshot lists all of its files. It only ends
+/// time travel to that snapshot, and `keep_ms` gives its running queries time to finish unless the history exceeds its
+/// limits. A snapshot outside the main branch may be a staged commit of another writer, so it stays for at least
+/// `STAGED_MS`.
 pub fn expired(table: &Metadata, keep_ms: i64, now_ms: i64) -> Vec<i64> {
     let main = table.refs.get(MAIN).cloned().unwrap_or_default();
     let age_ms = |snapshot: &Snapshot| now_ms.saturating_sub(snapshot.timestamp_ms);

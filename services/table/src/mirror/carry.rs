@@ -10,7 +10,7 @@ use std::mem::take;
 use weir_json::Json;
 
 use super::changes::{Changes, Origin};
-use super::lineage::{Lineage, Place, Source, Update};
+use super::lineage::{Lineage, Place, RowOrigin, Update};
 use crate::columns::{Batch, ByRow, Column, Values};
 use crate::parquet::{self, Codec, ParquetError, Projection, Written};
 use crate::types::{Leaf, Schema, names};
@@ -77,7 +77,10 @@ impl Carry {
         let own = carry.leaves().iter().map(|leaf| (leaf.id, ByRow::new(carry.batch.column(leaf), leaf))).collect();
         carry.donors.push(own);
         for update in updates {
-            match update.fields.iter().find_map(|it| if let Source::Stored(place) = it.1 { Some(place) } else { None })
+            match update
+                .fields
+                .iter()
+                .find_map(|it| if let RowOrigin::Stored(place) = it.1 { Some(place) } else { None })
             {
                 Some(place) => drop(carry.waiting.insert(place, update)),
                 None => carry.accept(update, None),
@@ -165,9 +168,9 @@ impl Carry {
         let mut cells = Vec::new();
         for (field, source) in fields {
             let cell = match source {
-                Source::Batch(row) => Some((BATCH, row)),
-                Source::Stored(_) => stored,
-                Source::Unknown => None,
+                RowOrigin::Batch(row) => Some((BATCH, row)),
+                RowOrigin::Stored(_) => stored,
+                RowOrigin::Unknown => None,
             };
             match cell.filter(|cell| self.has_value(*cell, &field)) {
                 Some(cell) => cells.push((field, cell)),

@@ -36,11 +36,11 @@ struct History {
 /// The last change of a key, with the sources of its unchanged fields.
 pub(super) struct Update {
     pub(super) change: usize,
-    pub(super) fields: Vec<(String, Source)>,
+    pub(super) fields: Vec<(String, RowOrigin)>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Source {
+pub(super) enum RowOrigin {
     /// A row of the commit's batch.
     Batch(usize),
     Stored(Place),
@@ -103,10 +103,10 @@ impl Lineage {
         let source = |field: &String| {
             let has_value = |index: &usize| unchanged.get(index).is_none_or(|fields| !fields.contains(field));
             let found = match self.newest_first(&history.others).take_while(is_newer).find(has_value) {
-                Some(index) => list[index].row.map(|row| (list[index].origin, Source::Batch(row as usize))),
-                None => history.stored.and_then(|(origin, place)| Some((origin, Source::Stored(place?)))),
+                Some(index) => list[index].row.map(|row| (list[index].origin, RowOrigin::Batch(row as usize))),
+                None => history.stored.and_then(|(origin, place)| Some((origin, RowOrigin::Stored(place?)))),
             };
-            (field.clone(), found.filter(|(origin, _)| is_certain(*origin)).map_or(Source::Unknown, |(_, it)| it))
+            (field.clone(), found.filter(|(origin, _)| is_certain(*origin)).map_or(RowOrigin::Unknown, |(_, it)| it))
         };
         Some(Update { change: history.last, fields: unchanged[&history.last].iter().map(source).collect() })
     }

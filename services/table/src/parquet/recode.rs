@@ -40,7 +40,7 @@ impl Kept {
 }
 
 /// The stored column that is read.
-struct Source<'a> {
+struct StoredColumn<'a> {
     origin: &'a Origin,
     kept: &'a Kept,
     /// Its definition level of a value that is not null.
@@ -62,7 +62,7 @@ pub(super) fn append(
     };
     let reader = group.get_column_reader(origin.column)?;
     let stored = group.metadata().column(origin.column).column_descr();
-    let source = &Source { origin, kept, defined: stored.max_def_level() };
+    let source = &StoredColumn { origin, kept, defined: stored.max_def_level() };
     if !origin.has_values {
         return Ok(append_levels(reader, source, writer)?);
     }
@@ -99,7 +99,7 @@ pub(super) fn append(
 
 fn copy<S: DataType, T: DataType>(
     from: ColumnReaderImpl<S>,
-    source: &Source<'_>,
+    source: &StoredColumn<'_>,
     to: &mut ColumnWriterImpl<'_, T>,
     widen: impl Fn(S::T) -> T::T,
 ) -> Result<()> {
@@ -109,8 +109,8 @@ fn copy<S: DataType, T: DataType>(
     })
 }
 
-fn append_levels(reader: Reader, source: &Source<'_>, to: &mut Writer<'_>) -> Result<()> {
-    fn typed<S: DataType>(from: ColumnReaderImpl<S>, source: &Source<'_>, to: &mut Writer<'_>) -> Result<()> {
+fn append_levels(reader: Reader, source: &StoredColumn<'_>, to: &mut Writer<'_>) -> Result<()> {
+    fn typed<S: DataType>(from: ColumnReaderImpl<S>, source: &StoredColumn<'_>, to: &mut Writer<'_>) -> Result<()> {
         read(from, source, |_, definitions, repetitions| write_nulls(to, definitions, repetitions))
     }
     match reader {
@@ -128,7 +128,7 @@ fn append_levels(reader: Reader, source: &Source<'_>, to: &mut Writer<'_>) -> Re
 /// Hands whole rows to `take`: their values, and their translated definition and repetition levels.
 fn read<S: DataType>(
     mut from: ColumnReaderImpl<S>,
-    source: &Source<'_>,
+    source: &StoredColumn<'_>,
     mut take: impl FnMut(Vec<S::T>, &[i16], &[i16]) -> Result<()>,
 ) -> Result<()> {
     let mut next_row = source.kept.first_row;

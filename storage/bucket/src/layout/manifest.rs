@@ -165,6 +165,7 @@ impl Manifest {
 
 /// The entry of a new page. `store` returns the page's place, given its level, its end and its bytes.
 pub(super) fn page_of(entries: &[Entry], store: impl FnOnce(u8, Offset, Bytes) -> Extent) -> Entry {
+    debug_assert!(are_contiguous(entries), "a page with a gap could not be read again");
     let all = entries[1..].iter().fold(entries[0], |page, entry| Entry {
         level: page.level.max(entry.level),
         end: entry.end,
@@ -196,6 +197,10 @@ fn read_entries(input: &mut Reader<'_>) -> Result<Vec<Entry>, LayoutError> {
     let fits = |entry: &Entry| entry.at.range().end + u64::from(entry.index_length) <= u64::from(u32::MAX);
     let is_sound = |entry: &Entry| entry.start < entry.end && entry.level < u8::MAX && fits(entry);
     require(entries.iter().all(is_sound), "an entry is impossible")?;
-    require(entries.windows(2).all(|pair| pair[0].end == pair[1].start), "entries leave a gap")?;
+    require(are_contiguous(&entries), "entries leave a gap")?;
     Ok(entries)
+}
+
+fn are_contiguous(entries: &[Entry]) -> bool {
+    entries.is_sorted_by(|one, next| one.end == next.start)
 }

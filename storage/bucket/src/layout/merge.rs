@@ -55,6 +55,7 @@ impl Part {
         let (first, later) = parts.split_first()?;
         let mut merged = first.clone();
         for part in later {
+            debug_assert_eq!(merged.end, part.start, "merged parts leave a gap");
             for chunk in &part.index.chunks {
                 match merged.index.chunks.last_mut().filter(|it| it.length.saturating_add(chunk.length) <= CHUNK_BYTES)
                 {

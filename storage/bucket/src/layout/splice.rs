@@ -80,9 +80,14 @@ pub(super) fn fold(mut entries: Vec<Entry>, mut store: impl FnMut(u8, Offset, By
             }
             folded.extend(&run[paged..]);
         }
+        debug_assert_eq!(span(&folded), span(&entries), "folding has changed the offsets of a manifest");
         entries = folded;
         let Some(next) = level.checked_add(1) else { break };
         level = next;
     }
     entries
+}
+
+fn span(entries: &[Entry]) -> Option<Range<Offset>> {
+    Some(entries.first()?.start..entries.last()?.end)
 }

@@ -178,6 +178,25 @@ impl ClassicGroup {
         self.previous_state = self.state;
         self.state = next;
         self.state_timestamp_ms = Some(wall_ms);
+        self.debug_assert_members();
+    }
+
+    /// Asserts the invariants of the members. Takes a pass over them, like each step of a rebalance.
+    fn debug_assert_members(&self) {
+        debug_assert_eq!(
+            self.awaiting_join,
+            self.members().filter(|member| member.is_awaiting_join()).count(),
+            "the count of parked joins is wrong"
+        );
+        debug_assert!(self.pending_join.iter().all(|id| !self.members.contains_key(id)), "a member is still pending");
+        debug_assert!(
+            self.pending_sync.iter().all(|id| self.members.contains_key(id)),
+            "a former member owes a SyncGroup"
+        );
+        debug_assert!(
+            self.state == ClassicState::Stable || self.members().all(|member| member.awaiting_sync.is_none()),
+            "a SyncGroup stays parked into the next rebalance"
+        );
     }
 
     /// Starts the next generation: with members it awaits the leader's assignment, without any it is empty.
@@ -187,6 +206,11 @@ impl ClassicGroup {
         self.protocol = self.select_protocol();
         self.subscribed_topics = self.compute_subscribed_topics();
         let next = if self.members.is_empty() { ClassicState::Empty } else { ClassicState::CompletingRebalance };
+        debug_assert!(
+            self.members.is_empty()
+                || self.leader.as_ref().and_then(|id| self.member(id)).is_some_and(Member::is_awaiting_join),
+            "the leader would not learn of its generation"
+        );
         self.transition_to(next, wall_ms);
         self.pending_sync.clear();
     }

@@ -21,6 +21,7 @@ impl SupportedProtocols {
 
     pub(super) fn remove(&mut self, offered: &[Protocol]) {
         for protocol in offered {
+            debug_assert!(self.counts.contains_key(&protocol.name), "a protocol is removed that was not counted");
             if let Some(count) = self.counts.get_mut(&protocol.name) {
                 *count -= 1;
                 if *count == 0 {

@@ -49,6 +49,10 @@ impl<K: Kind> Reconciliation<'_, K> {
             assert!(!K::is_blocked(self.group, self.member, gained), "no unit is assigned to two members");
             assert!(next.revoking.is_empty(), "a member that must give up units gets none");
         }
+        debug_assert!(
+            next.revoking.is_empty() || next.epoch == current.epoch,
+            "a member advances before it has revoked"
+        );
         (next != *current).then_some(next)
     }
 

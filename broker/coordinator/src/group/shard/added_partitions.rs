@@ -94,10 +94,8 @@ impl GroupCoordinatorShard {
                 && let Some((partition, last)) = self.offsets_in(group_id, topic).next_back()
                 && last.known_partitions.is_none()
                 && last.expire_timestamp_ms.is_none()
-                && !self.durable.pending().holds(group_id, &topic.name, partition)
             {
-                let value = OffsetCommitValue { known_partitions: Some(*known), ..last.clone() };
-                effects.records.push(record(group_id, topic, partition, value));
+                self.rewrite_with_known(group_id, topic, (partition, last), *known, effects);
             }
         }
     }
@@ -122,12 +120,25 @@ impl GroupCoordinatorShard {
         if let Some(noted) = self.soft.known_partitions.get_mut(group_id) {
             noted.remove(&topic.id);
         }
-        // A later record would win over the offset of an open transaction.
         if let Some((partition, last)) = self.offsets_in(group_id, topic).rfind(|(it, _)| !deleted.contains(it))
             && last.known_partitions.is_some_and(|known| known < count(topic))
-            && !self.durable.pending().holds(group_id, &topic.name, partition)
         {
-            let value = OffsetCommitValue { known_partitions: Some(count(topic)), ..last.clone() };
+            self.rewrite_with_known(group_id, topic, (partition, last), count(topic), effects);
+        }
+    }
+
+    /// Writes a group's last offset in a topic again, with `known` as the number of known partitions.
+    fn rewrite_with_known(
+        &self,
+        group_id: &str,
+        topic: &Topic,
+        (partition, last): (i32, &OffsetCommitValue),
+        known: i32,
+        effects: &mut Effects,
+    ) {
+        // A later record would win over the offset of an open transaction.
+        if !self.durable.pending().holds(group_id, &topic.name, partition) {
+            let value = OffsetCommitValue { known_partitions: Some(known), ..last.clone() };
             effects.records.push(record(group_id, topic, partition, value));
         }
     }

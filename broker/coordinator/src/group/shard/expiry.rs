@@ -4,6 +4,11 @@
 //! that members subscribe to do not expire. Unless the operator has set the retention, an offset stays as long as its topic's
 //! records do, within limits. A group without members and offsets is removed too, except a share group. No offset expires while
 //! deletions are on hold.
+//!
+//! A lost offset makes a consumer apply `auto.offset.reset`, which skips or repeats records. So an offset expires only
+//! if no member can be using it. While the subscriptions are unknown, as in a rebalance or with an unresolved pattern,
+//! the group keeps all of its offsets. So does a partition with a commit in an open transaction, because the tombstone
+//! would remove that commit too.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -54,6 +59,7 @@ impl GroupCoordinatorShard {
             }
             let kept = self.expire_offsets(now, group_id, effects);
             if !kept && self.is_at_rest(group_id, group) {
+                debug_assert!(!self.durable.pending().holds_group(group_id), "a group expires within a transaction");
                 effects.records.extend(self.group_tombstones(group_id));
             }
         }

@@ -131,6 +131,7 @@ pub(super) fn complete_join(group: &mut ClassicGroup, operation: &mut OperationC
         }
         restart_session(group, operation, &member_id);
     }
+    debug_assert_eq!(group.awaiting_join_count(), 0, "a JoinGroup stays parked after its rebalance");
     group.expect_sync_from_all();
     let due_ms = operation.now.monotonic_ms + group.rebalance_timeout_ms();
     operation.timers.schedule(Timer::Sync(group.id().clone()), due_ms);

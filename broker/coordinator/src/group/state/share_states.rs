@@ -109,6 +109,7 @@ impl ShareStates {
                 }
             }
         }
+        debug_assert_eq!(stored.slots.len(), stored.pages.len(), "a page has no slot, or a slot no page");
         if stored.head.is_none() && stored.slots.is_empty() {
             partitions.remove(&partition);
         }

@@ -38,6 +38,7 @@ impl TransactionShard {
             ..before.clone()
         };
         after.partitions.extend(partitions.iter());
+        super::debug_assert_transition(before, &after);
         let (id, deadline_ms) = (id.clone(), now.monotonic_ms + i64::from(before.timeout_ms));
         let record = TransactionRecord::State(id.clone(), Some(after));
         // The bound is that of every later record of this transaction too, so that it can always be ended.

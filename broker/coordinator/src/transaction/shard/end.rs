@@ -80,7 +80,7 @@ impl TransactionShard {
             }
         }
         let next = after.next_id.map_or(after.producer, |id| Producer { id, epoch: ProducerEpoch(0) });
-        store(id, after, effects);
+        store(id, before, after, effects);
         Ok(next)
     }
 
@@ -113,7 +113,7 @@ impl TransactionShard {
             after.producer = Producer { id, epoch: ProducerEpoch(0) };
             after.previous_id = Some(before.producer.id);
         }
-        store(&decision.id, after, effects);
+        store(&decision.id, before, after, effects);
         Ok(())
     }
 }

@@ -6,7 +6,7 @@ use weir_protocol::messages::StrBytes;
 
 use super::{Effects, LAST_EPOCH, Now, Refusal, TransactionShard, end, store};
 use crate::Producer;
-use crate::transaction::{Partitions, Transaction, TransactionState, TransactionVersion};
+use crate::transaction::{Partitions, Transaction, TransactionRecord, TransactionState, TransactionVersion};
 
 /// An InitProducerId request.
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +40,8 @@ impl TransactionShard {
             let producer = first()?;
             let previous_id = request.current.map(|current| current.id);
             let transaction = Transaction { previous_id, last_epoch, ..empty(now, request, producer) };
-            store(&StrBytes::from_string(request.id.to_owned()), transaction, effects);
+            let id = StrBytes::from_string(request.id.to_owned());
+            effects.records.push(TransactionRecord::State(id, Some(transaction)));
             return Ok(producer);
         }
         let (id, before) = self.settled(request.id)?;
@@ -50,7 +51,7 @@ impl TransactionShard {
             return Err(ErrorCode::ProducerFenced.into());
         }
         if before.state == TransactionState::Ongoing {
-            store(id, end::fenced(now, before, request.current.is_some()), effects);
+            store(id, before, end::fenced(now, before, request.current.is_some()), effects);
             return Err(Refusal::Ending);
         }
         let (producer, previous_id) = match before.producer.epoch.get() {
@@ -59,7 +60,7 @@ impl TransactionShard {
             LAST_EPOCH.. => (first()?, Some(before.producer.id)),
             epoch => (Producer { epoch: ProducerEpoch(epoch + 1), ..before.producer }, None),
         };
-        store(id, Transaction { previous_id, last_epoch, ..empty(now, request, producer) }, effects);
+        store(id, before, Transaction { previous_id, last_epoch, ..empty(now, request, producer) }, effects);
         Ok(producer)
     }
 }

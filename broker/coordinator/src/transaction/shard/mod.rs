@@ -170,14 +170,34 @@ impl TransactionShard {
     fn set_deadline(&mut self, id: &StrBytes, deadline_ms: Option<i64>) {
         let Some(entry) = self.entries.get_mut(id) else { return };
         if let Some(before_ms) = std::mem::replace(&mut entry.deadline_ms, deadline_ms) {
-            self.deadlines.remove(&(before_ms, id.clone()));
+            let was_scheduled = self.deadlines.remove(&(before_ms, id.clone()));
+            debug_assert!(was_scheduled, "a transaction had a deadline that would never be due");
         }
         self.deadlines.extend(deadline_ms.map(|deadline_ms| (deadline_ms, id.clone())));
     }
 }
 
-fn store(id: &StrBytes, transaction: Transaction, effects: &mut Effects) {
-    effects.records.push(TransactionRecord::State(id.clone(), Some(transaction)));
+/// Emits the next state of a transactional id.
+fn store(id: &StrBytes, before: &Transaction, after: Transaction, effects: &mut Effects) {
+    debug_assert_transition(before, &after);
+    effects.records.push(TransactionRecord::State(id.clone(), Some(after)));
+}
+
+fn debug_assert_transition(before: &Transaction, after: &Transaction) {
+    use TransactionState::{CompleteAbort, CompleteCommit, Ongoing, PrepareAbort, PrepareCommit};
+    debug_assert_eq!(before.state == PrepareCommit, after.state == CompleteCommit, "a commit is changed or made up");
+    debug_assert_eq!(before.state == PrepareAbort, after.state == CompleteAbort, "an abort is changed or made up");
+    debug_assert!(
+        after.producer.epoch >= before.producer.epoch || after.previous_id == Some(before.producer.id),
+        "a fenced producer gets its epoch back"
+    );
+    if before.state == Ongoing {
+        debug_assert!(after.state.is_unfinished(), "an open transaction ends without markers");
+        debug_assert!(
+            before.partitions.iter().all(|(topic, index)| after.partitions.contains(topic, index)),
+            "a partition would get no marker"
+        );
+    }
 }
 
 /// Checks that `producer` is the one that holds the transactional id.

@@ -43,7 +43,8 @@ impl World {
         let (mut world, _) = World::started();
         let producer = Producer::new(1, epoch);
         let transaction = Transaction { producer, ..world.transaction().clone() };
-        world.run(|_, _, effects| store(&StrBytes::from_static_str(ID), transaction, effects));
+        let record = TransactionRecord::State(StrBytes::from_static_str(ID), Some(transaction));
+        world.run(|_, _, effects| effects.records.push(record));
         world.add(producer, &[0]).unwrap();
         (world, producer)
     }

@@ -27,13 +27,18 @@ impl TransactionShard {
             if let Some(open) = open {
                 let (client, timeout_ms) = (open.client.as_deref(), open.timeout_ms);
                 tracing::info!(id = id.as_str(), client, timeout_ms, "a transaction is aborted at its timeout");
-                store(&id, end::fenced(now, open, true), effects);
+                store(&id, open, end::fenced(now, open, true), effects);
             }
             // The replay of the abort removes this deadline.
             self.set_deadline(&id, open.map(|_| now.monotonic_ms + RETRY_MS));
         }
     }
 
+    /// Forgets the ids that have been idle for `transactional.id.expiration.ms`.
+    ///
+    /// An id with an open or decided transaction stays, so no partition is left without its marker. A producer whose
+    /// id is forgotten can write no more under its producer id: its requests match no entry, and InitProducerId gives it
+    /// an unused one.
     pub(super) fn expire_idle_ids(&mut self, now: Now, effects: &mut Effects) {
         if self.next_expiration_ms.is_none_or(|due_ms| due_ms > now.monotonic_ms) {
             return;

@@ -10,7 +10,7 @@ use weir_broker::security::Operation;
 use weir_client::pem::is_key_material;
 use weir_config::client_metrics_keys::CLIENT_METRICS_KEYS;
 use weir_config::definition::{Kind, Update};
-use weir_config::effective::{Effective, Source, client_metrics_value, other_broker_value};
+use weir_config::effective::{ConfigSource, Effective, client_metrics_value, other_broker_value};
 use weir_controller::decide::{ApiError, check_topic_name};
 use weir_controller::image::{ConfigResource, MetadataImage};
 use weir_controller::moves::RATE_CONFIGS;
@@ -131,10 +131,10 @@ fn cluster_values(call: &Call<Administration>, image: &MetadataImage) -> Vec<Eff
         .into_iter()
         .filter(|value| set.is_some_and(|set| set.contains_key(&*value.name)))
         .filter_map(|mut value| {
-            value.synonyms.retain(|entry| entry.source == Source::DynamicDefaultBroker);
+            value.synonyms.retain(|entry| entry.source == ConfigSource::DynamicDefaultBroker);
             let entry = value.synonyms.first()?;
             value.value = Some(entry.value.clone());
-            value.source = Source::DynamicDefaultBroker;
+            value.source = ConfigSource::DynamicDefaultBroker;
             Some(value)
         })
         .collect()

@@ -11,6 +11,11 @@
 //! | `listing` | a folder of any size, in slices |
 //! | `survey` | the parts and pages of an object that an image reaches |
 //! | `ledger` | the results of earlier sweeps, so that most objects need no request |
+//!
+//! An unreached object may belong to an upload that is about to be committed. So each object carries the sweep number
+//! of its upload, and the controller accepts only the present number and the one before it. At sweep 7, for example, an
+//! object of sweep 5 is settled: no commit can name it any more, so it stays unreached. An object of sweep 6 stays,
+//! whatever the pointers say. An object whose manifest cannot be read counts as reached.
 
 mod ledger;
 mod listing;
@@ -192,6 +197,10 @@ impl Sweeper {
                 match note {
                     Ok(Some(note)) => self.ledger.note(object, note),
                     Ok(None) => {
+                        assert!(
+                            judges.may_delete(object),
+                            "the sweep would delete {object}, which a pointer may come to name"
+                        );
                         self.ledger.forget(object);
                         garbage.push((object, size));
                     }

@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 
 use weir_client::{Admin, ConfigResource};
-use weir_config::effective::Source;
+use weir_config::effective::ConfigSource;
 use weir_config::{BrokerConfig, ListenerConfig, SecurityProtocol, key, serverless};
 use weir_quorum::ConfiguredVoters;
 
@@ -111,7 +111,8 @@ pub(super) async fn ask(admin: &Admin) -> Result<Vec<PresentNode>, CommandError>
             answer.into_iter().map(|(_, settings)| settings).next().transpose().map_err(failed)?.unwrap_or_default()
         {
             let mut layers = setting.synonyms.iter();
-            let started_with = layers.find(|it| it.source == Source::StaticBroker as i8 && it.name == setting.name);
+            let started_with =
+                layers.find(|it| it.source == ConfigSource::StaticBroker as i8 && it.name == setting.name);
             match started_with.map(|it| &it.value) {
                 Some(Some(value)) => file.set(&setting.name, value),
                 Some(None) if !is_of_tls_or_sasl(&setting.name) => {

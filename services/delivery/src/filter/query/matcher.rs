@@ -9,7 +9,7 @@ use weir_admin::records::decoder::{self, Decoder};
 use weir_admin::records::hex;
 use weir_admin::records::payload::Part;
 use weir_json::Json;
-use weir_private::search::{Filter, Verdict};
+use weir_private::search::{Filter, MatchOutcome};
 use weir_protocol::records::RecordView;
 
 use super::condition::{self, Condition, Demand, Field};
@@ -79,7 +79,7 @@ impl Matcher {
     }
 
     /// Decides about a record.
-    pub fn judge(&mut self, record: &RecordView<'_>, timestamp_ms: i64) -> Verdict {
+    pub fn judge(&mut self, record: &RecordView<'_>, timestamp_ms: i64) -> MatchOutcome {
         self.has_judged = true;
         self.unseen_headers.retain(|name| record.headers().all(|it| it.0 != name.as_bytes()));
         let Reader { parts: [key, value], source, .. } = &mut self.reader;
@@ -88,7 +88,7 @@ impl Matcher {
             && key.is_plain(record, &**source)
             && value.is_plain(record, &**source)
         {
-            return Verdict::Miss;
+            return MatchOutcome::Miss;
         }
         key.begin();
         value.begin();
@@ -99,11 +99,11 @@ impl Matcher {
             self.unseen.retain(|index| fields[*index].label != fields[seen].label);
         }
         if is_match {
-            Verdict::Match
+            MatchOutcome::Match
         } else if has_failed {
-            Verdict::Undecoded
+            MatchOutcome::Undecoded
         } else {
-            Verdict::Miss
+            MatchOutcome::Miss
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use weir_admin::records::payload::{self, Part};
-use weir_private::search::{Filter, Verdict};
+use weir_private::search::{Filter, MatchOutcome};
 use weir_protocol::compression::Codec;
 use weir_protocol::records::{BatchBuilder, Header, RecordBuffer, RecordViews, batches};
 use weir_schema::frame::bare::Versions;
@@ -30,7 +30,7 @@ impl SchemaSource for OneSchema {
     }
 }
 
-fn judge(filter: &Filter, schema: Option<Arc<Schema>>, key: &[u8], value: &[u8], headers: &[Header]) -> Verdict {
+fn judge(filter: &Filter, schema: Option<Arc<Schema>>, key: &[u8], value: &[u8], headers: &[Header]) -> MatchOutcome {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append(0, Some(key), Some(value), headers).unwrap();
     let stored = builder.build().unwrap();
@@ -46,7 +46,7 @@ fn judge(filter: &Filter, schema: Option<Arc<Schema>>, key: &[u8], value: &[u8],
 }
 
 fn finds(filter: &Filter, value: &str) -> bool {
-    judge(filter, None, b"", value.as_bytes(), &[]) == Verdict::Match
+    judge(filter, None, b"", value.as_bytes(), &[]) == MatchOutcome::Match
 }
 
 fn query(text: &str) -> Filter {
@@ -111,7 +111,7 @@ fn values_are_found_as_people_type_them() {
         assert!(!finds(&query(missed), json), "{missed}");
     }
     let verdict = |text| judge(&query(text), None, b"", b"", &[(Bytes::from("h"), None)]);
-    assert_eq!(["header.h exists", "header.h = null"].map(verdict), [Verdict::Match; 2]);
+    assert_eq!(["header.h exists", "header.h = null"].map(verdict), [MatchOutcome::Match; 2]);
 }
 
 #[test]
@@ -150,8 +150,8 @@ fn a_time_of_avro_has_the_unit_of_its_schema() {
     let json = r#"{"day": 2932896, "born": 44668800000}"#;
     let value = payload::encode(Some(1), &schema, FIRST_MESSAGE, json, JsonStyle::Plain).unwrap();
     let verdict = |text| judge(&query(text), Some(schema.clone()), b"", &value, &[]);
-    assert_eq!(["born = 1971-06-02", "born = 44668800000", "day = 9999-12-31"].map(verdict), [Verdict::Match; 3]);
-    assert_eq!(["born > 2026-01-01", "day < 2026-01-01"].map(verdict), [Verdict::Miss; 2]);
+    assert_eq!(["born = 1971-06-02", "born = 44668800000", "day = 9999-12-31"].map(verdict), [MatchOutcome::Match; 3]);
+    assert_eq!(["born > 2026-01-01", "day < 2026-01-01"].map(verdict), [MatchOutcome::Miss; 2]);
 }
 
 #[test]
@@ -164,9 +164,9 @@ fn deep_nesting_is_skipped_without_recursion() {
 fn a_text_lies_within_one_part_in_any_spelling_of_json() {
     let headers = [(Bytes::from("trace"), Some(Bytes::from("abc")))];
     let verdict = |wanted| judge(&text(wanted), None, b"key", br#"{"a":"M\u00fcller \"x\""}"#, &headers);
-    assert_eq!(["ey", "Müller", "\"x\"", "trace", "bc", "\"a\": \"M"].map(verdict), [Verdict::Match; 6]);
+    assert_eq!(["ey", "Müller", "\"x\"", "trace", "bc", "\"a\": \"M"].map(verdict), [MatchOutcome::Match; 6]);
     // The byte 6 is the length between the header's name and its value.
-    assert_eq!(["müller", "trace\x06abc"].map(verdict), [Verdict::Miss; 2]);
+    assert_eq!(["müller", "trace\x06abc"].map(verdict), [MatchOutcome::Miss; 2]);
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn keys_and_headers_are_compared_whole() {
     let headers = [(Bytes::from("a"), None), (Bytes::from("a"), Some(Bytes::from("12")))];
     let is_found = |(key, header): (&str, &str)| {
         let filter = Filter { key: Some(key.to_owned()), headers: vec![header.parse().unwrap()], ..Filter::default() };
-        judge(&filter, None, b"k1", b"", &headers) == Verdict::Match
+        judge(&filter, None, b"k1", b"", &headers) == MatchOutcome::Match
     };
     let found = [("k1", "a"), ("k1", "a=12"), ("k", "a"), ("k1", "a=1"), ("k1", "a=")].map(is_found);
     assert_eq!(found, [true, true, false, false, false]);
@@ -194,17 +194,20 @@ fn keys_and_headers_are_compared_whole() {
 #[test]
 fn a_key_that_its_schema_does_not_decode_is_counted_unless_it_may_be_a_number() {
     let verdict = |key: &str| judge(&query("key = a"), None, key.as_bytes(), b"", &[]);
-    assert_eq!(["\0\0\0\0\x01\x06key", "\0\0\0\0\x01\0\0\0"].map(verdict), [Verdict::Undecoded, Verdict::Miss]);
+    assert_eq!(
+        ["\0\0\0\0\x01\x06key", "\0\0\0\0\x01\0\0\0"].map(verdict),
+        [MatchOutcome::Undecoded, MatchOutcome::Miss]
+    );
 }
 
 #[test]
 fn an_unreadable_field_meets_neither_a_comparison_nor_its_opposite() {
     let verdict = |text| judge(&query(text), None, b"k", b"\0\0\0\0\x01\x02x", &[]);
     for text in ["n = x", "n != x", "not n != x", "n = null", "n not in (x)", "not (n = x or key = z)"] {
-        assert_eq!(verdict(text), Verdict::Undecoded, "{text}");
+        assert_eq!(verdict(text), MatchOutcome::Undecoded, "{text}");
     }
     for text in ["n != x or key = k", "not (n = x and key = z)", "key != z"] {
-        assert_eq!(verdict(text), Verdict::Match, "{text}");
+        assert_eq!(verdict(text), MatchOutcome::Match, "{text}");
     }
     assert!(finds(&query("n != x"), "{}") && finds(&query("n != x"), "plain text"));
 }
@@ -214,7 +217,7 @@ fn an_unreadable_value_meets_no_negation_unless_it_is_shown_as_a_number() {
     for text in ["value != 7", r#"key = k and not "z""#] {
         let verdict = |value: &str| judge(&query(text), None, b"k", value.as_bytes(), &[]);
         let verdicts = ["\0\0\0\0\x01\x02x", "\0\0\0\0\x01\0\0\0", "plain"].map(verdict);
-        assert_eq!(verdicts, [Verdict::Undecoded, Verdict::Match, Verdict::Match], "{text}");
+        assert_eq!(verdicts, [MatchOutcome::Undecoded, MatchOutcome::Match, MatchOutcome::Match], "{text}");
     }
 }
 
@@ -233,7 +236,7 @@ fn a_probe_agrees_with_the_whole_json() {
         let schema = Arc::new(Schema::parse(format, source, &[], Origin::New).unwrap());
         let value = payload::encode(Some(1), &schema, FIRST_MESSAGE, json, JsonStyle::Plain).unwrap();
         for text in found.iter().chain(&missed) {
-            let is_found = judge(&query(text), Some(schema.clone()), b"", &value, &[]) == Verdict::Match;
+            let is_found = judge(&query(text), Some(schema.clone()), b"", &value, &[]) == MatchOutcome::Match;
             assert_eq!([is_found, finds(&query(text), json)], [found.contains(text); 2], "{format:?}: {text}");
         }
     }
@@ -250,7 +253,7 @@ fn doubles_and_booleans_are_judged_as_their_json() {
             let json = format!(r#"{{"x": {x}, "b": {}}}"#, x == "0.1");
             let value = payload::encode(Some(1), &schema, FIRST_MESSAGE, &json, JsonStyle::Plain).unwrap();
             for text in queries {
-                let is_found = judge(&query(text), Some(schema.clone()), b"", &value, &[]) == Verdict::Match;
+                let is_found = judge(&query(text), Some(schema.clone()), b"", &value, &[]) == MatchOutcome::Match;
                 assert_eq!(is_found, finds(&query(text), &json), "{format:?}: {text} in {json}");
             }
         }

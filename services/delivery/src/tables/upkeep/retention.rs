@@ -7,7 +7,7 @@ use weir_admin::brokers::ask;
 use weir_client::Client;
 use weir_private::backups::{BackupAnswer, BackupRequest};
 use weir_protocol::clock::now_ms;
-use weir_table::iceberg::aging::{Times, Verdict};
+use weir_table::iceberg::aging::{FileFate, Times};
 use weir_table::iceberg::inventory::LiveFile;
 use weir_table::parquet::{Projection, RowSet};
 use weir_table::types::names;
@@ -52,7 +52,7 @@ impl Retention {
             }
             let inventory = removal::inventory(store, &manifests, manifest, store.entries(manifest).await?).await?;
             let verdict = |live: &LiveFile<'_>| Times::of(live.file, column).judge(cutoff, slack);
-            let is_due = inventory.files().into_iter().any(|live| !matches!(verdict(&live), Verdict::KeepUntil(_)));
+            let is_due = inventory.files().into_iter().any(|live| !matches!(verdict(&live), FileFate::KeepUntil(_)));
             if is_due && !may_remove(&table.job).await? {
                 return Ok(false);
             }
@@ -60,10 +60,10 @@ impl Retention {
             let mut rest = Rest { until: i64::MAX, blocked: None };
             for live in inventory.files() {
                 let (until, outcome) = match verdict(&live) {
-                    Verdict::KeepUntil(until) => (until, Ok(())),
-                    Verdict::Drop => (cutoff + slack, removal.drop_file(&live).map_err(Failure::from)),
-                    Verdict::Rewrite if removal.is_full() => (cutoff, Ok(())),
-                    Verdict::Rewrite => (cutoff + slack, rewrite(table, &mut removal, &live, column, cutoff).await),
+                    FileFate::KeepUntil(until) => (until, Ok(())),
+                    FileFate::Drop => (cutoff + slack, removal.drop_file(&live).map_err(Failure::from)),
+                    FileFate::Rewrite if removal.is_full() => (cutoff, Ok(())),
+                    FileFate::Rewrite => (cutoff + slack, rewrite(table, &mut removal, &live, column, cutoff).await),
                 };
                 rest.until = rest.until.min(until);
                 match outcome {

@@ -3,7 +3,7 @@
 
 use prost_reflect::prost_types::FileDescriptorProto;
 
-use crate::protobuf::source::Source;
+use crate::protobuf::source::SubmittedFile;
 
 /// The files with the features of single languages, and their declarations.
 pub(in crate::protobuf) const LANGUAGE_FILES: [(&str, &str); 3] = [
@@ -72,7 +72,7 @@ pub(in crate::protobuf) fn language_file(path: &str) -> Option<String> {
 
 /// Brings the libraries' `descriptor.proto` up to date.
 pub(in crate::protobuf) fn complete(descriptor: &mut FileDescriptorProto) {
-    let additions = Source::Text(ADDITIONS).read(None).expect("the text is valid");
+    let additions = SubmittedFile::Text(ADDITIONS).read(None).expect("the text is valid");
     for addition in additions.enum_type {
         match descriptor.enum_type.iter_mut().find(|it| it.name == addition.name) {
             Some(declaration) => declaration.value.extend(addition.value),

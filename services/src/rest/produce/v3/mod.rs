@@ -44,7 +44,7 @@ pub(in crate::rest) async fn answer(call: &Call<'_>, body: Body) -> Result<Respo
     formats::expect_json(call.request)?;
     let (caller, topic) = (call.request.caller.clone(), call.names.topic.to_owned());
     refusals::authorise(&*caller, Operation::Write, &topic)?;
-    let mut source = Source {
+    let mut source = ObjectGroups {
         body,
         splitter: Splitter::default(),
         charge: call.memory.charge(0)?,
@@ -70,7 +70,7 @@ pub(in crate::rest) async fn answer(call: &Call<'_>, body: Body) -> Result<Respo
 }
 
 /// The body, as groups of objects.
-struct Source {
+struct ObjectGroups {
     body: Body,
     splitter: Splitter,
     /// Covers the splitter's bytes and the last group.
@@ -80,7 +80,7 @@ struct Source {
     has_begun: bool,
 }
 
-impl Source {
+impl ObjectGroups {
     /// Waits for the next objects. There are none only at the end.
     async fn gather(&mut self) -> Vec<Bytes> {
         self.uncharge();

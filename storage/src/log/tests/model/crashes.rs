@@ -10,7 +10,7 @@ use weir_protocol::records::BatchBuilder;
 
 use super::NOW;
 use super::harness::Harness;
-use crate::log::Shutdown;
+use crate::log::{Depth, Shutdown};
 use crate::segment::SegmentFile;
 
 impl Harness {
@@ -35,7 +35,8 @@ impl Harness {
     }
 
     pub(super) fn power_cut_after_acknowledgement(&mut self, seed: u64) {
-        let end = self.log.flush_records(Offset(i64::MAX)).unwrap();
+        self.log.flush_to_depth(Offset(i64::MAX), Depth::Records).unwrap();
+        let end = self.log.flushed_offset();
         assert_eq!(end.0, self.model.log_end);
         if self.log.recovery_point().0 > self.model.flushed {
             // The model writes each recovery point at once.

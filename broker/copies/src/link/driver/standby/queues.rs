@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use weir_client::{Admin, Client, ClientError, ConfigChange, ConfigResource, CoordinatorKind};
-use weir_config::effective::Source;
+use weir_config::effective::ConfigSource;
 use weir_controller::image::MetadataImage;
 use weir_coordinator::share::CopiedStates;
 use weir_private::groups::{BOOKMARK_SUFFIX, TOPIC_BOOKMARK_SUFFIX};
@@ -235,7 +235,7 @@ async fn read_queue(source: &Client, name: &str) -> Result<Queue, Obstacle> {
 async fn settings_of(client: &Client, group: &str) -> Result<Settings, ClientError> {
     let (admin, resources) = (Admin::new(client.clone()), [ConfigResource::Group(group.to_owned())]);
     let configs = admin.describe_configs(&resources).await?.pop().map(|(_, configs)| configs).transpose()?;
-    let set = configs.into_iter().flatten().filter(|config| config.config_source == Source::Group as i8);
+    let set = configs.into_iter().flatten().filter(|config| config.config_source == ConfigSource::Group as i8);
     Ok(set.filter_map(|config| Some((config.name.to_string(), config.value?.to_string()))).into_map())
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use weir_client::{Admin, ClientError, ConfigResource};
 use weir_config::definition::list;
-use weir_config::effective::Source;
+use weir_config::effective::ConfigSource;
 use weir_private::accounts::{AccountsRequest, AccountsResponse};
 use weir_private::troubles::Trouble;
 use weir_protocol::acl::{Acl, AclFilter};
@@ -134,8 +134,8 @@ async fn settings_of(admin: &Admin, broker: BrokerId) -> Result<(BrokerSettings,
         for setting in answer? {
             let is_public = [".certificates", ".certificate.chain"].iter().any(|end| setting.name.ends_with(end));
             stores_password |=
-                setting.is_sensitive && !is_public && setting.config_source == Source::DynamicBroker as i8;
-            let is_hidden = setting.is_sensitive && setting.config_source != Source::Default as i8;
+                setting.is_sensitive && !is_public && setting.config_source == ConfigSource::DynamicBroker as i8;
+            let is_hidden = setting.is_sensitive && setting.config_source != ConfigSource::Default as i8;
             let value = setting.value.map(|value| value.to_string()).or_else(|| is_hidden.then(|| HIDDEN.to_owned()));
             settings.0.insert(setting.name.to_string(), value);
         }

@@ -9,13 +9,13 @@ use weir_json::tree::Tree;
 
 use super::super::refusal::element;
 use super::requests::{form, is_word, read_token, request, send};
-use super::{LOOKUP_INTERVAL_S, Lease, Origin, Source};
+use super::{CredentialIssuer, LOOKUP_INTERVAL_S, Lease, Origin};
 use crate::config::{Authorization, CredentialSource, Keys};
 
 const ROLES_PATH: &str = "/latest/meta-data/iam/security-credentials/";
 
 #[async_trait]
-impl Source for CredentialSource {
+impl CredentialIssuer for CredentialSource {
     type Credential = AwsCredential;
 
     fn label(&self) -> &'static str {

@@ -7,7 +7,7 @@ use object_store::azure::AzureCredential;
 use weir_client::http::{HttpClient, Method, Url};
 
 use super::requests::{AccessToken, form, read_token, request, send};
-use super::{LOOKUP_INTERVAL_S, Lease, Origin, Source};
+use super::{CredentialIssuer, LOOKUP_INTERVAL_S, Lease, Origin};
 use crate::config::{Authorization, AzureSource};
 
 const RESOURCE: &str = "https://storage.azure.com/";
@@ -15,7 +15,7 @@ const SCOPE: &str = "https://storage.azure.com/.default";
 const ASSERTION_TYPE: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 #[async_trait]
-impl Source for AzureSource {
+impl CredentialIssuer for AzureSource {
     type Credential = AzureCredential;
 
     fn label(&self) -> &'static str {

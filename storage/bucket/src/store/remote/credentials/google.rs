@@ -13,7 +13,7 @@ use weir_client::http::{HttpClient, Method, Request, Url};
 
 use super::super::refusal::now_s;
 use super::requests::{AccessToken, form, read_token, request, send, text_in_json};
-use super::{Lease, Origin, Source};
+use super::{CredentialIssuer, Lease, Origin};
 use crate::config::{Federation, GoogleKey, GoogleSource};
 
 const SCOPE: &str = "https://www.googleapis.com/auth/cloud-platform";
@@ -25,7 +25,7 @@ const BACKDATED_S: i64 = 300;
 const KEY_INTERVAL_S: i64 = 60;
 
 #[async_trait]
-impl Source for GoogleSource {
+impl CredentialIssuer for GoogleSource {
     type Credential = GcpCredential;
 
     fn label(&self) -> &'static str {

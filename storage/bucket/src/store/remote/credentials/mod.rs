@@ -33,7 +33,7 @@ const LOOKUP_INTERVAL_S: i64 = 2;
 
 /// The source of one cloud's credentials.
 #[async_trait]
-pub(super) trait Source: Send + Sync {
+pub(super) trait CredentialIssuer: Send + Sync {
     type Credential: Send + Sync;
 
     /// Its name in messages.
@@ -65,7 +65,7 @@ pub(super) struct Lease<C> {
     expires_s: Option<i64>,
 }
 
-pub(super) struct Credentials<S: Source> {
+pub(super) struct Credentials<S: CredentialIssuer> {
     source: S,
     client: HttpClient,
     state: Mutex<State<S::Credential>>,
@@ -78,13 +78,13 @@ struct State<C> {
     ask_again_s: i64,
 }
 
-impl<S: Source> fmt::Debug for Credentials<S> {
+impl<S: CredentialIssuer> fmt::Debug for Credentials<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.source.label())
     }
 }
 
-impl<S: Source> Credentials<S> {
+impl<S: CredentialIssuer> Credentials<S> {
     pub(super) fn new(source: S, ca_file: Option<&Path>, proxies: &Proxies) -> Result<Self, BucketError> {
         let (tls, proxies) = match source.origin() {
             Origin::Fixed | Origin::Lookup { .. } => (None, Proxies::default()),
@@ -144,7 +144,7 @@ impl<C> State<C> {
 }
 
 #[async_trait]
-impl<S: Source> CredentialProvider for Credentials<S> {
+impl<S: CredentialIssuer> CredentialProvider for Credentials<S> {
     type Credential = S::Credential;
 
     async fn get_credential(&self) -> object_store::Result<Arc<S::Credential>> {
