@@ -1,10 +1,10 @@
 //! Errors of [`weir_admin`] as those of a command.
 
 use weir_admin::groups::target::TargetError;
-use weir_admin::health::{NoAnswer, NoTopics};
+use weir_admin::health::NoTopics;
 use weir_admin::scaling::Unexplained;
 
-use super::{CommandError, Failure, client_hint};
+use super::{Failure, client_hint};
 
 impl Failure for TargetError {}
 
@@ -18,15 +18,6 @@ impl Failure for Unexplained {
                 Some("`weir health` looks at the quorum; each of its nodes needs --mode serverless".to_owned())
             }
             Self::NotServerless(_) => Some("`weir serve --mode serverless` starts one that does".to_owned()),
-        }
-    }
-}
-
-impl From<CommandError> for NoAnswer {
-    fn from(error: CommandError) -> Self {
-        match error {
-            CommandError::Client { source, .. } => Self::from(*source),
-            error => Self::Failed(error.to_string()),
         }
     }
 }
