@@ -25,7 +25,7 @@ use weir_broker::process::runtime_thread::RuntimeThread;
 use weir_broker::queues::{QueueParts, orphans};
 use weir_broker::relay::{Relay, RelayParts, without_effect};
 use weir_broker::replication::files::FileTask;
-use weir_broker::security::audit::Backlog;
+use weir_broker::security::audit::{AuditTopic, Backlog};
 use weir_bucket::Bucket;
 use weir_config::BrokerConfig;
 use weir_controller::image::{MetadataDelta, MetadataImage, RELAY_VERSION_FEATURE};
@@ -40,7 +40,6 @@ use weir_quorum::{Controller, MetadataPublisher};
 
 use super::own_clients::OwnClients;
 use super::recovery::spawn_files_thread;
-use crate::observe::audit_topic::AuditTopic;
 use crate::serverless::usage::UsageWriter;
 use crate::serverless::{Scaling, sensor};
 

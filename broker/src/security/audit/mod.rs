@@ -6,6 +6,7 @@
 
 mod file;
 mod queue;
+mod topic;
 
 use std::cell::RefCell;
 use std::hash::{BuildHasher, Hash};
@@ -23,6 +24,7 @@ use super::Operation;
 use crate::process::troubles::Troubles;
 pub use queue::Backlog;
 use queue::Queue;
+pub use topic::AuditTopic;
 
 /// The most bytes of one text in an event. Clients choose these texts.
 const MAX_TEXT_BYTES: usize = 512;

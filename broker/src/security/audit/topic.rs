@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use tokio::time::sleep;
-use weir_broker::security::audit::Backlog;
 use weir_client::{Client, ClientError, NewRecord, Producer, ProducerConfig};
 use weir_protocol::ids::{BrokerId, PartitionIndex};
+
+use super::Backlog;
 
 /// Size at which a batch takes no more events: half the default of `max.message.bytes`. Each batch may wait for a flush.
 const BATCH_BYTES: usize = 512 << 10;
@@ -20,16 +22,20 @@ const RETRY_PAUSE: Duration = Duration::from_millis(250);
 const ATTEMPTS_BEFORE_WARNING: u64 = 20;
 
 /// The topic, as one broker writes to it.
-pub(crate) struct AuditTopic {
-    pub(crate) name: String,
-    pub(crate) broker: BrokerId,
+pub struct AuditTopic {
+    pub name: String,
+    pub broker: BrokerId,
     /// Acts as the node itself.
-    pub(crate) client: Client,
+    pub client: Client,
 }
 
 impl AuditTopic {
     /// Writes `events` until the task is dropped.
-    pub(crate) async fn write(self, mut events: Backlog) {
+    pub fn write(self, events: Backlog) -> BoxFuture<'static, ()> {
+        Box::pin(self.write_all(events))
+    }
+
+    async fn write_all(self, mut events: Backlog) {
         let config = ProducerConfig {
             idempotent: false,
             // The events of one attempt are one batch, so all are written or none.
