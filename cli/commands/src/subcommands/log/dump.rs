@@ -187,7 +187,7 @@ impl<W: Write> Dump<W> {
         let offsets = &if is_snapshot { i64::MIN..=i64::MAX } else { self.offsets.clone() };
         let mut batches = Batches::new(contents, if is_snapshot { 0 } else { file.offset.0 });
         let is_active = !is_snapshot && folder.segment_after(file.offset).is_none();
-        let (size, source, mut buffer) = (batches.size(), metadata::Source::of(folder, file), RecordBuffer::default());
+        let (size, source, mut buffer) = (batches.size(), metadata::LogKind::of(folder, file), RecordBuffer::default());
         while let Some(piece) = batches.next_piece().map_err(Stop::input)? {
             match piece {
                 Piece::Batch(batch) if batch.header.base_offset > *offsets.end() => break,
@@ -240,7 +240,7 @@ impl<W: Write> Dump<W> {
         batch: &Batch<'a>,
         buffer: &'a mut RecordBuffer,
         offsets: &RangeInclusive<i64>,
-        source: metadata::Source,
+        source: metadata::LogKind,
     ) -> io::Result<()> {
         let header = &batch.header;
         let mut fault = None;
@@ -258,7 +258,7 @@ impl<W: Write> Dump<W> {
         self.unreadable(batch.position, header.size_bytes() as u64, &fault.to_string())
     }
 
-    fn record(&mut self, header: &BatchHeader, record: &RecordView<'_>, source: metadata::Source) -> io::Result<()> {
+    fn record(&mut self, header: &BatchHeader, record: &RecordView<'_>, source: metadata::LogKind) -> io::Result<()> {
         let (offset, timestamp) = (record.offset(header), record.timestamp(header));
         if header.is_control() {
             let marker = EndTransactionMarker::decode(record.key, record.value).ok();

@@ -35,13 +35,13 @@ macro_rules! fields {
 
 /// The kind of log that a file belongs to, as far as its place tells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum LogKind {
     Topic,
     Metadata,
     KafkasMetadata,
 }
 
-impl Source {
+impl LogKind {
     pub(super) fn of(folder: &Folder, file: &LogFile) -> Self {
         if folder.is_kafkas_metadata_log() {
             Self::KafkasMetadata
@@ -54,18 +54,18 @@ impl Source {
 }
 
 /// The metadata records in `record`; `None` if it is a record of a topic.
-pub(super) fn describe(source: Source, record: &RecordView<'_>) -> Option<impl Iterator<Item = Fields> + use<>> {
-    if source == Source::Topic && record.key.is_some() {
+pub(super) fn describe(source: LogKind, record: &RecordView<'_>) -> Option<impl Iterator<Item = Fields> + use<>> {
+    if source == LogKind::Topic && record.key.is_some() {
         return None;
     }
     let value = record.value.unwrap_or_default();
     let single = || MetadataRecord::decode(value).map(|record| vec![record]);
     let decoded = match source {
-        Source::KafkasMetadata => single(),
-        Source::Metadata | Source::Topic => decode_change(value).or_else(|error| single().map_err(|_| error)),
+        LogKind::KafkasMetadata => single(),
+        LogKind::Metadata | LogKind::Topic => decode_change(value).or_else(|error| single().map_err(|_| error)),
     };
     // A segment of the metadata log may have been copied to another folder.
-    if source == Source::Topic && !decoded.as_ref().is_ok_and(|records| records.iter().any(has_secret)) {
+    if source == LogKind::Topic && !decoded.as_ref().is_ok_and(|records| records.iter().any(has_secret)) {
         return None;
     }
     let unknown = decoded.as_ref().err().map(unknown);
@@ -226,7 +226,7 @@ mod tests {
     use super::*;
 
     /// The values of the fields, with blanks between.
-    fn described(source: Source, value: &[u8]) -> Option<String> {
+    fn described(source: LogKind, value: &[u8]) -> Option<String> {
         let mut builder = BatchBuilder::new(Codec::None);
         builder.append(0, None, Some(value), &[]).unwrap();
         let batch = builder.build().unwrap();
@@ -258,12 +258,12 @@ mod tests {
         ];
         for (record, expected) in cases {
             let (kafkas, weirs) = (record.encode().unwrap(), encode_change(&[record]).unwrap());
-            for source in [Source::Metadata, Source::Topic] {
+            for source in [LogKind::Metadata, LogKind::Topic] {
                 assert_eq!(described(source, &weirs).as_deref(), Some(expected));
                 assert_eq!(described(source, &kafkas).as_deref(), Some(expected));
             }
-            assert_eq!(described(Source::KafkasMetadata, &kafkas).as_deref(), Some(expected));
-            let cut = described(Source::Metadata, &weirs[..weirs.len() - 1]).unwrap();
+            assert_eq!(described(LogKind::KafkasMetadata, &kafkas).as_deref(), Some(expected));
+            let cut = described(LogKind::Metadata, &weirs[..weirs.len() - 1]).unwrap();
             assert!(cut.starts_with("unknown") && !cut.contains("s3cret"), "{cut}");
         }
     }
@@ -273,8 +273,8 @@ mod tests {
         let topic = TopicRecord { name: "orders".into(), topic_id: Uuid::nil() };
         let change = encode_change(&[topic.into(), setting("log.retention.ms")]).unwrap();
         let expected = "TopicRecord orders AAAAAAAAAAAAAAAAAAAAAA ConfigRecord Broker 1 log.retention.ms s3cret";
-        assert_eq!(described(Source::Metadata, &change).as_deref(), Some(expected));
-        assert_eq!(described(Source::Topic, &change), None);
-        assert_eq!(described(Source::KafkasMetadata, &[1, 23, 0, 0]).as_deref(), Some("BeginTransactionRecord"));
+        assert_eq!(described(LogKind::Metadata, &change).as_deref(), Some(expected));
+        assert_eq!(described(LogKind::Topic, &change), None);
+        assert_eq!(described(LogKind::KafkasMetadata, &[1, 23, 0, 0]).as_deref(), Some("BeginTransactionRecord"));
     }
 }

@@ -37,7 +37,7 @@ pub(super) struct Arguments {
 }
 
 #[derive(Debug, Deserialize)]
-struct Verdict {
+struct CompatibilityAnswer {
     is_compatible: bool,
     messages: Option<Vec<String>>,
 }
@@ -113,7 +113,7 @@ async fn ask(
     subject: &str,
     schema: &Definition,
     against: Option<Version>,
-) -> Result<Verdict, RegistryError> {
+) -> Result<CompatibilityAnswer, RegistryError> {
     let route = Route::to(&["compatibility", "subjects", subject, "versions"]).flag("verbose", true);
     match registry.post(route.clone().and(against), schema).await {
         // Some registries have this route only with a version.

@@ -10,7 +10,7 @@ use weir_storage::producer_state::decode_snapshot;
 
 use super::Dump;
 use crate::error::CommandError;
-use crate::subcommands::log::metadata::Source;
+use crate::subcommands::log::metadata::LogKind;
 use crate::subcommands::log::objects::{Object, Objects};
 
 impl<W: Write> Dump<W> {
@@ -61,7 +61,7 @@ impl<W: Write> Dump<W> {
                 let batch = Batch::new(position, header, bytes);
                 self.batch(&batch)?;
                 if self.shows_records || header.is_control() {
-                    self.records(&batch, &mut buffer, &offsets, Source::Topic)?;
+                    self.records(&batch, &mut buffer, &offsets, LogKind::Topic)?;
                 }
             }
             position += bytes.len() as u64;

@@ -45,7 +45,7 @@ pub(super) struct Arguments {
     /// The URL of the registry to copy from, or glue:NAME for a registry of AWS Glue. Glue is read with the keys in
     /// AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN.
     #[arg(value_name = "URL")]
-    source: Source,
+    source: OtherRegistry,
     /// A client file with its login and TLS settings: basic.auth.user.info, schema.registry.ssl.*.
     #[arg(long, value_name = "FILE")]
     source_config: Option<PathBuf>,
@@ -64,13 +64,13 @@ pub(super) struct Arguments {
 }
 
 #[derive(Clone, Debug)]
-enum Source {
+enum OtherRegistry {
     Url(RegistryUrl),
     /// The name of a registry of AWS Glue.
     Glue(String),
 }
 
-impl FromStr for Source {
+impl FromStr for OtherRegistry {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
@@ -87,14 +87,14 @@ impl Arguments {
     async fn survey(&self) -> Result<Survey, CommandError> {
         let usage = |text: &str| Err(CommandError::Usage(text.to_owned()));
         match &self.source {
-            Source::Glue(_) if self.source_config.is_some() => {
+            OtherRegistry::Glue(_) if self.source_config.is_some() => {
                 usage("Glue takes no --source-config: set AWS's variables")
             }
-            Source::Glue(name) => glue::survey(name, self.region.as_deref(), self.keep_names).await,
-            Source::Url(_) if self.region.is_some() || self.keep_names => {
+            OtherRegistry::Glue(name) => glue::survey(name, self.region.as_deref(), self.keep_names).await,
+            OtherRegistry::Url(_) if self.region.is_some() || self.keep_names => {
                 usage("--region and --keep-names need glue:NAME")
             }
-            Source::Url(url) => {
+            OtherRegistry::Url(url) => {
                 let source = Registry::new(RegistryChoice::apart(url.clone(), self.source_config.as_deref())?);
                 Survey::of(&source).await.map_err(unreadable_source)
             }
@@ -136,7 +136,7 @@ pub(super) async fn run(target: &Registry, arguments: &Arguments, format: Format
     }
     let present = async || Survey::of(target).await.map_err(|error| error.at("read the registry"));
     let before = present().await?;
-    if matches!(arguments.source, Source::Glue(_)) {
+    if matches!(arguments.source, OtherRegistry::Glue(_)) {
         glue::keep_levels(&mut wanted, &before);
         glue::warn_about_shared_subjects(&wanted, &before);
     }
