@@ -1,6 +1,6 @@
 //! Remembers which brokers have just gone out of service, and whether this broker has been in service.
 //!
-//! Metadata answers continue to list a broker for [`LISTED_FOR`] after it went out of service, though it leads nothing
+//! Metadata answers continue to list a broker for `LISTED_FOR` after it went out of service, though it leads nothing
 //! any more. librdkafka (2.10 and later) ends its handle of a broker that is missing from an answer. If the same answer
 //! moves that broker's partitions elsewhere, the two race: a partition can be left without a broker until librdkafka's
 //! next refresh of all topics, up to a second later. After an answer that lists no broker it can wait forever for a

@@ -1,4 +1,4 @@
-//! Seals the secrets of deliveries and links: `1:`, then the output of [`SealingKey::seal`] in base64.
+//! Seals the secrets of deliveries and links: `1:`, then the output of `SealingKey::seal` in base64.
 //!
 //! A single node without `secrets.key.file` makes a key for itself, in a file of that format. The key keeps secrets from
 //! readers of the cluster's state and of backups, but not from a reader of the node's disk.

@@ -68,7 +68,7 @@ impl Partition {
         })
     }
 
-    /// Waits until [`Self::is_at_unflushed_limit`] is false.
+    /// Waits until `Self::is_at_unflushed_limit` is false.
     pub async fn until_below_unflushed_limit(&self) {
         while self.is_at_unflushed_limit() {
             tokio::time::sleep(UNFLUSHED_RECHECK).await;

@@ -192,7 +192,7 @@ impl Partition {
         self.cut_behind(&self.gap()?)
     }
 
-    /// The [gap](Self::gap), unless it has the offsets that a rewind is dropping.
+    /// The `gap`, unless it has the offsets that a rewind is dropping.
     pub fn lost_gap(&self) -> Option<Range<Offset>> {
         self.gap().filter(|gap| self.cut_behind(gap).is_none())
     }

@@ -1,6 +1,6 @@
 //! Share groups at the leaders of their partitions (KIP-932): sessions, and a queue for each group and partition.
 //!
-//! A [`Queue`] is the shell around one [`SharePartition`](weir_coordinator::share::SharePartition), which decides
+//! A `Queue` is the shell around one [`SharePartition`](weir_coordinator::share::SharePartition), which decides
 //! everything. It begins at the first fetch, or for work without members (`orphans`). It ends with the leadership, or
 //! when it has been idle for a while.
 //!

@@ -147,7 +147,7 @@ impl<'a> Access<'a> {
         }
     }
 
-    /// See [`Security::is_topic_of_brokers`]. A right on the whole cluster does not suffice to change such a topic.
+    /// See `Security::is_topic_of_brokers`. A right on the whole cluster does not suffice to change such a topic.
     pub fn is_topic_of_brokers(&self, name: &str) -> bool {
         self.security.is_topic_of_brokers(name)
     }

@@ -81,7 +81,7 @@ impl Unfinished {
     }
 }
 
-/// Markers are held back until this is dropped, or for [`MAX_HOLD`].
+/// Markers are held back until this is dropped, or for `MAX_HOLD`.
 pub struct Hold {
     /// The partitions of `__transaction_state` whose transactions it covers.
     pub shards: Vec<(PartitionIndex, LeaderEpoch)>,

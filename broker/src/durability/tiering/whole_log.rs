@@ -211,7 +211,7 @@ impl<'a> WholeLog<'a> {
         Ok(if needs_bucket { LookUp::NeedsBucket } else { LookUp::Done(on_disk) })
     }
 
-    /// Does [`Self::end_of_epoch_now`] for a consumer. It waits for the bucket until `remote.fetch.max.wait.ms` after
+    /// Does `Self::end_of_epoch_now` for a consumer. It waits for the bucket until `remote.fetch.max.wait.ms` after
     /// `began`, and then fails with OFFSET_NOT_AVAILABLE. Its requests go on, so the next call gets further.
     pub async fn end_of_epoch(
         self,
