@@ -1,4 +1,4 @@
-//! What the commands of `weir` share.
+//! Code shared by the commands of `weir`: connections, errors, input and output.
 //!
 //! Each folder imports only from the folders below it:
 //!

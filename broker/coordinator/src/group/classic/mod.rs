@@ -181,7 +181,7 @@ impl ClassicGroup {
         self.debug_assert_members();
     }
 
-    /// Asserts the invariants of the members. Takes a pass over them, like each step of a rebalance.
+    /// Asserts the invariants of the members. Linear in their number, like each step of a rebalance.
     fn debug_assert_members(&self) {
         debug_assert_eq!(
             self.awaiting_join,
