@@ -20,6 +20,7 @@
 //!
 //! [`http`] is the client for services that speak HTTP. [`host`] is what a client inside a node gets from that node,
 //! and [`validator`] is what the node gets from it. [`naming`] tells the subjects of a topic's schemas.
+//! [`compacted_topic`] follows a topic in which a service keeps its state.
 //!
 //! Calls that are not made for each record return boxed futures. The body of an `async fn` is compiled again in every crate
 //! that awaits it, and that of a boxed future only here.
@@ -31,6 +32,7 @@
 mod address;
 mod admin;
 mod cluster;
+pub mod compacted_topic;
 mod connection;
 mod consumer;
 mod error;

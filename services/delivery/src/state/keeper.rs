@@ -15,16 +15,16 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
+use weir_client::compacted_topic::{CompactedTopic, Cursor, Replayed};
 use weir_client::host::{DELIVERIES_TOPIC, DeliveryHost};
 use weir_client::{NewRecord, OffsetSpec};
 use weir_protocol::backoff::Backoff;
 
 use super::entries::{Writes, encode};
-use super::log::{Cursor, Log, TOMBSTONE_LIFE, Topic, away};
+use super::log::{Log, TOMBSTONE_LIFE, away, topic};
 use super::transaction::{MAX_UPDATE_BYTES, Proposal, size_bytes};
 use super::{MAX_QUEUED, Replica};
 use crate::halt::Halt;
-use crate::position::Position;
 
 /// The pause after a failure.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
@@ -45,7 +45,8 @@ pub(super) enum ProposalOutcome {
 
 /// Runs until the state is dropped.
 pub(super) async fn run(host: Arc<dyn DeliveryHost>, replica: Arc<Replica>, mut queue: mpsc::Receiver<Request>) {
-    let (log, receipt_key) = (Topic::new(&host.own_client()), format!("writer/{}", host.node_id()));
+    let log = topic(&host.own_client());
+    let receipt_key = format!("writer/{}", host.node_id());
     let mut keeper = Keeper { log: &log, replica, receipt_key, cursor: None, read_at: Instant::now() };
     let mut waiting = Vec::new();
     let mut news = pin!(wait_for_news(&*host, &log, None));
@@ -70,10 +71,10 @@ pub(super) async fn run(host: Arc<dyn DeliveryHost>, replica: Arc<Replica>, mut 
     }
 }
 
-async fn wait_for_news(host: &dyn DeliveryHost, log: &Topic, known: Option<Cursor>) -> Option<Cursor> {
+async fn wait_for_news(host: &dyn DeliveryHost, log: &CompactedTopic, known: Option<Cursor>) -> Option<Cursor> {
     host.until_state_topic().await;
     match known {
-        Some(cursor) if log.wait(cursor).await => {}
+        Some(cursor) if log.wait(cursor, None).await.is_ok() => {}
         _ => sleep(RETRY_PAUSE).await,
     }
     known
@@ -152,33 +153,34 @@ impl<L: Log> Keeper<'_, L> {
         };
         let end = self.log.offset(OffsetSpec::Latest).await?;
         let has_all_tombstones = self.read_at.elapsed() < TOMBSTONE_LIFE / 2;
-        let known = self.cursor.filter(|it| it.topic_id == topic_id && it.position.offset <= end && has_all_tombstones);
+        let known = self.cursor.filter(|it| it.topic_id == topic_id && it.offset <= end && has_all_tombstones);
         let mut cursor = match known {
             Some(cursor) => cursor,
             None => {
                 let offset = self.log.offset(OffsetSpec::Earliest).await?;
-                Cursor { topic_id, position: Position { offset, epoch: None } }
+                Cursor { topic_id, offset, epoch: None }
             }
         };
         let mut writes = Writes::new();
         // Even at the end it takes a read to learn of a cut.
         loop {
-            let offset = cursor.position.offset;
-            let Some((records, newest_end)) = self.log.read(&mut cursor).await? else {
+            let offset = cursor.offset;
+            let Some(Replayed { records, next, end: newest_end }) = self.log.read(cursor).await? else {
                 tracing::warn!("{DELIVERIES_TOPIC} has lost records: this node reads it again");
                 self.cursor = None;
                 return Err(away("it has lost records"));
             };
+            cursor = next;
             for record in records {
                 let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
                 // A slice would keep the whole answer in memory.
                 writes.insert(key, record.value.as_deref().map(Bytes::copy_from_slice));
             }
             // A record beyond `end` may have made compaction remove one before it.
-            if cursor.position.offset >= end.max(newest_end) {
+            if cursor.offset >= end.max(newest_end) {
                 break;
             }
-            if cursor.position.offset == offset {
+            if cursor.offset == offset {
                 return Err(away(format_args!("its leader sends nothing at offset {offset}")));
             }
         }

@@ -57,21 +57,23 @@ impl Log for Faulty {
         Ok(offset)
     }
 
-    async fn read(&self, cursor: &mut Cursor) -> Result<Option<(Vec<Record>, i64)>, Halt> {
+    async fn read(&self, cursor: Cursor) -> Result<Option<Replayed>, Halt> {
         let records = self.records.borrow();
-        let (before, rest) = records.split_at(cursor.position.offset as usize);
-        if before.last().map(|(epoch, _)| *epoch) != cursor.position.epoch {
+        let (before, rest) = records.split_at(cursor.offset as usize);
+        if before.last().map(|(epoch, _)| *epoch) != cursor.epoch {
             return Ok(None);
         }
-        let Some(((epoch, record), later)) = rest.split_first() else { return Ok(Some((Vec::new(), self.end()))) };
-        cursor.position = Position { offset: record.offset + 1, epoch: Some(*epoch) };
+        let Some(((epoch, record), later)) = rest.split_first() else {
+            return Ok(Some(Replayed { records: Vec::new(), next: cursor, end: self.end() }));
+        };
+        let next = Cursor { offset: record.offset + 1, epoch: Some(*epoch), ..cursor };
         let kept = later.iter().all(|(_, it)| it.key != record.key).then(|| record.clone());
-        Ok(Some((Vec::from_iter(kept), self.end())))
+        Ok(Some(Replayed { records: Vec::from_iter(kept), next, end: self.end() }))
     }
 
     async fn append(&self, end: Cursor, records: &[NewRecord]) -> Result<(), Halt> {
         let fault = self.fault.take();
-        if end.position.offset == self.end() && !matches!(fault, Some(Fault::LostRequest | Fault::Overtaken)) {
+        if end.offset == self.end() && !matches!(fault, Some(Fault::LostRequest | Fault::Overtaken)) {
             records.iter().for_each(|record| self.push(record.key.clone(), record.value.clone()));
         }
         if matches!(fault, Some(Fault::Overtaken | Fault::Overwritten)) {
@@ -90,17 +92,17 @@ impl Log for World {
         Ok(if matches!(spec, OffsetSpec::Latest) { self.lock().log.len() as i64 } else { 0 })
     }
 
-    async fn read(&self, cursor: &mut Cursor) -> Result<Option<(Vec<Record>, i64)>, Halt> {
-        let records = self.lock().log[cursor.position.offset as usize..].to_vec();
-        cursor.position.offset += records.len() as i64;
-        Ok(Some((records, cursor.position.offset)))
+    async fn read(&self, cursor: Cursor) -> Result<Option<Replayed>, Halt> {
+        let records = self.lock().log[cursor.offset as usize..].to_vec();
+        let end = cursor.offset + records.len() as i64;
+        Ok(Some(Replayed { records, next: Cursor { offset: end, ..cursor }, end }))
     }
 
     async fn append(&self, end: Cursor, records: &[NewRecord]) -> Result<(), Halt> {
         self.pause().await;
         let log = &mut self.lock().log;
-        if end.position.offset == log.len() as i64 {
-            for (offset, NewRecord { key, value, .. }) in (end.position.offset..).zip(records.iter().cloned()) {
+        if end.offset == log.len() as i64 {
+            for (offset, NewRecord { key, value, .. }) in (end.offset..).zip(records.iter().cloned()) {
                 log.push(Record { offset, timestamp: 0, key, value, headers: Vec::new() });
             }
         }
