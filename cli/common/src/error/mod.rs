@@ -180,8 +180,8 @@ impl CommandError {
     }
 
     /// The same for the failures of requests.
-    pub fn all_of(failures: Vec<Failed>) -> Result<(), CommandError> {
-        Self::all(failures.into_iter().map(Self::from).collect())
+    pub fn all_of(failures: Vec<impl Into<Self>>) -> Result<(), CommandError> {
+        Self::all(failures.into_iter().map(Into::into).collect())
     }
 
     /// Prints the error to standard error, and returns the exit code.

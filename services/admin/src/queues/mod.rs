@@ -2,6 +2,7 @@
 //!
 //! | file | owns |
 //! |---|---|
+//! | `description` | one queue's records in numbers |
 //! | `share_offsets`, `letter` | the offsets of a share group; the headers of brokers, Spring and Connect |
 //! | `settlement` | purges and marks, at a partition's leader |
 //! | `dead_letters`, `bookmark`, `count` | a dead-letter topic; the letters that are settled; the number of the others |
@@ -16,6 +17,7 @@ pub mod bookmark;
 pub mod copies;
 pub mod count;
 pub mod dead_letters;
+pub mod description;
 pub mod doubt;
 pub mod later;
 pub mod letter;

@@ -3,6 +3,7 @@
 //! | file | owns |
 //! |---|---|
 //! | `lookup` | a topic by its name |
+//! | `description` | a topic with its settings and eligible leaders |
 //! | `trim` | the offsets that a trim deletes |
 //! | `restore` | the restore from a backup, and whether a deletion could be undone |
 //! | `compaction` | the passes of the cleaner, in words |
@@ -10,6 +11,7 @@
 //! | `min_insync` | the remark on a `min.insync.replicas` above the number of replicas |
 
 pub mod compaction;
+pub mod description;
 pub mod lookup;
 pub mod losses;
 pub mod min_insync;

@@ -1,11 +1,12 @@
 //! `kafka-topics --describe`: a line for each topic and one for each partition, with tabs between the fields.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 use clap::Args;
-use weir_admin::setting::{ConfigSource, Setting, settings};
+use weir_admin::setting::{ConfigSource, Setting};
+use weir_admin::topics::description::TopicDescription;
 use weir_admin::zone_risk::min_insync_replicas;
-use weir_client::{Admin, ConfigResource, EligibleLeaders, PartitionMetadata, Reassignment, TopicMetadata};
+use weir_client::{Admin, PartitionMetadata, Reassignment, TopicMetadata};
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 use weir_storage::identity::format_uuid;
 
@@ -44,11 +45,7 @@ impl Shown {
 
 /// A topic, with everything that its lines tell.
 struct Topic<'a> {
-    name: &'a str,
-    metadata: &'a TopicMetadata,
-    configs: Vec<Setting>,
-    /// `None` if the cluster does not report them.
-    eligible: Option<BTreeMap<PartitionIndex, EligibleLeaders>>,
+    description: TopicDescription<'a>,
     moves: &'a HashMap<TopicPartition, Reassignment>,
 }
 
@@ -58,11 +55,7 @@ pub(super) async fn run(admin: &Admin, topics: &[(String, TopicMetadata)], shown
     let moves: HashMap<_, _> = moves.into_iter().map(|it| (it.partition.clone(), it)).collect();
     let mut lines = Vec::new();
     for (name, metadata) in topics {
-        let failed = |error| CommandError::client(format!("describe topic {name}"), error);
-        let configs = settings(admin, &ConfigResource::Topic(name.clone())).await;
-        let configs = configs.map_err(|error| failed(*error.source))?;
-        let eligible = admin.eligible_leaders(name).await.map_err(failed)?;
-        let topic = Topic { name, metadata, configs, eligible, moves: &moves };
+        let topic = Topic { description: TopicDescription::ask(admin, name, metadata).await?, moves: &moves };
         lines.extend(topic.lines(shown));
     }
     if lines.is_empty() { Ok(()) } else { output::print(&lines.join("\n")) }
@@ -74,7 +67,7 @@ impl Topic<'_> {
         if shown.topics_with_overrides {
             return if overrides.is_empty() { Vec::new() } else { vec![self.line(&overrides)] };
         }
-        let partitions = self.metadata.partitions.iter();
+        let partitions = self.description.metadata.partitions.iter();
         let partitions =
             partitions.filter(|(index, partition)| !shown.is_report() || self.is_reported(**index, partition, shown));
         let partitions = partitions.map(|(index, partition)| self.partition_line(*index, partition));
@@ -84,13 +77,13 @@ impl Topic<'_> {
 
     /// The configs that are no defaults.
     fn overrides(&self) -> String {
-        let set = self.configs.iter().filter(|config| config.source != ConfigSource::Default);
+        let set = self.description.settings.iter().filter(|config| config.source != ConfigSource::Default);
         let pair = |config: &Setting| format!("{}={}", config.name, config.value.as_deref().unwrap_or("null"));
         set.map(pair).collect::<Vec<_>>().join(",")
     }
 
     fn is_reported(&self, index: PartitionIndex, partition: &PartitionMetadata, shown: &Shown) -> bool {
-        let min_isr = min_insync_replicas(&self.configs).count;
+        let min_isr = min_insync_replicas(&self.description.settings).count;
         let in_sync = partition.isr.len();
         shown.under_replicated_partitions && in_sync < self.replication_factor(index, partition)
             || shown.unavailable_partitions && partition.leader.is_none()
@@ -100,36 +93,35 @@ impl Topic<'_> {
 
     /// The number of replicas without those that a move is adding.
     fn replication_factor(&self, index: PartitionIndex, partition: &PartitionMetadata) -> usize {
-        let adding = self.moves.get(&TopicPartition::new(self.name, index)).map_or(&[][..], |it| &it.adding[..]);
+        let adding =
+            self.moves.get(&TopicPartition::new(self.description.name, index)).map_or(&[][..], |it| &it.adding[..]);
         partition.replicas.iter().filter(|replica| !adding.contains(replica)).count()
     }
 
     fn line(&self, overrides: &str) -> String {
-        let id = self.metadata.id.map_or_else(String::new, |id| format!("\tTopicId: {}", format_uuid(&id)));
-        let first = self.metadata.partitions.iter().next();
+        let id = self.description.metadata.id.map_or_else(String::new, |id| format!("\tTopicId: {}", format_uuid(&id)));
+        let first = self.description.metadata.partitions.iter().next();
         let replicas = first.map_or(0, |(index, partition)| self.replication_factor(*index, partition));
-        let partitions = self.metadata.partitions.len();
+        let partitions = self.description.metadata.partitions.len();
         format!(
             "Topic: {}{id}\tPartitionCount: {partitions}\tReplicationFactor: {replicas}\tConfigs: {overrides}",
-            self.name
+            self.description.name
         )
     }
 
     fn partition_line(&self, index: PartitionIndex, partition: &PartitionMetadata) -> String {
         let leader = partition.leader.map_or_else(|| "none".to_owned(), |leader| leader.get().to_string());
-        let moving = self.moves.get(&TopicPartition::new(self.name, index)).map_or_else(String::new, |it| {
-            format!("\tAdding Replicas: {}\tRemoving Replicas: {}", ids(&it.adding), ids(&it.removing))
-        });
-        let (eligible, last_known) = match &self.eligible {
+        let moving =
+            self.moves.get(&TopicPartition::new(self.description.name, index)).map_or_else(String::new, |it| {
+                format!("\tAdding Replicas: {}\tRemoving Replicas: {}", ids(&it.adding), ids(&it.removing))
+            });
+        let (eligible, last_known) = match self.description.eligible_leaders(index) {
             None => ("N/A".to_owned(), "N/A".to_owned()),
-            Some(partitions) => {
-                let leaders = partitions.get(&index).cloned().unwrap_or_default();
-                (ids(&leaders.eligible), ids(&leaders.last_known))
-            }
+            Some(leaders) => (ids(&leaders.eligible), ids(&leaders.last_known)),
         };
         format!(
             "\tTopic: {}\tPartition: {index}\tLeader: {leader}\tReplicas: {}\tIsr: {}{moving}\tElr: {eligible}\tLastKnownElr: {last_known}",
-            self.name,
+            self.description.name,
             ids(&partition.replicas),
             ids(&partition.isr),
         )
@@ -165,9 +157,8 @@ mod tests {
         let partitions = [(name.partition, partition)].into();
         let metadata = TopicMetadata { error: ErrorCode::None, id: None, is_internal: false, partitions };
         let reported = |moves: HashMap<_, _>| {
-            Topic { name: "t", metadata: &metadata, configs: Vec::new(), eligible: None, moves: &moves }
-                .lines(&shown)
-                .len()
+            let description = TopicDescription { name: "t", metadata: &metadata, settings: Vec::new(), eligible: None };
+            Topic { description, moves: &moves }.lines(&shown).len()
         };
         let moving =
             Reassignment { partition: name.clone(), replicas: vec![old, new], adding: vec![new], removing: vec![old] };

@@ -6,12 +6,13 @@ use clap::Args;
 use serde::Serialize;
 use weir_admin::finding::counted;
 use weir_admin::queues::dead_letters;
+use weir_admin::queues::description::{Counts, Dead, Partition, QueueDescription};
 use weir_admin::setting::{ConfigSource, Setting};
 use weir_admin::text::shell::quoted;
 use weir_client::{Admin, GroupMember};
 use weir_protocol::ordered::Ordered;
 
-use super::state::{Counts, Dead, EARLY_COUNT, Partition, State};
+use super::state::{EARLY_COUNT, cells, remark_on_omitted};
 use crate::admin::queue_lookup;
 use crate::connection::candidates;
 use crate::error::CommandError;
@@ -57,7 +58,7 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let name = &arguments.name;
     queue_lookup::refuse_reading_bookmark(admin, name).await?;
     let group = queue_lookup::existing(admin, name).await?;
-    let state = State::ask(admin, name).await;
+    let state = QueueDescription::ask(admin, name).await;
     let is_shown = |it: &&Setting| it.source == ConfigSource::Group || ALWAYS_SHOWN.contains(&&*it.name);
     let settings: Vec<&Setting> = state.settings.iter().filter(is_shown).collect();
     let consumer = |it: GroupMember| Consumer {
@@ -86,8 +87,8 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
             output::print(&[head, partitions, described.consumers_table(), settings].join("\n\n"))?;
         }
     }
-    state.remark_on_omitted(name);
-    CommandError::all(state.failures)
+    remark_on_omitted(&state, name);
+    CommandError::all_of(state.failures)
 }
 
 impl Described<'_> {
@@ -97,7 +98,7 @@ impl Described<'_> {
         let numbers = [(waiting, "waiting"), (held, "held"), (delayed, "delayed")];
         let numbers = numbers.into_iter().filter_map(|(count, word)| Some(format!("{} {word}", count?)));
         let numbers = numbers.chain(self.dead.count().map(|count| format!("{count} dead")));
-        let [.., oldest] = self.counts.cells();
+        let [.., oldest] = cells(&self.counts);
         let oldest = oldest_age_ms.map(|_| format!("the oldest is {oldest} old"));
         let mut lines = vec![format!("queue {}", self.name), numbers.chain(oldest).collect::<Vec<_>>().join(", ")];
         lines.extend(match (self.dead_letter_topic, self.dead.dead) {
@@ -137,7 +138,7 @@ impl Described<'_> {
         let [partition, start, waiting, held, delayed, oldest] =
             ["PARTITION", "START", "WAITING", "HELD", "DELAYED", "OLDEST"].map(numbers);
         let row = |it: &Partition| {
-            let [waiting, held, delayed, oldest] = it.counts.cells();
+            let [waiting, held, delayed, oldest] = cells(&it.counts);
             let start = output::or_dash(it.start_offset);
             [it.topic.clone(), it.partition.to_string(), start, waiting, held, delayed, oldest]
         };

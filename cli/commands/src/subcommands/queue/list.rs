@@ -4,10 +4,11 @@ use clap::Args;
 use futures_util::future::join_all;
 use serde::Serialize;
 use weir_admin::groups::lookup::if_exists;
+use weir_admin::queues::description::{Counts, Dead, QueueDescription};
 use weir_admin::queues::readers;
 use weir_client::Admin;
 
-use super::state::{Counts, Dead, EARLY_COUNT, State};
+use super::state::{EARLY_COUNT, cells, remark_on_omitted};
 use crate::error::CommandError;
 use crate::input::help::examples;
 use crate::input::name_pattern::NamePattern;
@@ -49,12 +50,12 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let mut listed = Vec::new();
     let mut may_count_early = false;
     for queues in queues.chunks(AT_ONCE) {
-        let states = join_all(queues.iter().map(|(name, _)| State::ask(admin, name))).await;
+        let states = join_all(queues.iter().map(|(name, _)| QueueDescription::ask(admin, name))).await;
         for ((name, consumers), state) in queues.iter().zip(states) {
             listed.push(Listed { name, consumers: *consumers, counts: state.total(), dead: state.dead });
             may_count_early |= state.may_count_early();
-            state.remark_on_omitted(name);
-            failures.extend(state.failures);
+            remark_on_omitted(&state, name);
+            failures.extend(state.failures.into_iter().map(CommandError::from));
         }
     }
     match format {
@@ -73,7 +74,7 @@ fn table(listed: &[Listed<'_>]) -> String {
     let [consumers, waiting, held, delayed, dead, oldest] =
         ["CONSUMERS", "WAITING", "HELD", "DELAYED", "DEAD", "OLDEST"].map(numbers);
     let row = |it: &Listed<'_>| {
-        let [waiting, held, delayed, oldest] = it.counts.cells();
+        let [waiting, held, delayed, oldest] = cells(&it.counts);
         [it.name.to_owned(), it.consumers.to_string(), waiting, held, delayed, output::or_dash(it.dead.count()), oldest]
     };
     output::table([words("NAME"), consumers, waiting, held, delayed, dead, oldest], listed.iter().map(row))

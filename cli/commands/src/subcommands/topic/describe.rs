@@ -1,12 +1,11 @@
 //! `weir topic describe`: partitions with their logs' bounds, how far they are compacted or uploaded, and configs.
 
-use std::collections::BTreeMap;
-
 use clap::Args;
 use serde::Serialize;
-use weir_admin::setting::{ConfigSource, Setting, has_policy, settings};
+use weir_admin::setting::{ConfigSource, Setting, has_policy};
+use weir_admin::topics::description::TopicDescription;
 use weir_admin::zone_risk::{min_insync_replicas, zone_risk};
-use weir_client::{Admin, ConfigResource, EligibleLeaders, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata};
+use weir_client::{Admin, Isolation, OffsetSpec, PartitionMetadata, TopicMetadata};
 use weir_protocol::clock;
 use weir_protocol::ids::{BrokerId, PartitionIndex, TopicPartition};
 
@@ -62,9 +61,6 @@ struct Partition {
     tiers: Option<Tiers>,
 }
 
-/// Eligible leaders that are not in sync, by partition; `None` if the cluster does not report them.
-type Eligible = Option<BTreeMap<PartitionIndex, EligibleLeaders>>;
-
 pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) -> Result<(), CommandError> {
     let mut described = Vec::new();
     let mut failures = Vec::new();
@@ -93,26 +89,25 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
 /// is returned too.
 async fn describe(admin: &Admin, name: &str) -> Result<(Described, Option<CommandError>), CommandError> {
     let topic = find(admin, name).await?;
-    let failed = |error| CommandError::client(format!("describe topic {name}"), error);
     let (starts, ends, mut unanswered) = match bounds(admin, name, &topic).await {
         Ok((starts, ends)) => (starts, ends, None),
         Err(error) => (Listed::new(), Listed::new(), Some(error)),
     };
-    let eligible = admin.eligible_leaders(name).await.map_err(failed)?;
-    let configs = settings(admin, &ConfigResource::Topic(name.to_owned())).await;
-    let mut configs = configs.map_err(|error| failed(*error.source))?;
-    let zone_risk = zone_risk(&admin.client().metadata(), &topic, min_insync_replicas(&configs));
-    let logs = if has_policy(&configs, "compact") {
+    let description = TopicDescription::ask(admin, name, &topic).await?;
+    let configs = &description.settings;
+    let zone_risk = zone_risk(&admin.client().metadata(), &topic, min_insync_replicas(configs));
+    let logs = if has_policy(configs, "compact") {
         compaction::ask(admin, name, &topic).await
     } else {
         compaction::Logs::new()
     };
     let partitions = topic.partitions.iter();
     let mut partitions: Vec<_> =
-        partitions.map(|(at, it)| partition(*at, it, (&starts, &ends), &eligible, &logs)).collect();
-    if tiering::is_tiered(&configs) && unanswered.is_none() {
+        partitions.map(|(at, it)| partition(*at, it, (&starts, &ends), &description, &logs)).collect();
+    if tiering::is_tiered(configs) && unanswered.is_none() {
         unanswered = add_tiers(admin, name, &topic, &mut partitions).await.err();
     }
+    let mut configs = description.settings;
     configs.sort_by(|left, right| left.name.cmp(&right.name));
     let described = Described {
         name: name.to_owned(),
@@ -163,10 +158,10 @@ fn partition(
     index: PartitionIndex,
     metadata: &PartitionMetadata,
     (starts, ends): (&Listed, &Listed),
-    eligible: &Eligible,
+    description: &TopicDescription<'_>,
     logs: &compaction::Logs,
 ) -> Partition {
-    let eligible = eligible.as_ref().map(|partitions| partitions.get(&index).cloned().unwrap_or_default());
+    let eligible = description.eligible_leaders(index);
     Partition {
         partition: index.get(),
         leader: metadata.leader.map(BrokerId::get),

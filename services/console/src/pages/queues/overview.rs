@@ -7,6 +7,7 @@ use maud::{Html, ToHtml, html};
 use weir_admin::groups::omitted;
 use weir_admin::queues::count::Count;
 use weir_admin::queues::dead_letters::Owner;
+use weir_admin::queues::description::Counts;
 use weir_admin::queues::readers::bookmark_owner;
 use weir_admin::queues::share_offsets::share_offsets;
 use weir_admin::search::{Bound, MAX_MEMORY_BYTES, Query, Search};
@@ -93,7 +94,8 @@ pub(crate) async fn show(visit: &Visit) -> Result<Page, Problem> {
 /// The offsets that were deleted before they were finished, since the queue was last purged or reset.
 async fn missed(visit: &Visit, queue: &Group) -> Result<u64, Problem> {
     let offsets = share_offsets(&visit.admin(), &queue.name).await?;
-    Ok(offsets.values().filter_map(|it| it.backlog).map(|it| it.missed.unsigned_abs()).sum())
+    let total = Counts::total(offsets.values().map(|progress| Counts::new(progress, None)));
+    Ok(total.missed.map_or(0, i64::unsigned_abs))
 }
 
 fn bookmark(visit: &Visit, name: &str, owner: Owner<'_>) -> Page {
