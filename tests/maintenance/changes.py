@@ -187,10 +187,17 @@ class Operator:
         self.until_written()
         self.begin("full disk")
         filler = self.cluster.nodes[SPARE].folder / "data/filler"
-        disk = shutil.disk_usage(filler.parent)
-        with open(filler, "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, disk.free - int(disk.total * LEFT_FREE))
-        self.until(lambda _, it: it.leader != SPARE)
+
+        def is_handed_over():
+            # The node makes room by deleting the replicas that have moved away, so the filler must grow again.
+            disk = shutil.disk_usage(filler.parent)
+            surplus = disk.free - int(disk.total * LEFT_FREE)
+            if surplus > 0:
+                with open(filler, "ab") as file:
+                    os.posix_fallocate(file.fileno(), file.tell(), surplus)
+            return all(it.leader != SPARE for it in self.partitions().values())
+
+        eventually(is_handed_over)
         self.until_written()
         filler.unlink()
         eventually(lambda: self.cluster.weir("health", check=False).returncode == 0)
