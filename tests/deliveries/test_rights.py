@@ -150,6 +150,17 @@ def test_no_user_changes_the_state_or_a_group_of_deliveries(laptop, secured, end
     assert_delivers(cluster, topic, endpoint)
 
 
+def test_no_retention_reaches_the_state_or_the_schemas(new_cluster, endpoint):
+    cluster = new_cluster()
+    topic = cluster.topic()
+    create(cluster, topic, endpoint)
+    register(cluster, f"{topic}-value", {"type": "string"})
+    for name in (STATE, "_schemas"):
+        for change in (["set", "cleanup.policy=delete"], ["set", "cleanup.policy=compact,delete"], ["unset", "cleanup.policy"]):
+            assert_fails(cluster.weir("config", change[0], "topic", name, change[1], check=False), "needs cleanup.policy=compact")
+        cluster.weir("config", "set", "topic", name, "cleanup.policy=compact", "segment.ms=1h")
+
+
 def test_only_the_first_delivery_creates_the_state_and_it_respects_a_held_feature(new_cluster, endpoint):
     cluster = new_cluster(settings={"auto.create.topics.enable": "true"})
     topic, admin = cluster.topic(), AdminClient(cluster.config())

@@ -14,6 +14,7 @@ use weir_broker::cluster::reconfigure::{is_about_certificates, is_judged_by_the_
 use weir_broker::net::Dispatch;
 use weir_broker::security::sealed_settings;
 use weir_broker::security::{Operation, Resource};
+use weir_client::host::{DELIVERIES_TOPIC, REGISTRY_FORMAT_KEY, SCHEMAS_TOPIC};
 use weir_config::broker_keys::broker_key;
 use weir_config::definition::{Definition, list};
 use weir_config::settings::{SettingsWarning, definition_of, listener_key};
@@ -34,6 +35,8 @@ use weir_protocol::messages::{
 };
 use weir_protocol::ordered::Ordered;
 
+const CLEANUP_POLICY: &str = "cleanup.policy";
+
 /// A resource as the request names it.
 type Named = (i8, Arc<str>);
 
@@ -47,6 +50,8 @@ pub(in crate::api) fn replace(call: Call<Administration>, request: AlterConfigsR
             for config in asked.configs.iter().filter(|config| config.value.is_some()) {
                 refuse_capitals(&owned(&config.name))?;
             }
+            let policy = asked.configs.iter().find(|config| config.name.as_str() == CLEANUP_POLICY);
+            keep_state_compacted(&call.image(), &resource, policy.and_then(|config| config.value.as_deref()))?;
             let configs = asked.configs.iter().map(|config| (owned(&config.name), config.value.as_ref().map(owned)));
             Ok(ResourceConfigValues { resource, configs: configs.collect() })
         });
@@ -85,9 +90,14 @@ pub(in crate::api) fn change(call: Call<Administration>, request: IncrementalAlt
                 if operation != ConfigOperationType::Delete {
                     refuse_capitals(&owned(&config.name))?;
                 }
+                if config.name.as_str() == CLEANUP_POLICY {
+                    let policy = config.value.as_deref().filter(|_| operation == ConfigOperationType::Set);
+                    keep_state_compacted(&call.image(), &resource, policy)?;
+                }
                 Ok(ConfigOperation { key: owned(&config.name), operation, value: config.value.as_ref().map(owned) })
             });
-            Ok(ResourceConfigOperations { resource, operations: operations.collect::<Result<_, ApiError>>()? })
+            let operations = operations.collect::<Result<_, ApiError>>()?;
+            Ok(ResourceConfigOperations { resource, operations })
         });
     }
     let validate_only = request.validate_only;
@@ -119,6 +129,30 @@ pub(in crate::api) fn change(call: Call<Administration>, request: IncrementalAlt
 fn refuse_capitals(key: &str) -> Result<(), ApiError> {
     if listener_key(key).is_some() && key.contains(|letter: char| letter.is_ascii_uppercase()) {
         let message = format!("Nothing was changed: {}", SettingsWarning::Capitals(key.to_owned()));
+        return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+    }
+    Ok(())
+}
+
+/// Refuses any other `policy` than compaction for a topic in which the nodes keep a state. After retention or a trim, a node that
+/// starts would forget deliveries, or give a schema's id out again.
+fn keep_state_compacted(
+    image: &MetadataImage,
+    resource: &ConfigResource,
+    policy: Option<&str>,
+) -> Result<(), ApiError> {
+    let has_state = match (resource.resource_type, &*resource.name) {
+        (ConfigResourceType::Topic, DELIVERIES_TOPIC) => image.has_deliveries(),
+        (ConfigResourceType::Topic, SCHEMAS_TOPIC) => {
+            image.configs(resource).is_some_and(|configs| configs.contains_key(REGISTRY_FORMAT_KEY))
+        }
+        _ => false,
+    };
+    if has_state && policy.map(str::trim) != Some("compact") {
+        let topic = &resource.name;
+        let message = format!(
+            "Nothing was changed: the nodes keep their state in {topic}, so it needs {CLEANUP_POLICY}=compact."
+        );
         return Err(ApiError::new(ErrorCode::InvalidConfig, message));
     }
     Ok(())
