@@ -113,7 +113,8 @@ impl ConnectionContext {
     }
 
     /// A context for handler tests: a loopback plaintext connection.
-    pub fn for_tests(id: u64) -> ConnectionContext {
+    #[cfg(test)]
+    pub(crate) fn for_tests(id: u64) -> ConnectionContext {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
         ConnectionContext { id, ..Self::outside_network("PLAINTEXT", loopback, loopback) }
     }

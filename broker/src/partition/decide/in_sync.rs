@@ -64,11 +64,6 @@ impl InSyncReplicas {
         &self.committed
     }
 
-    /// The partition epoch of the committed ISR.
-    pub fn partition_epoch(&self) -> PartitionEpoch {
-        self.partition_epoch
-    }
-
     /// Whether a proposal waits for its answer.
     pub fn is_pending(&self) -> bool {
         self.pending.is_some()
@@ -230,7 +225,7 @@ mod tests {
     fn what_is_committed_replaces_what_was_asked_for() {
         let mut in_sync = growing();
         assert_eq!(in_sync.on_answer(ASKED, Ok(&altered(&[1, 3], &[2], 21))), ProposalOutcome::Committed);
-        assert_eq!((in_sync.committed(), in_sync.partition_epoch()), (&*ids(&[1, 3]), PartitionEpoch(21)));
+        assert_eq!((in_sync.committed(), in_sync.partition_epoch), (&*ids(&[1, 3]), PartitionEpoch(21)));
         assert!(in_sync.has_eligible() && !in_sync.is_pending());
     }
 
