@@ -199,7 +199,11 @@ class Operator:
 
         eventually(is_handed_over)
         self.until_written()
+        self.begin("election after the disk has room")
         filler.unlink()
+        # The node is refused as a leader until it has checked its disk again.
+        eventually(lambda: self.cluster.weir("partition", "elect", check=False).returncode == 0)
+        self.until(lambda key, it: key not in firsts or it.leader == SPARE)
         eventually(lambda: self.cluster.weir("health", check=False).returncode == 0)
 
 
