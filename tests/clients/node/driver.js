@@ -302,7 +302,8 @@ async function main() {
   // This client does not repeat a LeaveGroup that a restart has cut off, and the administration needs an empty group.
   await of("section.commits", () => withoutRestartsIf(true, commits));
   await of("section.administration", () => administration(admin));
-  await of("section.transactions", transactions);
+  // In a transaction, this client gives up when a stopped node refuses its connection.
+  await of("section.transactions", () => withoutRestartsIf(true, transactions));
   await of("section.tls", tls);
   await admin.disconnect();
 }

@@ -201,10 +201,12 @@ def transactions():
     name = "kafka-python-in-transaction"
     client = producer(transactional_id=name)
     client.init_transactions()
-    for value, end in {b"aborted": client.abort_transaction, b"committed": client.commit_transaction}.items():
-        client.begin_transaction()
-        client.send(name, value=value).get(30)
-        end()
+    # A new coordinator may write a marker again, which moves the offsets that are compared.
+    with without_restarts_if(True):
+        for value, end in {b"aborted": client.abort_transaction, b"committed": client.commit_transaction}.items():
+            client.begin_transaction()
+            client.send(name, value=value).get(30)
+            end()
     client.close()
     for level, count in {"read_committed": 1, "read_uncommitted": 2}.items():
         line(f"transactions.{level}", [(r.offset, r.value) for r in read(name, count, isolation_level=level, fetch_max_wait_ms=20)])
