@@ -20,6 +20,8 @@ pub(super) fn open(config: &CloudConfig, source: &GoogleSource, connector: Conne
         .with_base_url(config.endpoint.as_str().trim_end_matches('/'))
         .with_credentials(Arc::new(credentials))
         .with_signing_credentials(Arc::new(StaticCredentialProvider::new(no_signer)))
+        // Bulk deletions go to the JSON API. All other requests, and the errors that we understand, are of the XML API.
+        .with_disable_bulk_delete(true)
         .with_http_connector(connector.clone())
         .with_retry(no_retries());
     Remote::new(builder.build().map_err(invalid)?, Dialect::Google, &config.prefix, connector)
