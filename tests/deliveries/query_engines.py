@@ -34,6 +34,7 @@ def spark_session(folder, s3, java_options, catalogs):
     """Yields a function that runs SQL. `catalogs` has the settings of each catalog by its name."""
     sys.path.append(str(CACHE / "engines"))
     os.environ |= {"SPARK_LOCAL_IP": "127.0.0.1", "SPARK_HOME": str(CACHE / "engines/pyspark")}
+    os.environ["JAVA_HOME"] = str(CACHE / "spark-java/lib/jvm")
     from pyspark.sql import SparkSession
 
     settings = {
@@ -77,7 +78,7 @@ class Trino(Program):
         node = {"node.environment": "test", "node.bind-ip": "127.0.0.1", "node.internal-address": "127.0.0.1"}
         self._write("config", node | {"http-server.http.port": self.ports[0], "discovery.uri": self.url, "web-ui.enabled": "false"})
         options = ["-Xmx2g", "-XX:+UseG1GC", QUICK_START, "-Djdk.attach.allowAttachSelf=true", "-Dconfig=etc/config.properties"]
-        return ["java", *options, *self.java_options, "-cp", f"{home}/lib/*", "io.trino.server.TrinoServer"]
+        return [CACHE / "trino/lib/jvm/bin/java", *options, *self.java_options, "-cp", f"{home}/lib/*", "io.trino.server.TrinoServer"]
 
     def is_ready(self):
         return "SERVER STARTED" in self.log() and self("SELECT count(*) FROM system.runtime.nodes WHERE state = 'active'") == [[1]]

@@ -160,7 +160,7 @@ install_arm() {
     from_debian gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user dpkg-dev
 }
 
-part macos micromamba "Rust with the standard library of macOS (conda-forge)"
+part macos "micromamba jq" "Rust with the standard library of macOS (conda-forge)"
 install_macos() { from_conda rust-macos rust=1.96.0 rust-std-aarch64-apple-darwin=1.96.0; }
 
 part testcontainers "java mvn python3 node npm" "the Kafka modules of Testcontainers (Maven, pip, npm)"
@@ -217,8 +217,11 @@ install_clouds() {
     GOTOOLCHAIN=local GOBIN="$cache/fake-gcs-server" go install github.com/fsouza/fake-gcs-server@v1.56.1
 }
 
-part spark_sql "python3 java mvn" "PySpark with Iceberg (pip, Maven)"
-install_spark_sql() { from_pip tests/deliveries/engines engines && from_maven tests/deliveries/engines/pom.xml iceberg; }
+part spark_sql "python3 java mvn micromamba" "PySpark with Iceberg, and a Java for it (pip, Maven, conda-forge)"
+install_spark_sql() {
+  # The newest Spark for which Iceberg has a runtime does not run on Java 25.
+  from_conda spark-java openjdk=21 && from_pip tests/deliveries/engines engines && from_maven tests/deliveries/engines/pom.xml iceberg
+}
 
 part engines "python3 java mvn go micromamba" "Spark, Trino, Iceberg's catalog, OpenSearch and AWS's emulator of Lambda (3 GB)"
 install_engines() {

@@ -244,8 +244,13 @@ run_macos() { counted macos check_for_macos; }
 
 # The binary depends on every crate of the product. Tests and examples need Linux.
 check_for_macos() {
-  PATH="$cache/rust-macos/bin:$PATH" cargo check --locked --ignore-rust-version --keep-going --target aarch64-apple-darwin \
-    --target-dir target/macos --config tests/runner/macos.toml && echo "macos: 1 passed, 0 failed"
+  local target=aarch64-apple-darwin without_c
+  # A type check needs no C library, and building one would need Apple's SDK. A table with a package's `links` name replaces its
+  # build script. The names of AWS-LC change with its version.
+  mapfile -t without_c < <(cargo metadata --locked --format-version 1 | jq -r --arg target "$target" \
+    '.packages[].links | values | select(test("^(zstd|aws_lc)")) | "--config=target.\($target).\(.).rustc-cfg=[\"universal\"]"')
+  PATH="$cache/rust-macos/bin:$PATH" cargo check --locked --ignore-rust-version --keep-going --target "$target" \
+    --target-dir target/macos "${without_c[@]}" && echo "macos: 1 passed, 0 failed"
 }
 
 suite portable run_portable "${needs[clients]}" "${wants[clients]}"
