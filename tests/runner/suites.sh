@@ -247,8 +247,9 @@ check_for_macos() {
   local target=aarch64-apple-darwin without_c
   # A type check needs no C library, and building one would need Apple's SDK. A table with a package's `links` name replaces its
   # build script. The names of AWS-LC change with its version.
-  mapfile -t without_c < <(cargo metadata --locked --format-version 1 | jq -r --arg target "$target" \
-    '.packages[].links | values | select(test("^(zstd|aws_lc)")) | "--config=target.\($target).\(.).rustc-cfg=[\"universal\"]"')
+  mapfile -t without_c < <(cargo metadata --locked --format-version 1 |
+    jq -r --arg target "$target" --arg cfg '["universal", "aws_lc_has_native_private_seed"]' \
+      '.packages[].links | values | select(test("^(zstd|aws_lc)")) | "--config=target.\($target).\(.).rustc-cfg=\($cfg)"')
   PATH="$cache/rust-macos/bin:$PATH" cargo check --locked --ignore-rust-version --keep-going --target "$target" \
     --target-dir target/macos "${without_c[@]}" && echo "macos: 1 passed, 0 failed"
 }
