@@ -26,4 +26,5 @@ pub mod queues;
 pub mod relay;
 pub mod replication;
 pub mod security;
+pub mod undo;
 pub mod validation;

@@ -19,4 +19,5 @@ pub mod liveness;
 pub mod moves;
 pub mod quota;
 pub mod record;
+pub mod retention;
 pub mod zones;

@@ -86,6 +86,8 @@ pub struct LogConfig {
     /// Whether the topic is internal. Its logs are compacted after fewer new bytes, because a coordinator reads them
     /// whole before it serves.
     pub internal: bool,
+    /// Whether compaction waits while the disk has room, because the change of `cleanup.policy` can still be undone.
+    pub defers_compaction: bool,
     /// Batches of lower leader epochs were copied from another cluster or topic; -1 if there are none. The ids of their
     /// producers mean nothing here, so the log knows such a producer only while its transaction is open.
     pub first_own_epoch: LeaderEpoch,
@@ -130,6 +132,7 @@ impl Default for LogConfig {
             min_compaction_lag_ms: 0,
             max_compaction_lag_ms: i64::MAX,
             internal: false,
+            defers_compaction: false,
             first_own_epoch: LeaderEpoch::NONE,
             preallocate: false,
             timestamp_type: TimestampType::CreateTime,

@@ -85,6 +85,8 @@ pub struct StorageContext {
     files: Arc<FileCache>,
     keyring: Option<Arc<Keyring>>,
     offline: OnceLock<String>,
+    /// The disk has no room for hidden records.
+    crowded: AtomicBool,
     /// The disk is nearing its reserve mark.
     tight: AtomicBool,
     /// Whether a firm hold may have kept records that a tight disk gives up.
@@ -131,6 +133,7 @@ impl StorageContext {
             files,
             keyring,
             offline: OnceLock::new(),
+            crowded: AtomicBool::new(false),
             tight: AtomicBool::new(false),
             has_held: AtomicBool::new(false),
             nearly_full: AtomicBool::new(false),
@@ -260,6 +263,15 @@ impl StorageContext {
     /// The numbers of changes that are under way and that have ended.
     pub(crate) fn progress(&self) -> Progress {
         self.changes.progress()
+    }
+
+    /// True while the disk is so full that nothing is kept for an undo.
+    pub fn is_crowded(&self) -> bool {
+        self.crowded.load(Ordering::Relaxed) || self.is_tight()
+    }
+
+    pub(crate) fn set_crowded(&self, crowded: bool) {
+        self.crowded.store(crowded, Ordering::Relaxed);
     }
 
     /// True while the disk is near its reserve mark, or at it: logs keep no segment that is in the bucket.

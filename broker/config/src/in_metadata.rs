@@ -3,6 +3,7 @@
 use weir_controller::autoscale::short_of_disk;
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::record::LinkStage;
+use weir_controller::retention::Retention;
 use weir_coordinator::is_internal;
 use weir_private::share::LETTER_HEADERS_BYTES;
 use weir_protocol::ids::BrokerId;
@@ -11,11 +12,53 @@ use weir_storage::config::LogConfig;
 use super::effective::{Layers, NOTHING_SET};
 use super::{CopiedBy, Settings, TopicConfig};
 
-/// The effective settings of a topic on this broker.
+/// The effective settings of a topic on this broker. Its logs have the retention by which records are removed.
 pub fn topic_config(id: BrokerId, settings: &Settings, image: &MetadataImage, topic: &str) -> TopicConfig {
+    let visible = visible_retention(id, settings, image, topic);
+    with_retention(id, settings, image, topic, image.stored_retention(Some(topic), visible))
+}
+
+/// The settings of a topic's logs, with the retention by which records expire for clients.
+pub fn visible_log_config(id: BrokerId, settings: &Settings, image: &MetadataImage, topic: &str) -> LogConfig {
+    with_retention(id, settings, image, topic, visible_retention(id, settings, image, topic)).log
+}
+
+/// The default retention by the settings with which a node was started.
+pub fn static_retention(settings: &Settings) -> Retention {
+    TopicConfig::default_retention(Layers::of_settings(settings))
+}
+
+/// The defaults by which data are removed: they keep all that a change can still bring back.
+pub fn stored_default_retention(id: BrokerId, settings: &Settings, image: &MetadataImage) -> Retention {
+    image.stored_retention(None, default_retention(id, settings, image))
+}
+
+/// No broker deletes what another would keep. This one may not have told the others its settings yet.
+fn default_retention(id: BrokerId, settings: &Settings, image: &MetadataImage) -> Retention {
+    let own = TopicConfig::default_retention(layers(id, settings, image));
+    image.default_retention().map_or(own, |others| own.join(others))
+}
+
+fn visible_retention(id: BrokerId, settings: &Settings, image: &MetadataImage, topic: &str) -> Retention {
+    default_retention(id, settings, image).on_topic(image.topic_configs(topic).map(|set| &**set))
+}
+
+fn with_retention(
+    id: BrokerId,
+    settings: &Settings,
+    image: &MetadataImage,
+    topic: &str,
+    retention: Retention,
+) -> TopicConfig {
     let set = image.topic_configs(topic).map_or(&NOTHING_SET, |set| set);
     let layers = layers(id, settings, image);
     let mut config = TopicConfig::new(layers, set);
+    if config.log.cleanup.delete {
+        let (ms, bytes) = retention.limits();
+        [config.log.retention_ms, config.log.retention_bytes] =
+            [ms, bytes].map(|limit| if limit == Retention::NO_LIMIT { -1 } else { limit });
+    }
+    config.log.defers_compaction = config.log.cleanup.compact && !retention.compacts;
     config.log.internal = is_internal(topic);
     config.is_relayed = image.is_relayed(topic);
     // A dead letter is larger than its record, whose topic may have the same default limit.

@@ -5,15 +5,17 @@ use std::sync::Arc;
 
 use weir_controller::image::ResourceConfigs;
 use weir_controller::record::{Drill, DroppedTail};
+use weir_controller::retention::Retention;
 use weir_protocol::compression::Codec;
 use weir_protocol::ids::LeaderEpoch;
 use weir_storage::config::{CleanupPolicy, CompressionType, LocalRetention, LogConfig, TimestampType};
 
 use super::definition::list;
-use super::effective::Layers;
+use super::effective::{Layers, NOTHING_SET};
 use super::throttled_replicas::ThrottledReplicas;
 use super::topic_keys::topic_key;
 use super::validation::SchemaRules;
+use crate::key;
 
 /// A topic's settings in typed form.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,6 +83,21 @@ impl TopicConfig {
     /// parse (a record of a later version, say) is replaced by its default.
     pub fn new(layers: Layers<'_>, topic: &ResourceConfigs) -> Self {
         Reader { layers, topic }.topic_config()
+    }
+
+    /// The default retention of topics alone.
+    pub(crate) fn default_retention(layers: Layers<'_>) -> Retention {
+        let reader = Reader { layers, topic: &NOTHING_SET };
+        let policy = reader.text("cleanup.policy");
+        let has = |word| list(&policy).any(|given| given == word);
+        Retention {
+            ms: Retention::limit(reader.number("retention.ms")),
+            bytes: Retention::limit(reader.number("retention.bytes")),
+            deletes: has("delete"),
+            compacts: has("compact"),
+            undo_ms: layers.text(key!("undo.retention.ms")).parse().unwrap_or(Retention::NO_LIMIT),
+            backups_ms: layers.text(key!("bucket.backup.retention.ms")).parse().unwrap_or(Retention::NO_LIMIT),
+        }
     }
 
     /// `min.insync.replicas` alone.
@@ -163,6 +180,7 @@ impl Reader<'_> {
             min_compaction_lag_ms: self.number("min.compaction.lag.ms"),
             max_compaction_lag_ms: self.number("max.compaction.lag.ms"),
             internal: false,
+            defers_compaction: false,
             first_own_epoch: LeaderEpoch::NONE,
             preallocate: self.flag("preallocate"),
             timestamp_type: match &*self.text("message.timestamp.type") {

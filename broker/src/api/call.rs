@@ -4,6 +4,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use weir_controller::decide::Stamp;
 use weir_controller::image::{BrokerRegistration, MetadataImage};
 use weir_controller::record::BrokerEndpoint;
 use weir_protocol::answer::Answer;
@@ -81,6 +82,12 @@ impl<N: AsRef<Administration>> Call<N> {
     /// The client's identity.
     pub fn principal(&self) -> &Principal {
         self.connection.state.session.principal()
+    }
+
+    /// The stamp with which this client's deletions can be undone, if they can.
+    pub fn stamp(&self) -> Option<Stamp> {
+        let client_id = self.header.client_id.as_deref().unwrap_or_default();
+        (*self.node).as_ref().stamp(self.connection.state.session.actor(client_id))
     }
 
     /// Checks that the client may perform `operation` on `resource`. The error is Kafka's code for the answer.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 use weir_private::framing::PrivateRequest;
+use weir_private::undo::Actor;
 use weir_private::{Message, Outcome, Question};
 use weir_protocol::error_code::ErrorCode;
 
@@ -59,6 +60,11 @@ impl PrivateCall {
     /// Encodes the outcome of a question.
     pub fn answer<Q: Question>(&self, outcome: Outcome<Q>) -> Response {
         self.reply(&outcome)
+    }
+
+    /// The client, as the list of changes names it. Private requests come from Weir's own commands.
+    pub fn actor(&self) -> Actor {
+        self.connection.state.session.actor("weir")
     }
 
     /// The host that Metadata tells the caller for this broker.

@@ -10,16 +10,19 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use weir_config::Settings;
 use weir_config::effective::{Effective, NOTHING_SET};
-use weir_config::in_metadata::{layers, topic_config};
-use weir_controller::decide::Request;
+use weir_config::in_metadata::{layers, stored_default_retention, topic_config};
+use weir_controller::decide::{Request, Stamp};
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::record::ConfigResourceType;
 use weir_controller::zones::Zones;
+use weir_private::undo::Actor;
+use weir_protocol::clock::now_ms;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::BrokerId;
 use weir_quorum::Controller;
 
 use crate::cluster::client_address::ClientAddresses;
+use crate::cluster::expiry_clock::ExpiryClock;
 use crate::cluster::reconfigure::Reconfigurer;
 use crate::metering::quota::Quotas;
 use crate::metering::request_metrics::RequestMetrics;
@@ -45,6 +48,7 @@ pub struct Administration {
     pub troubles: Troubles,
     /// The time of the newest complete backup's cut; 0 if this node knows of none.
     pub newest_backup_ms: AtomicI64,
+    pub clock: Arc<ExpiryClock>,
 }
 
 impl AsRef<Administration> for Administration {
@@ -84,6 +88,25 @@ impl Administration {
     /// Sends a change to the active controller.
     pub async fn submit<R: Request>(&self, request: R) -> Result<R::Answer, ErrorCode> {
         self.controller_client.change(request).await
+    }
+
+    /// The time by which data are removed.
+    pub fn expiry_ms(&self) -> i64 {
+        self.clock.expiry_ms(&self.image())
+    }
+
+    /// The time for which a change that is made now can be undone; 0 if it cannot.
+    pub fn undo_ms(&self) -> i64 {
+        let image = self.image();
+        if image.has_undo() { stored_default_retention(self.id, &self.settings, &image).undo_ms } else { 0 }
+    }
+
+    /// The stamp of a change that is made now, if it can be undone.
+    pub fn stamp(&self, by: Actor) -> Option<Stamp> {
+        let undo_ms = self.undo_ms();
+        // A clock that is behind must not make the change final at once.
+        let at_ms = now_ms().max(self.clock.trusted_ms());
+        (undo_ms > 0).then(|| Stamp { by, at_ms, until_ms: at_ms.saturating_add(undo_ms) })
     }
 
     /// Each topic key that `is_wanted` with its layers, for one topic.

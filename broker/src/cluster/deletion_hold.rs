@@ -16,8 +16,8 @@ use weir_protocol::error_code::ErrorCode;
 
 use super::administration::Administration;
 
-/// `bucket.backup.retention.ms`: the time for which a mistake can be undone.
-pub fn backup_retention_ms(layers: Layers<'_>) -> i64 {
+/// `bucket.backup.retention.ms`, which is also the length of a hold.
+fn backup_retention_ms(layers: Layers<'_>) -> i64 {
     layers.text(key!("bucket.backup.retention.ms")).parse().unwrap_or(i64::MAX)
 }
 

@@ -6,7 +6,7 @@ use weir_controller::image::{
     BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, DELIVERY_VERSION_FEATURE, ELIGIBLE_LEADER_REPLICAS_FEATURE,
     GROUP_VERSION_FEATURE, LINK_VERSION_FEATURE, METADATA_VERSION_FEATURE, RELAY_VERSION_FEATURE,
     SECURITY_VERSION_FEATURE, SECURITY_VERSION_WITH_RANGES, SHARE_VERSION_FEATURE, STORAGE_VERSION_FEATURE,
-    STREAMS_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE, WEIR_METADATA_VERSION_FEATURE,
+    STREAMS_VERSION_FEATURE, TRANSACTION_VERSION_FEATURE, UNDO_VERSION_FEATURE, WEIR_METADATA_VERSION_FEATURE,
 };
 
 use super::administration::Administration;
@@ -40,6 +40,7 @@ pub static FEATURES: &[Feature] = &[
     Feature { name: LINK_VERSION_FEATURE, min: 0, max: 1, is_automatic: true },
     Feature { name: RELAY_VERSION_FEATURE, min: 0, max: 1, is_automatic: true },
     Feature { name: STORAGE_VERSION_FEATURE, min: 0, max: 1, is_automatic: true },
+    Feature { name: UNDO_VERSION_FEATURE, min: 0, max: 1, is_automatic: true },
 ];
 
 /// Marks the registration of a broker that gives the console's sessions a voucher. It is never finalized. The previous

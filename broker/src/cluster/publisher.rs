@@ -10,10 +10,11 @@ use std::time::Instant;
 use weir_config::in_metadata::{layers, topic_config};
 use weir_config::{Settings, key};
 use weir_controller::image::{ConfigResource, MetadataDelta, MetadataImage, PartitionRegistration, TopicChange};
-use weir_controller::record::ConfigResourceType;
+use weir_controller::record::{ConfigResourceType, Loss};
 use weir_coordinator::DeletedTopic;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::StrBytes;
+use weir_protocol::ordered::Ordered;
 use weir_quorum::MetadataPublisher;
 
 use crate::cluster::departures::Departures;
@@ -44,10 +45,15 @@ impl MetadataPublisher for Publisher {
         let config_of = |topic: &str| topic_config(self.id, &self.settings, image, topic);
         let change = self.partitions.apply(delta, image, config_of);
         self.apply_configs(delta, image);
-        let deleted: Vec<_> = delta
-            .deleted_topics()
-            .map(|topic| DeletedTopic { name: StrBytes::from_string(topic.name.to_string()), id: topic.id })
-            .collect();
+        // A coordinator also hears of a topic that is back, and of one whose deletion has become final.
+        let undoable = delta.undoable.iter().filter_map(|change| match &change.loss {
+            Loss::Topic { topic_id, name } => Some((*topic_id, name)),
+            _ => None,
+        });
+        let deleted = delta.deleted_topics().map(|topic| (topic.id, &topic.name)).chain(undoable).into_set();
+        let deleted =
+            deleted.into_iter().map(|(id, name)| DeletedTopic { name: StrBytes::from_string(name.to_string()), id });
+        let deleted: Vec<_> = deleted.collect();
         let removed = change.removed.iter().cloned().map(FileTask::Delete);
         let forget = (!deleted.is_empty()).then_some(FileTask::ForgetTopics(deleted));
         let created = change.created.iter().cloned().map(FileTask::Open);

@@ -23,6 +23,7 @@ use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::ids::BrokerId;
 use weir_quorum::Controller;
 
+use crate::cluster::expiry_clock::ExpiryClock;
 use crate::coordinators::{Coordinators, PartitionLog};
 use crate::partition::PartitionTable;
 
@@ -43,12 +44,13 @@ pub fn start(
     controller: &Arc<Controller>,
     partitions: &Arc<PartitionTable>,
     runtime: &Handle,
+    clock: Arc<ExpiryClock>,
 ) -> Started {
     let log = |topic: &'static InternalTopic| {
         Arc::new(PartitionLog::new(topic, controller.clone(), partitions.clone(), runtime.clone()))
     };
     let offsets = log(CONSUMER_OFFSETS);
-    let cluster = Arc::new(Cluster { id, settings: settings.clone(), controller: controller.clone() });
+    let cluster = Arc::new(Cluster { id, settings: settings.clone(), controller: controller.clone(), clock });
     let groups = GroupCoordinator::in_cluster(group_config(settings), cluster, offsets.clone(), SystemClock::start());
     let states = log(TRANSACTION_STATE);
     let (transactions, decisions) =
@@ -118,6 +120,7 @@ struct Cluster {
     id: BrokerId,
     settings: Settings,
     controller: Arc<Controller>,
+    clock: Arc<ExpiryClock>,
 }
 
 impl fmt::Debug for Cluster {
@@ -129,6 +132,10 @@ impl fmt::Debug for Cluster {
 impl ClusterView for Cluster {
     fn image(&self) -> Arc<MetadataImage> {
         self.controller.image()
+    }
+
+    fn expiry_ms(&self, _wall_ms: i64) -> i64 {
+        self.clock.expiry_ms(&self.image())
     }
 
     fn timing(&self, image: &MetadataImage, group_type: GroupType, group_id: &str) -> GroupTiming {

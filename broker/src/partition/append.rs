@@ -197,7 +197,7 @@ impl Partition {
         if BatchHeader::parse(records).is_ok_and(|header| header.is_transactional()) {
             self.local.transaction_news().notify_one();
         }
-        info.log_start_offset = self.log_start(info.log_start_offset);
+        info.log_start_offset = self.log_start(info.log_start_offset).max(held.log().hidden_end());
         self.traffic.produced.add(info.record_count, info.bytes);
         Ok(Appended { info, required_offset: info.last_offset + 1, leader_epoch })
     }

@@ -204,6 +204,13 @@ impl Partition {
             if to.max(log.log_start_offset()) < high_watermark {
                 // Happens only after an unclean election, or a power cut that took unflushed records.
                 tracing::warn!(partition = %self.topic_partition(), %to, %high_watermark, "the leader lacks records that were committed: they are truncated here too");
+                if !self.is_copy() {
+                    match self.local.logs.set_tail_aside(log, to.max(log.log_start_offset())) {
+                        Ok(None) => {}
+                        Ok(Some(path)) => tracing::warn!(path = %path.display(), "they are kept for undo.retention.ms, and `weir log dump` reads them"),
+                        Err(error) => tracing::warn!(%error, "they cannot be set aside"),
+                    }
+                }
             }
             if let Some(end) = self.rewound_bucket_end(log) {
                 self.local.logs.start_over(log, to.min(end))?;

@@ -52,6 +52,7 @@ mod errors;
 pub mod fetch_session;
 mod follow;
 mod hand_over;
+mod hidden;
 mod isr;
 mod leader_work;
 mod local;
@@ -88,7 +89,7 @@ use weir_controller::image::{DIRECTORY_LOST, PartitionRegistration};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use weir_storage::log::Log;
-use weir_storage::manager::DeleteError;
+use weir_storage::manager::{DeleteError, LogManager};
 
 use crate::metering::limits::{MeteredPartition, PartitionRates};
 use crate::partition::decide::{Role, RoleHolder};
@@ -163,6 +164,9 @@ pub struct Partition {
     traffic: Traffic,
     rates: PartitionRates,
     tier: Tier,
+    hiding: hidden::Hiding,
+    /// Set if the replica has gone with its topic, whose deletion can be undone.
+    keeps_files: AtomicBool,
 }
 
 /// State that opening and deleting the log depend on.
@@ -200,6 +204,8 @@ impl Partition {
             traffic: Traffic::default(),
             rates: PartitionRates::default(),
             tier: Tier::default(),
+            hiding: Default::default(),
+            keeps_files: AtomicBool::new(false),
             local,
         }
     }
@@ -262,14 +268,16 @@ impl Partition {
             files.before = None;
         }
         let log = self.open_log()?;
+        self.hide_in(&log);
         self.report_directory(&log);
         self.following.lock().may_be_stale =
             self.local.logs.is_in_doubt() && log.log_end_offset() > log.log_start_offset();
         // Under the tenure, so that an election finds the log either open or still to be compared.
         self.replica.with_tenure(|tenure| {
             self.compare_with_bucket(tenure.role(), &log);
-            self.replica.open(log);
+            self.replica.open(Arc::clone(&log));
         });
+        self.hide_in(&log);
         self.pass_config_on();
         self.local.transaction_news().notify_one();
         self.opened_log().ok_or_else(|| ErrorCode::NotLeaderOrFollower.into()).and_then(|log| self.available(log))
@@ -423,7 +431,8 @@ impl Partition {
         if let Some(before) = files.before.take() {
             before.delete()?;
         }
-        match self.local.logs.delete(&self.topic_partition(), self.topic.id) {
+        let delete = if self.keeps_files.load(Ordering::Acquire) { LogManager::hide } else { LogManager::delete };
+        match delete(&self.local.logs, &self.topic_partition(), self.topic.id) {
             Ok(()) | Err(DeleteError::Absent(_)) => {
                 files.deleted = true;
                 Ok(())
@@ -499,7 +508,7 @@ impl Partition {
 
 fn readable_end_of(log: &Log, isolation: Isolation) -> Offset {
     match isolation {
-        Isolation::ReadCommitted => log.last_stable_offset(),
+        Isolation::ReadCommitted => log.last_stable_offset().max(log.hidden_end().min(log.high_watermark())),
         Isolation::ReadUncommitted => log.high_watermark(),
     }
 }

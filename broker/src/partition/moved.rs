@@ -17,8 +17,10 @@ impl Partition {
         replace: impl FnOnce(&Log) -> Result<Option<Arc<Log>>, E>,
     ) -> Option<Result<bool, E>> {
         let _files = self.files.lock();
+        let replace = |log: &Log| Ok(replace(log)?.inspect(|copy| self.hide_in(copy)));
         let replaced = self.replica.replace_log(patience, replace)?;
         if let Ok(Some(log)) = &replaced {
+            self.hide_in(log);
             self.report_directory(log);
             // Requests that wait on the old log look at the new one.
             self.wake_all();

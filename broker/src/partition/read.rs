@@ -120,7 +120,10 @@ impl Partition {
         let high_watermark = log.high_watermark();
         let last_stable_offset = log.last_stable_offset();
         let local_start = log.log_start_offset();
-        let log_start_offset = self.log_start(local_start);
+        let log_start_offset = match reader {
+            Reader::Follower => self.log_start(local_start),
+            Reader::Consumer { .. } => self.log_start(local_start).max(log.hidden_end()),
+        };
         let failure = |error| match reader {
             Reader::Follower => ReadFailure { error, high_watermark, log_start_offset, is_cold: false },
             Reader::Consumer { .. } => ReadFailure::from(error),
@@ -130,6 +133,7 @@ impl Partition {
             Reader::Consumer { .. } if from > log.log_end_offset() && self.is_cut_in(believed) => {
                 ErrorCode::OffsetNotAvailable
             }
+            Reader::Consumer { .. } if from < log.hidden_end() => ErrorCode::OffsetOutOfRange,
             _ => self.not_on_disk(log, from),
         };
         if from < log_start_offset.max(local_start) || from > log_end_offset {

@@ -43,7 +43,7 @@ impl Partition {
     /// The next record that a consumer gets from `offset` on. May wait for the disk.
     pub(crate) fn next_record(&self, offset: Offset, isolation: Isolation) -> NextRecord {
         let Some(log) = self.opened_log() else { return NextRecord::Unknown };
-        let (start, end) = (log.log_start_offset(), readable_end_of(&log, isolation));
+        let (start, end) = (log.visible_start_offset(), readable_end_of(&log, isolation));
         let mut next = offset.max(start);
         for _ in 0..MAX_MARKERS {
             let Some(header) = header_at(&log, next) else { break };
@@ -59,7 +59,7 @@ impl Partition {
             }
         }
         // Records before the start may lie in the bucket.
-        let is_deleted = offset < start && self.log_start(start) >= start;
+        let is_deleted = offset < start && self.visible_start(&log) >= start;
         if is_deleted && next >= end { NextRecord::Deleted } else { NextRecord::Unknown }
     }
 }

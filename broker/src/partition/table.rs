@@ -5,6 +5,7 @@
 //! thread must not wait for a disk. Files are created when a partition is first needed or by the files thread,
 //! whichever comes first, so a delta of a thousand topics is applied at once.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use ahash::AHashMap;
@@ -122,6 +123,7 @@ impl PartitionTable {
         for topic in delta.deleted_topics() {
             let entry = self.topics.write().remove(&topic.id);
             for partition in entry.iter().flat_map(|entry| entry.partitions.iter().flatten()) {
+                partition.keeps_files.store(image.keeps_topic(topic.id), Ordering::Release);
                 self.remove(partition, &mut change);
             }
         }
@@ -133,6 +135,11 @@ impl PartitionTable {
         for &(topic, index) in &delta.pointers {
             if let Some(partition) = self.get(topic, index) {
                 partition.set_pointer(image.bucket().pointer(topic, index));
+            }
+        }
+        for &(topic, index) in &delta.visible_starts {
+            if let Some(partition) = self.get(topic, index) {
+                partition.follow_visible_start(image);
             }
         }
         if !delta.brokers.is_empty() {
@@ -199,6 +206,7 @@ impl PartitionTable {
                     let (local, registration) = (self.local.clone(), registration.clone());
                     let partition = Partition::new(state.clone(), index, local, registration, holder, before);
                     partition.set_pointer(image.bucket().pointer(id, index));
+                    partition.follow_visible_start(image);
                     let partition = Arc::new(partition);
                     change.created.push(partition.clone());
                     Some(partition)

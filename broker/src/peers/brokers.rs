@@ -41,6 +41,7 @@ pub enum Purpose {
     Backup,
     Queues,
     Link,
+    Undo,
     Relay,
     /// The relay's waits for old routes. They can use all their connections for seconds.
     Drain,
@@ -61,6 +62,7 @@ impl Purpose {
             Self::Backup => "backup",
             Self::Queues => "queues",
             Self::Link => "link",
+            Self::Undo => "undo",
             Self::Relay => "relay",
             Self::Drain => "drain",
             Self::Service => "service",
@@ -70,7 +72,7 @@ impl Purpose {
     /// Longest time for a dial, with its handshake and login.
     pub fn connect_timeout(self) -> Duration {
         Duration::from_secs(match self {
-            Self::Cleaner | Self::Lag => 1,
+            Self::Cleaner | Self::Lag | Self::Undo => 1,
             Self::Fetcher | Self::Scrub | Self::Queues | Self::Link | Self::Relay | Self::Drain => 2,
             Self::Transactions | Self::Audit | Self::Usage | Self::Backup | Self::Service => 5,
         })

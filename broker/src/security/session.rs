@@ -120,6 +120,13 @@ impl Session {
         self.user.get().map(|user| &user.0).or(self.principal.get()).unwrap_or(Principal::ANONYMOUS)
     }
 
+    /// The client, as the list of changes names it. A client chooses its own id, of any length.
+    pub(crate) fn actor(&self, client_id: &str) -> weir_private::undo::Actor {
+        const MAX_CLIENT_ID_CHARS: usize = 255;
+        let client_id = client_id.chars().take(MAX_CLIENT_ID_CHARS).collect();
+        weir_private::undo::Actor { user: self.principal().name().to_owned(), client_id }
+    }
+
     /// The user that has logged in, also if the connection acts for another.
     pub fn login_name(&self) -> &str {
         self.principal.get().unwrap_or(Principal::ANONYMOUS).name()

@@ -19,6 +19,7 @@
 mod declarative;
 mod intended;
 mod kafka_tools;
+mod losses;
 mod node;
 #[cfg(test)]
 mod reference;

@@ -89,7 +89,7 @@ pub(super) fn decide(
         let outcome = if !context.defaults.delete_topic_enable {
             Err(ApiError::bare(ErrorCode::TopicDeletionDisabled))
         } else {
-            resolve(image, topic, counts[topic] > 1, &by_id)
+            resolve(image, topic, counts[topic] > 1, &by_id).and_then(refuse_internal)
         };
         if let Ok(deleted) = &outcome {
             records.push(MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: deleted.topic_id }));
@@ -97,6 +97,16 @@ pub(super) fn decide(
         topics.push(DeleteTopicResult { topic: topic.clone(), outcome });
     }
     Decision { records, response: DeleteTopicsResponse { topics } }
+}
+
+/// The coordinators would create their topic again at once, so that no undo could bring it back. Kafka deletes it.
+fn refuse_internal(topic: DeletedTopic) -> Result<DeletedTopic, ApiError> {
+    let content = match &*topic.name {
+        "__consumer_offsets" => "the offsets of all groups",
+        "__transaction_state" => "the state of all transactions",
+        _ => return Ok(topic),
+    };
+    Err(ApiError::new(ErrorCode::InvalidRequest, format!("{} has {content}, and cannot be deleted.", topic.name)))
 }
 
 /// Finds the topic that a reference names. A name is refused if the request also has the id of that topic.

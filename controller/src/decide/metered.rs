@@ -183,6 +183,7 @@ fn topic_of<'a>(image: &'a MetadataImage, record: &'a MetadataRecord) -> Option<
         MetadataRecord::Topic(record) => Some(&record.name),
         MetadataRecord::Partition(record) => image.topic(record.topic_id).map(|topic| &topic.name),
         MetadataRecord::RemoveTopic(record) => image.topic(record.topic_id).map(|topic| &topic.name),
+        MetadataRecord::Undo(record) => image.topic(record.change.as_ref()?.topic_id()?).map(|topic| &topic.name),
         _ => None,
     }
 }

@@ -60,6 +60,7 @@ mod restore_topic;
 mod scram_credentials;
 mod security_version;
 mod topic_name;
+mod undo;
 mod unregister_broker;
 mod update_features;
 
@@ -150,6 +151,7 @@ pub use scram_credentials::{
 };
 pub use security_version::MAX_RECORDS_PER_REQUEST;
 pub use topic_name::{CLUSTER_METADATA_TOPIC, MAX_TOPIC_NAME_LENGTH, check_topic_name};
+pub use undo::{NewStart, Stamp, StampedRequest, UndoRequest, UndoResponse, Undoable};
 pub use unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 pub use update_features::{
     ControllerFeatures, FeatureUpdate, FeatureUpdateType, UpdateFeaturesRequest, UpdateFeaturesResponse, check_brokers,
@@ -285,6 +287,8 @@ macro_rules! requests {
         #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
         pub enum ControllerRequest {
             $($(#[$doc])* $variant($request),)*
+            /// Any of these, with deletions that can be undone.
+            Stamped(StampedRequest),
         }
 
         /// The answer to the request of the same name.
@@ -296,7 +300,8 @@ macro_rules! requests {
         impl ControllerRequest {
             /// The request's name, for log and error messages.
             pub fn name(&self) -> &'static str {
-                match self { $(Self::$variant(_) => stringify!($variant),)* }
+                match self { $(Self::$variant(_) => stringify!($variant),)*
+                    Self::Stamped(stamped) => stamped.request.name(), }
             }
         }
 
@@ -306,6 +311,7 @@ macro_rules! requests {
                 $(ControllerRequest::$variant(request) => {
                     $decide(image, request, context).map(ControllerResponse::$variant)
                 })*
+                ControllerRequest::Stamped(stamped) => undo::decide_stamped(image, stamped, context),
             };
             invariants::assert_kept(image, &decision.records);
             decision
@@ -408,6 +414,8 @@ requests! {
     RestoreTopic(RestoreTopicRequest) -> CreateTopicResult = restore_topic::decide;
     /// Give the partitions of a tiered topic their earlier starts back.
     UndoTrim(UndoTrimRequest) -> UndoTrimResponse = restore_topic::undo_trim;
+    /// Hide records, or take a change back, or make it final.
+    Undo(UndoRequest) -> UndoResponse = undo::decide;
     /// Change a link, or its topics.
     LinkChange(LinkChangeRequest) -> LinkChangeResponse = links::decide;
     /// Change topics as far as a client's quota allows.

@@ -142,6 +142,12 @@ fn check_feature(image: &MetadataImage) -> Result<(), ApiError> {
 
 fn check_leader(image: &MetadataImage, broker: BrokerId, asked: &PointerMove) -> Result<(), ApiError> {
     check_feature(image)?;
+    // The objects of a hidden topic are rewritten like any other.
+    if matches!(asked.change, PointerChange::Replace { before: Some(_), .. })
+        && image.undo().hides_topic(asked.topic_id)
+    {
+        return Ok(());
+    }
     let topic = image.topic(asked.topic_id);
     let Some((topic, partition)) = topic.and_then(|topic| Some((topic, topic.partition(asked.partition)?))) else {
         return Err(ApiError::new(ErrorCode::UnknownTopicOrPartition, "The partition does not exist."));

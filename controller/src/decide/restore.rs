@@ -28,6 +28,7 @@ use crate::image::{
 use crate::record::{
     BackupsRecord, BucketPointerRecord, BucketStateRecord, ConfigResourceType, FeatureLevelRecord, MetadataRecord,
     PartitionRecord, ProducerIdsRecord, RestoreStage, RestoredFrom, TopicLinkRecord, TopicOriginRecord, TopicRecord,
+    VisibleStartRecord,
 };
 
 /// Each restore skips this many leader epochs. Clients may have seen later ones than the backup has. A link knows a
@@ -207,6 +208,9 @@ fn settings(image: &MetadataImage, backup: &MetadataImage, cut_ms: i64, context:
         | MetadataRecord::Partition(_)
         | MetadataRecord::ProducerIds(_)
         | MetadataRecord::Backups(_)
+        | MetadataRecord::Undo(_)
+        | MetadataRecord::VisibleStart(_)
+        | MetadataRecord::StaticRetention(_)
         | MetadataRecord::BucketPointer(_)
         | MetadataRecord::BucketState(_) => false,
         _ => true,
@@ -264,6 +268,8 @@ fn partitions(
         let placed = placed.ok_or_else(|| ApiError::new(ErrorCode::BrokerNotAvailable, "No broker is in service."))?;
         let leader_epoch = LeaderEpoch(former.leader_epoch.get().saturating_add(margin));
         records.push(PartitionRecord { leader_epoch, ..placed }.into());
+        let start = backup.undo().visible_start(topic_id, partition);
+        records.extend(start.map(|start| VisibleStartRecord { topic_id, partition, start }.into()));
         if let Some(pointer) = backup.bucket().pointer(topic_id, partition) {
             records.push(BucketPointerRecord { topic_id, partition, pointer: Some(*pointer) }.into());
         }

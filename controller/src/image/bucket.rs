@@ -1,6 +1,6 @@
 //! The part of the image that tells what is in the bucket.
 //!
-//! A topic's pointers end with the topic, and with its tiering: the sweep then finds that nothing names its objects.
+//! A topic's pointers end once its deletion is final, and with its tiering: the sweep then finds that nothing names its objects.
 
 use imbl::OrdMap;
 use weir_protocol::ids::{LeaderEpoch, PartitionIndex, TopicId};
@@ -138,7 +138,7 @@ impl MetadataImage {
 
     pub(super) fn put_pointer(&mut self, record: &BucketPointerRecord) -> Result<(), ReplayError> {
         let (topic_id, partition) = (record.topic_id, record.partition);
-        if self.partition(topic_id, partition).is_none() {
+        if self.partition(topic_id, partition).is_none() && !self.undo.hides_topic(topic_id) {
             return Err(ReplayError::PointerWithoutPartition { topic_id, partition });
         }
         match record.pointer {

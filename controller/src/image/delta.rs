@@ -10,7 +10,7 @@ use weir_protocol::ids::{BrokerId, PartitionIndex, TopicId};
 use weir_protocol::ordered::Ordered;
 
 use super::{ConfigResource, MetadataImage, PartitionRegistration, ReplayError, SIGN_OUTS, Topic};
-use crate::record::MetadataRecord;
+use crate::record::{Loss, MetadataRecord, UndoableChange};
 
 /// The changes made by a series of records (Kafka's `MetadataDelta`).
 ///
@@ -44,6 +44,12 @@ pub struct MetadataDelta {
     pub links_changed: bool,
     /// Every topic that a link has taken, or whose stage has changed.
     pub linked_topics: BTreeSet<TopicId>,
+    /// Every change that has become possible to undo, has grown or has ended.
+    pub undoable: Vec<Arc<UndoableChange>>,
+    /// Every partition whose visible start has changed.
+    pub visible_starts: BTreeSet<(TopicId, PartitionIndex)>,
+    /// The topics that were deleted and brought back, as they were before. `topics` has them as created.
+    returned: Vec<Arc<Topic>>,
 }
 
 /// The changes of one topic.
@@ -106,6 +112,11 @@ impl MetadataDelta {
                     self.note_deleted(before);
                 }
             }
+            MetadataRecord::Undo(undo) => {
+                let change = undo.change.as_ref().or(image.undo.change(undo.id)).cloned();
+                image.apply(record)?;
+                change.into_iter().for_each(|change| self.note_undoable(image, change));
+            }
             MetadataRecord::Config(config) if let Some(topic_id) = image.switched_by(config) => {
                 self.pointers.extend(image.bucket.keys_of(topic_id));
                 image.apply(record)?;
@@ -133,13 +144,22 @@ impl MetadataDelta {
                 || before.bucket.origins != after.bucket.origins,
             linked_topics: after.links.topics_changed_since(&before.links).into_set(),
             links_changed: before.links != after.links,
+            visible_starts: before.undo.starts_changed_in(&after.undo).into_set(),
             ..Self::default()
         };
         for topic in before.topics.values().filter(|topic| !after.topics.contains_key(&topic.id)) {
             delta.note_deleted(topic.clone());
         }
         for topic in after.topics.values() {
-            delta.note_topic_between(before.topics.get(&topic.id), topic);
+            let mut earlier = before.topics.get(&topic.id);
+            delta.returned.extend(earlier.take_if(|earlier| earlier.name != topic.name).cloned());
+            delta.note_topic_between(earlier, topic);
+        }
+        for change in before.undo.changed_in(&after.undo) {
+            delta.note_undoable(after, change.clone());
+        }
+        if !before.undo.static_retentions().eq(after.undo.static_retentions()) {
+            delta.configs.insert(ConfigResource::default_broker());
         }
         let ids = before.brokers.keys().chain(after.brokers.keys()).copied();
         delta.brokers.extend(ids.filter(|id| before.broker(*id) != after.broker(*id)));
@@ -151,10 +171,11 @@ impl MetadataDelta {
 
     /// The deleted topics, in their former state.
     pub fn deleted_topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
-        self.topics.values().filter_map(|topic| match &topic.change {
+        let deleted = self.topics.values().filter_map(|topic| match &topic.change {
             TopicChange::Deleted(before) => Some(before),
             _ => None,
-        })
+        });
+        deleted.chain(&self.returned)
     }
 
     /// The new or changed partitions, each with its former state.
@@ -172,7 +193,11 @@ impl MetadataDelta {
             MetadataRecord::Topic(record) => {
                 let name = record.name.clone();
                 let created = TopicDelta { name, change: TopicChange::Created, partitions: BTreeMap::new() };
-                self.topics.insert(record.topic_id, created);
+                if let Some(TopicDelta { change: TopicChange::Deleted(before), .. }) =
+                    self.topics.insert(record.topic_id, created)
+                {
+                    self.returned.push(before);
+                }
             }
             // Any user can sign out, and a change of the brokers' configs has every topic configured again.
             MetadataRecord::Config(record) if *record.name == *SIGN_OUTS => {}
@@ -204,11 +229,27 @@ impl MetadataDelta {
             }
             MetadataRecord::Link(_) => self.links_changed = true,
             MetadataRecord::TopicLink(record) => drop(self.linked_topics.insert(record.topic_id)),
-            MetadataRecord::NoOp(_)
+            MetadataRecord::VisibleStart(record) => {
+                self.visible_starts.insert((record.topic_id, record.partition));
+            }
+            MetadataRecord::StaticRetention(_) => drop(self.configs.insert(ConfigResource::default_broker())),
+            MetadataRecord::Undo(_)
+            | MetadataRecord::NoOp(_)
             | MetadataRecord::Partition(_)
             | MetadataRecord::PartitionChange(_)
             | MetadataRecord::RemoveTopic(_) => {}
         }
+    }
+
+    /// A former retention applies to the logs for as long as its change can be undone, so it counts as a setting.
+    fn note_undoable(&mut self, image: &MetadataImage, change: Arc<UndoableChange>) {
+        if let Loss::Retention { topic_id, .. } = change.loss {
+            self.configs.extend(match topic_id {
+                Some(id) => image.topic(id).map(|topic| ConfigResource::topic(topic.name.clone())),
+                None => Some(ConfigResource::default_broker()),
+            });
+        }
+        self.undoable.push(change);
     }
 
     fn note_partition(

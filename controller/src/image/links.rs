@@ -91,6 +91,10 @@ impl MetadataImage {
     pub(super) fn put_topic_link(&mut self, record: &TopicLinkRecord) -> Result<(), ReplayError> {
         let topic_id = record.topic_id;
         self.topic(topic_id).ok_or(ReplayError::UnknownTopic { record: "TopicLinkRecord", topic_id })?;
+        if !record.link.is_promoted() {
+            // After a drill, the start follows the source's again.
+            self.undo.forget_starts(topic_id);
+        }
         self.links.topics.insert(topic_id, record.link.clone());
         Ok(())
     }

@@ -25,6 +25,7 @@ mod replay;
 mod sessions;
 mod snapshot;
 mod topic;
+mod undo;
 
 use std::sync::Arc;
 
@@ -51,6 +52,7 @@ pub use replay::ReplayError;
 pub(crate) use sessions::{SESSION_SIGNERS, SIGN_OUTS};
 pub use sessions::{SessionId, SignOuts};
 pub use topic::Topic;
+pub use undo::{UNDO_VERSION_FEATURE, UndoImage};
 
 use configs::ConfigsImage;
 
@@ -117,6 +119,7 @@ pub struct MetadataImage {
     client_quotas: ClientQuotas,
     bucket: BucketImage,
     links: Links,
+    undo: UndoImage,
 }
 
 impl MetadataImage {

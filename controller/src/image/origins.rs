@@ -52,7 +52,7 @@ impl BucketImage {
 impl MetadataImage {
     pub(super) fn put_origin(&mut self, record: &TopicOriginRecord) -> Result<(), ReplayError> {
         let topic_id = record.topic_id;
-        if self.topic(topic_id).is_none() {
+        if !self.keeps_topic(topic_id) {
             return Err(ReplayError::UnknownTopic { record: "TopicOriginRecord", topic_id });
         }
         let origins = &mut self.bucket.origins;

@@ -202,6 +202,18 @@ impl MetadataImage {
             }
             MetadataRecord::TopicLink(record) => self.put_topic_link(record),
             MetadataRecord::TopicOrigin(record) => self.put_origin(record),
+            MetadataRecord::Undo(record) => {
+                self.put_change(record);
+                Ok(())
+            }
+            MetadataRecord::VisibleStart(record) => {
+                self.undo.put_start(record);
+                Ok(())
+            }
+            MetadataRecord::StaticRetention(record) => {
+                self.undo.put_static(record);
+                Ok(())
+            }
             MetadataRecord::ClientQuota(record) => {
                 self.client_quotas.apply(record);
                 Ok(())
@@ -310,8 +322,7 @@ impl MetadataImage {
         self.topics_fingerprint ^= topic_id.as_u128();
         self.configs.topics.remove(&topic.name);
         self.links.remove_topic(topic_id, &topic.name);
-        self.bucket.origins.remove(topic_id);
-        self.bucket.forget(topic_id);
+        self.forget_unless_kept(topic_id);
         if has_collision_chars(&topic.name) {
             let unified = unify_collision_chars(&topic.name);
             let names = self.colliding_names.get(unified.as_str()).map_or(&[][..], |names| names);

@@ -27,6 +27,7 @@ impl MetadataImage {
             .chain(self.acls.iter().map(|record| record.clone().into()))
             .chain(self.accounts.to_records())
             .chain(self.client_quotas.to_records().map(Into::into))
+            .chain(self.undo.to_records())
             .chain(self.bucket.to_records())
             .chain(self.links.to_records())
     }

@@ -65,6 +65,30 @@ pub fn for_each_framed(
     (0..count(&mut input)?).try_for_each(|_| look(framed(&mut input)?))
 }
 
+/// Encodes records that stand inside another one. The limits of the outer change bound them.
+pub(super) fn encode_nested(records: &[MetadataRecord]) -> Vec<u8> {
+    let mut out = Writer::flexible(Vec::new());
+    out.uvarint(records.len() as u32);
+    for record in records {
+        let mut framed = Writer::flexible(Vec::new());
+        record.write_framed(&mut framed);
+        out.uvarint(framed.written().len() as u32);
+        out.raw(framed.written());
+    }
+    out.into_sink()
+}
+
+/// Decodes the records inside one of the type `outer`. That type is refused among them, so the recursion ends.
+pub(super) fn decode_nested(bytes: &[u8], outer: u16) -> Result<Vec<MetadataRecord>, DecodeError> {
+    for_each_framed(bytes, |framed| match MetadataRecord::known_type(framed)? {
+        record_type if record_type == outer => {
+            Err(ReadError::Value { field: "type", value: record_type.into() }.into())
+        }
+        _ => Ok(()),
+    })?;
+    decode_change(bytes)
+}
+
 fn count(input: &mut Reader<'_>) -> Result<usize, DecodeError> {
     match input.uvarint()? as usize {
         records if records > MAX_CHANGE_RECORDS => Err(DecodeError::TooManyRecords { records }),

@@ -25,6 +25,7 @@ mod producer_ids;
 mod scram;
 mod topic;
 mod topic_origin;
+mod undo;
 
 pub use access_key::{AccessKeyRecord, RemoveAccessKeyRecord};
 pub use acl::{AccessControlEntryRecord, RemoveAccessControlEntryRecord};
@@ -49,6 +50,7 @@ pub use producer_ids::ProducerIdsRecord;
 pub use scram::{FirstCredentialsRecord, RemoveUserScramCredentialRecord, UserScramCredentialRecord};
 pub use topic::{RemoveTopicRecord, TopicRecord};
 pub use topic_origin::{TopicOrigin, TopicOriginRecord};
+pub use undo::{Loss, StaticRetentionRecord, UndoRecord, UndoableChange, VisibleStart, VisibleStartRecord};
 
 use uuid::Uuid;
 use weir_protocol::codec::{self, ReadError, Reader, Writer};
@@ -193,6 +195,12 @@ metadata_records! {
     TopicOrigin(TopicOriginRecord),
     /// The cluster has announced a backup, or depends on another one; Weir's own.
     Backups(BackupsRecord),
+    /// A change can be undone, or no longer; Weir's own.
+    Undo(UndoRecord),
+    /// Clients see another start of a partition; Weir's own.
+    VisibleStart(VisibleStartRecord),
+    /// A broker was started with another default retention; Weir's own.
+    StaticRetention(StaticRetentionRecord),
 }
 
 impl MetadataRecord {

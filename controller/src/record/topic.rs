@@ -12,7 +12,7 @@ use super::RecordBody;
 pub struct TopicRecord {
     /// Its name.
     pub name: Arc<str>,
-    /// Its id, never used again.
+    /// Its id. No other topic gets it.
     pub topic_id: Uuid,
 }
 

@@ -38,5 +38,6 @@ mod report_logs;
 mod restore;
 mod restore_topic;
 mod security;
+mod undo;
 mod unregister_broker;
 mod update_features;

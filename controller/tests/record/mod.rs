@@ -4,4 +4,5 @@ mod golden;
 pub(crate) mod golden_bucket;
 mod golden_link;
 mod golden_security;
+mod golden_undo;
 mod hostile;

@@ -33,6 +33,7 @@ pub mod standby;
 pub mod topic_restore;
 pub mod topics;
 pub mod troubles;
+pub mod undo;
 pub mod usage;
 
 use serde::de::DeserializeOwned;

@@ -76,11 +76,15 @@ pub enum PrivateApi {
     Unpin = 20_030,
     /// The URL of a broker's schema registry.
     FindRegistry = 20_031,
+    /// The changes that can be undone.
+    Undo = 20_032,
+    /// A broker asks another for its clock, and for the records that an undo would find there.
+    Stored = 20_033,
 }
 
 impl PrivateApi {
     /// Every private API.
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 34] = [
         Self::PeerCall,
         Self::Submit,
         Self::TakeCall,
@@ -113,6 +117,8 @@ impl PrivateApi {
         Self::Balancer,
         Self::Unpin,
         Self::FindRegistry,
+        Self::Undo,
+        Self::Stored,
     ];
 
     /// The API with this key.

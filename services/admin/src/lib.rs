@@ -17,6 +17,7 @@
 //! | `moves` | moves of replicas, their throttles and their cancellation; changes of a replication factor |
 //! | `schemas` | the layout of a schema, and the difference between two |
 //! | `topics` | compaction in words; the records that a trim or a change of settings deletes |
+//! | `undo` | the changes that can be undone |
 //! | `transactions` | the offsets that open transactions keep from readers |
 //! | `groups`, `queues` | the lag of groups, the verdict on them, and their reset; dead letters and their way back |
 //! | `dependents` | the queues that need a topic for their dead letters |
@@ -45,4 +46,5 @@ pub mod setting;
 pub mod text;
 pub mod topics;
 pub mod transactions;
+pub mod undo;
 pub mod zone_risk;

@@ -80,6 +80,10 @@ routes! {
     View "transactions/{transaction}" Transaction(Describe) => transactions::overview::show;
     Action "transactions/{transaction}/abort" Transaction(Write) => transactions::abort::form;
 
+    // Undo. The broker lists only the changes that the user may undo.
+    View "undo" Filtered => undo::show;
+    Action "undo/{change}" Cluster(Alter) => undo::form;
+
     // Deliveries. The node that takes a command also checks the rights on the delivery's topic.
     View "deliveries" Filtered => deliveries::list::show;
     View "deliveries/{delivery}" Filtered => deliveries::overview::show;

@@ -162,6 +162,9 @@ impl Log {
         for (sealed, dir, ms) in held {
             dirt.held_until_ms.insert(sealed.base_offset(), spared_until_ms(&sealed, &dir, ms));
         }
+        if config.defers_compaction && !self.context.is_crowded() {
+            dirt.held_until_ms.extend(dirt.segments.iter().map(|segment| (segment.base_offset, i64::MAX)));
+        }
         for (at, view, sealed) in unread {
             let segment = &mut dirt.segments[at];
             if let Some(sealed) = sealed.filter(|sealed| has_min_lag && sealed.largest_timestamp.is_none()) {

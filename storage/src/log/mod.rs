@@ -23,7 +23,7 @@
 //! `export` reads batches for an upload, and `tiered` joins the log to the records that were uploaded.
 //! `encrypt` gives a new segment its key, and rewrites plain segments. `scrub` finds and mends damaged batches.
 //! `order` checks the base offsets around a read. `checkpointed` knows the offsets in the directory's checkpoints.
-//! `close` leaves the files of a clean stop.
+//! `hidden` has the start that clients see. `close` leaves the files of a clean stop.
 
 mod admission;
 mod age;
@@ -37,6 +37,7 @@ mod error;
 mod export;
 mod file_slice;
 mod flush;
+mod hidden;
 mod invariants;
 mod load;
 mod order;
@@ -81,6 +82,7 @@ pub use export::{Export, producers_after};
 pub use file_slice::FileSlice;
 pub(crate) use flush::Depth;
 pub use flush::PendingFlush;
+pub use hidden::Hidden;
 pub(crate) use load::DeletedFiles;
 pub use load::{LogLoad, Shutdown};
 pub(crate) use producer_traces::ProducerTraces;
@@ -138,6 +140,7 @@ pub struct Log {
     /// Bytes of the batches that were in the bucket too at the last check of a tiered log's retention.
     uploaded_bytes: AtomicU64,
     checkpointed: Checkpointed,
+    hiding: hidden::Hiding,
     producer_id_expiration_ms: AtomicI64,
 }
 
@@ -185,6 +188,7 @@ impl Log {
             cleaning_settings_since: Mutex::new(Instant::now()),
             uploaded_bytes: AtomicU64::new(0),
             checkpointed: Checkpointed::default(),
+            hiding: Default::default(),
             producer_id_expiration_ms: AtomicI64::new(DEFAULT_PRODUCER_ID_EXPIRATION_MS),
         };
         log.store_offsets(&log.state.lock());
@@ -359,6 +363,7 @@ impl Log {
         // The epoch is stored before the log end. A follower sends both to its leader, and must never name an epoch that
         // is older than that of its last record.
         offsets.latest_epoch.store(state.epochs.latest_epoch().unwrap_or(LeaderEpoch::NONE).0, Ordering::Release);
+        self.hiding.publish(state);
         offsets.log_start.store(state.log_start.0, Ordering::Release);
         offsets.log_end.store(state.log_end.0, Ordering::Release);
         offsets.high_watermark.store(state.high_watermark.0, Ordering::Release);

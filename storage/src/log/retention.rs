@@ -129,7 +129,16 @@ impl Log {
     /// The end of the first segments of a tiered log that are beyond its whole retention, uploaded or not. It deletes nothing:
     /// only the controller moves the start of such a log. The newest record before the disk's has the time `earlier_ms`.
     pub fn expired_end(&self, earlier_ms: i64, now_ms: i64) -> Result<Option<Offset>, StorageError> {
-        let config = self.config();
+        self.expired_end_by(&self.config(), earlier_ms, now_ms)
+    }
+
+    /// [`Self::expired_end`] by the retention in `config`, of any log.
+    pub fn expired_end_by(
+        &self,
+        config: &LogConfig,
+        earlier_ms: i64,
+        now_ms: i64,
+    ) -> Result<Option<Offset>, StorageError> {
         let mut end = None;
         let mut passed_bytes = 0;
         for index in 0.. {
@@ -137,7 +146,7 @@ impl Log {
             let log_bytes = state.size_bytes().saturating_sub(passed_bytes);
             let front = Front::at(&state, index).filter(|it| end.is_none_or(|end| it.segment.base_offset() == end));
             drop(state);
-            let Some(front) = front.filter(|it| self.has_expired(it, log_bytes, &config, now_ms, earlier_ms)) else {
+            let Some(front) = front.filter(|it| self.has_expired(it, log_bytes, config, now_ms, earlier_ms)) else {
                 break;
             };
             end = Some(front.end_offset);

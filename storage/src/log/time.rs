@@ -56,7 +56,7 @@ impl Log {
     }
 
     fn try_offset_for_timestamp(&self, timestamp_ms: i64) -> Result<Option<TimestampAndOffset>, ReadError> {
-        let log_start = self.log_start_offset();
+        let log_start = self.visible_start_offset();
         for (view, largest) in self.views_with_largest_timestamps()? {
             let newest = match largest.timestamp {
                 // No header has a timestamp. The time of the file's last write is used instead, as for a sealed
@@ -79,7 +79,7 @@ impl Log {
         segments.retain(|(view, largest)| largest.timestamp >= 0 && view.size > 0);
         // The sort is stable: of equal timestamps the first wins.
         segments.sort_by_key(|(_, largest)| Reverse(largest.timestamp));
-        let log_start = self.log_start_offset();
+        let log_start = self.visible_start_offset();
         for (view, largest) in segments {
             let Some(batch) = self.locate(&view, largest.offset)? else { continue };
             // With uncorrected headers, this may be the time of the file's last write, or belong to another

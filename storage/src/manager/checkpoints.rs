@@ -46,6 +46,8 @@ pub(super) struct FoundOffsets {
     pub(super) cleaned: Option<Offset>,
     /// A time in milliseconds, which stands in its file where the others have an offset.
     pub(super) horizon: Option<Offset>,
+    /// Whether they are those of a hidden folder, whose log was never closed.
+    pub(super) was_hidden: bool,
 }
 
 impl FoundOffsets {

@@ -127,6 +127,8 @@ pub struct LogManagerConfig {
     pub disk_reserve_bytes: u64,
     /// See [`DISK_RESERVE_PER_MILLE`].
     pub disk_reserve_per_mille: u64,
+    /// `undo.max.disk.percent`.
+    pub max_hidden_disk_percent: u8,
     /// The cleaner's settings at the start.
     pub cleaner: CleanerConfig,
     /// Asks how far the other replicas of a partition were cleaned. `None`: there are no other replicas.
@@ -165,6 +167,7 @@ impl LogManagerConfig {
             max_unflushed_bytes: MAX_UNFLUSHED_BYTES,
             disk_reserve_bytes: DISK_RESERVE_BYTES,
             disk_reserve_per_mille: DISK_RESERVE_PER_MILLE,
+            max_hidden_disk_percent: 75,
             cleaner: CleanerConfig::default(),
             cleaned_everywhere: None,
             background: true,

@@ -4,6 +4,7 @@
 //!
 //! | free space | refused |
 //! |---|---|
+//! | less than a quarter, by default | nothing, but hidden records go |
 //! | less than ten times the reserve | nothing, but segments that are in the bucket go |
 //! | less than twice the reserve | nothing, but its leaderships are handed over |
 //! | less than the reserve | records of clients |
@@ -36,6 +37,8 @@ pub(super) struct DiskSpace {
     pub(super) total: u64,
     /// Free space that this user may write to.
     pub(super) usable: u64,
+    /// Space that files take. With `usable`, it is less than `total` where some is reserved or provisioned thinly.
+    pub(super) used: u64,
 }
 
 /// The number of bytes that this user may still write to the disk of `dir`.
@@ -47,7 +50,17 @@ impl DiskSpace {
     pub(super) fn of(dir: &Path) -> io::Result<Self> {
         let stat = rustix::fs::statvfs(dir)?;
         let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-        Ok(Self { total: bytes(stat.f_blocks), usable: bytes(stat.f_bavail) })
+        Ok(Self {
+            total: bytes(stat.f_blocks),
+            usable: bytes(stat.f_bavail),
+            used: bytes(stat.f_blocks.saturating_sub(stat.f_bfree)),
+        })
+    }
+
+    /// The bytes that may be written until `df` shows `percent`; negative beyond that.
+    pub(super) fn room_below(&self, percent: u8) -> i128 {
+        let used = i128::from(self.used);
+        (used + i128::from(self.usable)) * i128::from(percent) / 100 - used
     }
 
     /// Whether the disk has no room at all.
@@ -145,16 +158,16 @@ mod tests {
     #[test]
     fn reserve_is_a_share_of_a_small_disk() {
         let reserve = default_reserve();
-        let small = DiskSpace { total: 1_000_000, usable: 30_000 };
+        let small = DiskSpace { total: 1_000_000, usable: 30_000, used: 0 };
         assert_eq!(small.kept_back(reserve), 20_000);
         assert_eq!(small.headroom(reserve), 10_000);
-        let large = DiskSpace { total: 1 << 40, usable: 1 << 39 };
+        let large = DiskSpace { total: 1 << 40, usable: 1 << 39, used: 0 };
         assert_eq!(large.kept_back(reserve), 1 << 30);
     }
 
     #[test]
     fn the_cleaner_has_half_of_the_reserve_and_a_part_of_the_rest() {
-        let room = |total, usable| DiskSpace { total, usable }.cleaning_room(default_reserve());
+        let room = |total, usable| DiskSpace { total, usable, used: 0 }.cleaning_room(default_reserve());
         assert_eq!([1 << 30, 1 << 29, 0].map(|usable| room(1 << 40, usable)), [1 << 29, 1 << 26, 0]);
         assert_eq!(room(64 << 20, 1 << 20), 512 << 10);
         assert_eq!(room(1 << 20, 3 << 20), 2 << 20, "some room is always left");
@@ -162,15 +175,16 @@ mod tests {
 
     #[test]
     fn a_segment_of_a_compacted_log_can_be_rewritten_when_its_disk_has_become_full() {
-        let full = DiskSpace { total: 8_000_000_000, usable: 160_000_000 };
+        let full = DiskSpace { total: 8_000_000_000, usable: 160_000_000, used: 0 };
         assert_eq!(u64::from(full.compacted_segment_bytes()), full.cleaning_room(default_reserve()));
-        let bytes = |total| DiskSpace { total, usable: 0 }.compacted_segment_bytes();
+        let bytes = |total| DiskSpace { total, usable: 0, used: 0 }.compacted_segment_bytes();
         assert_eq!([1 << 20, 1 << 40, 0].map(bytes), [512 << 10, u32::MAX, u32::MAX]);
     }
 
     #[test]
     fn a_full_disk_resumes_with_a_margin() {
-        let is_full = |usable, was_full| DiskSpace { total: 1_000_000, usable }.is_full(default_reserve(), was_full);
+        let is_full =
+            |usable, was_full| DiskSpace { total: 1_000_000, usable, used: 0 }.is_full(default_reserve(), was_full);
         assert_eq!([20_000, 19_999].map(|usable| is_full(usable, false)), [false, true]);
         assert_eq!([21_999, 22_000].map(|usable| is_full(usable, true)), [true, false]);
     }
@@ -178,7 +192,7 @@ mod tests {
     #[test]
     fn leaderships_go_while_produce_is_still_accepted() {
         let marks = |usable| {
-            let space = DiskSpace { total: 1_000_000, usable };
+            let space = DiskSpace { total: 1_000_000, usable, used: 0 };
             (space.is_nearly_full(default_reserve(), false), space.is_full(default_reserve(), false))
         };
         assert_eq!([40_000, 39_999, 19_999].map(marks), [(false, false), (true, false), (true, true)]);
@@ -186,14 +200,14 @@ mod tests {
 
     #[test]
     fn a_disk_is_tight_long_before_it_is_full() {
-        let is_tight = |(total, usable)| DiskSpace { total, usable }.is_tight(default_reserve());
+        let is_tight = |(total, usable)| DiskSpace { total, usable, used: 0 }.is_tight(default_reserve());
         assert_eq!([(1_000_000, 200_000), (1_000_000, 199_999)].map(is_tight), [false, true]);
         assert_eq!([(1 << 40, 10 << 30), (1 << 40, 9 << 30)].map(is_tight), [false, true]);
     }
 
     #[test]
     fn replicas_have_half_of_the_reserve() {
-        let space = |usable| DiskSpace { total: 1_000_000, usable };
+        let space = |usable| DiskSpace { total: 1_000_000, usable, used: 0 };
         let refuses = |usable, refused| space(usable).refuses_replicas(default_reserve(), refused);
         assert_eq!([10_000, 9_999].map(|usable| refuses(usable, false)), [false, true]);
         assert_eq!([10_999, 11_000].map(|usable| refuses(usable, true)), [true, false]);
@@ -201,14 +215,14 @@ mod tests {
 
     #[test]
     fn less_than_a_mebibyte_is_no_room() {
-        let has_none = |usable| DiskSpace { total: 1 << 40, usable }.has_none();
+        let has_none = |usable| DiskSpace { total: 1 << 40, usable, used: 0 }.has_none();
         assert_eq!([0, (1 << 20) - 1, 1 << 20].map(has_none), [true, true, false]);
     }
 
     #[test]
     fn a_disk_that_had_no_room_has_some_once_it_does_not_run_out_at_once() {
         const MIB: u64 = 1 << 20;
-        let has_some = |(total, usable)| DiskSpace { total, usable }.has_some(default_reserve());
+        let has_some = |(total, usable)| DiskSpace { total, usable, used: 0 }.has_some(default_reserve());
         assert_eq!([(1 << 40, 255 * MIB), (1 << 40, 256 * MIB)].map(has_some), [false, true]);
         assert_eq!([(512 * MIB, 11 * MIB), (512 * MIB, 12 * MIB)].map(has_some), [false, true]);
         assert_eq!([(8 * MIB, MIB - 1), (8 * MIB, MIB)].map(has_some), [false, true]);

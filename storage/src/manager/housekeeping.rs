@@ -115,6 +115,9 @@ impl Schedule {
             self.retention = self.retention.min(now_ms + RETENTION_WHEN_FULL_MS);
         }
         let deletion = remove_due(shared, now_ms);
+        for directory in shared.directories.iter().filter(|it| it.context.is_available() && it.context.is_crowded()) {
+            super::hidden::make_room(shared, directory, now_ms);
+        }
         let unfinished = (!self.to_expire.is_empty()).then_some(now_ms);
         let optional = [self.checkpoint, self.high_watermarks, self.flush, self.disk, deletion, unfinished];
         optional.into_iter().flatten().chain([self.retention, self.producers]).min().unwrap_or(i64::MAX)
@@ -129,7 +132,7 @@ impl Schedule {
             if !log.context().is_available() {
                 continue;
             }
-            match log.delete_expired_segments(shared.now_ms()) {
+            match log.delete_expired_segments(shared.expiry_ms()) {
                 Ok(segments) => shared.metrics.segments_deleted.add(segments as u64),
                 Err(error) => tracing::warn!(partition = %log.topic_partition(), %error, "retention failed"),
             }
@@ -229,7 +232,7 @@ pub(super) fn remove_files(directory: &Directory, now_ms: i64, is_short: bool) {
 }
 
 /// Logs a removal that failed. The next start tries again.
-fn report_removal(path: &Path, outcome: io::Result<()>) {
+pub(super) fn report_removal(path: &Path, outcome: io::Result<()>) {
     if let Err(error) = if_there(outcome) {
         tracing::warn!(path = %path.display(), %error, "cannot remove a deleted file or folder; it stays until the next start");
     }

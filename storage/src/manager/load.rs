@@ -20,6 +20,7 @@ use weir_protocol::ids::{Offset, TopicId, TopicPartition};
 use super::checkpoints::FoundOffsets;
 use super::directory::Directory;
 use super::disk_space::{DiskSpace, Reserve};
+use super::hidden::{self, HiddenFolder};
 use super::partition_dir::{self, Folder};
 use super::partition_metadata;
 use super::state::{DueFolder, Shared, Slot};
@@ -48,6 +49,8 @@ pub enum Assignment {
     /// The topic was deleted or replaced by another of the same name, or the partition is no longer assigned to this
     /// node.
     Stray,
+    /// The topic with this id was deleted, and can be brought back. It may be back already, under another name.
+    Hidden(TopicId),
 }
 
 /// Numbers of partitions after a load.
@@ -159,6 +162,7 @@ fn survey(shared: &Shared, directory: &Arc<Directory>, metadata: Metadata<'_>) -
             Folder::Deleted => {
                 shared.deletions.lock().push(DueFolder { due_ms: i64::MIN, path });
             }
+            Folder::Hidden => hidden::on_found(shared, directory, path),
             Folder::Stray => {
                 tracing::warn!(path = %path.display(), "a partition that was set aside is still here: nothing reads it, and it may be the only copy of its records")
             }
@@ -192,6 +196,7 @@ fn survey(shared: &Shared, directory: &Arc<Directory>, metadata: Metadata<'_>) -
         high_watermark: high_watermarks.get(partition).copied(),
         cleaned: cleaned.get(partition).copied(),
         horizon: horizons.get(partition).copied(),
+        was_hidden: false,
     };
     // A new partition must not get the offsets of a folder that was removed.
     let present: HashSet<_> = partitions.iter().collect();
@@ -316,6 +321,7 @@ fn try_load(
     forget_move(shared, &dir)?;
     let (topic_id, config) = match assign(partition, topic_id) {
         Assignment::Ours { topic_id: wanted, config } if topic_id == Some(wanted) => (wanted, config),
+        Assignment::Hidden(topic_id) => return hide(shared, directory, (partition, topic_id), &dir),
         _ => return set_aside(shared, directory, partition, &dir),
     };
     let offsets = directory.found.lock().get(partition).copied().unwrap_or_default();
@@ -331,7 +337,7 @@ fn try_load(
         config,
         recovery_point: offsets.recovery_point.or(younger),
         log_start: offsets.log_start.unwrap_or(Offset(0)),
-        shutdown: shutdown(directory.last_stop),
+        shutdown: if offsets.was_hidden { Shutdown::Unclean } else { shutdown(directory.last_stop) },
         producer_id_expiration_ms: shared.producer_id_expiration_ms.load(Ordering::Relaxed),
         now_ms: shared.now_ms(),
     };
@@ -385,6 +391,27 @@ fn shutdown(last_stop: LastStop) -> Shutdown {
     }
 }
 
+/// Hides a partition whose topic was deleted while this node was stopped.
+fn hide(
+    shared: &Shared,
+    directory: &Directory,
+    (partition, topic_id): (&TopicPartition, TopicId),
+    dir: &Path,
+) -> io::Result<()> {
+    let found = directory.found.lock().get(partition).copied().unwrap_or_default();
+    let folder = HiddenFolder::new(shared, directory, (partition, topic_id), found);
+    fs::rename(dir, folder.path())?;
+    folder.keep(shared);
+    leave(shared, directory, partition);
+    Ok(())
+}
+
+fn leave(shared: &Shared, directory: &Directory, partition: &TopicPartition) {
+    directory.forget(partition);
+    shared.logs.write().remove(partition);
+    directory.partitions.fetch_sub(1, Ordering::Relaxed);
+}
+
 /// Renames a partition that does not belong to this node, so that a new one of its name starts empty and no data is
 /// lost.
 ///
@@ -394,9 +421,7 @@ fn set_aside(shared: &Shared, directory: &Directory, partition: &TopicPartition,
     let stray = directory.path.join(partition_dir::stray_name(partition, (shared.config.new_id)()));
     fs::rename(dir, &stray)?;
     tracing::warn!(%partition, path = %stray.display(), "not in the cluster's metadata, or not as a replica of this broker: set aside, and kept");
-    directory.forget(partition);
-    shared.logs.write().remove(partition);
-    directory.partitions.fetch_sub(1, Ordering::Relaxed);
+    leave(shared, directory, partition);
     shared.metrics.partitions_stray.add(1);
     Ok(())
 }

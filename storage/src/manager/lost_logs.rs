@@ -32,7 +32,7 @@ pub(super) fn vanished(shared: &Shared) -> Vec<TopicPartition> {
         for (name, folder) in folders {
             // A renamed folder has the partition's name before its last dot.
             let folder = match (folder, name.rsplit_once('.')) {
-                (Folder::Deleted | Folder::Stray, Some((partition, _))) => Folder::of(partition),
+                (Folder::Deleted | Folder::Hidden | Folder::Stray, Some((partition, _))) => Folder::of(partition),
                 (folder, _) => folder,
             };
             if let Folder::Partition(partition) = folder {

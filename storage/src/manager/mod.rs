@@ -28,6 +28,7 @@ mod error;
 mod flusher;
 mod forecast;
 mod futures;
+mod hidden;
 mod housekeeping;
 mod identities;
 mod letter_case;
@@ -67,6 +68,7 @@ pub use disk_space::usable_bytes;
 pub use error::{CreateError, DeleteError, MoveError, OpenError};
 pub use forecast::{FORECAST_HORIZON, TimeLeft};
 pub use futures::Moving;
+pub use hidden::HiddenFolder;
 pub use load::has_partitions;
 pub use load::{Assignment, LoadSummary};
 pub use metadata_log_record::MetadataLogRecord;
@@ -149,6 +151,8 @@ impl LogManager {
             logs: RwLock::new(HashMap::new()),
             futures: Mutex::default(),
             deletions: Mutex::default(),
+            hidden: Mutex::default(),
+            expiry_clock: OnceLock::new(),
             metrics: LogManagerMetrics::default(),
             alarm,
             flush_ms: AtomicI64::new(i64::MAX),
@@ -366,7 +370,27 @@ impl LogManager {
     /// background after `log.segment.delete.delay.ms`. A partition of the same name with another topic id is left
     /// alone, because it was created after the one to delete.
     pub fn delete(&self, partition: &TopicPartition, topic_id: TopicId) -> Result<(), DeleteError> {
-        partitions::delete(&self.shared, partition, topic_id)
+        partitions::delete(&self.shared, partition, topic_id, partitions::Files::Removed)
+    }
+
+    /// Like [`Self::delete`], but the folder stays as `-hidden` until [`Self::remove_hidden`] or a filling disk removes it.
+    /// Meanwhile [`Self::create`] with this topic id brings the log back, under any name.
+    pub fn hide(&self, partition: &TopicPartition, topic_id: TopicId) -> Result<(), DeleteError> {
+        partitions::delete(&self.shared, partition, topic_id, partitions::Files::Hidden)
+    }
+
+    /// Sets the clock by which retention deletes, in the place of the wall clock. The first one stays.
+    pub fn set_expiry_clock(&self, clock: Clock) {
+        self.shared.expiry_clock.get_or_init(|| clock);
+    }
+
+    /// The last time at which the previous process is known to have run, by the checkpoints that it wrote.
+    pub fn last_checkpoint_ms(&self) -> Option<i64> {
+        let written =
+            |it: &Arc<Directory>| it.path.join(crate::checkpoint::HIGH_WATERMARK_FILE).metadata().ok()?.modified().ok();
+        let since_epoch =
+            self.shared.directories.iter().filter_map(written).max()?.duration_since(std::time::UNIX_EPOCH).ok()?;
+        i64::try_from(since_epoch.as_millis()).ok()
     }
 
     /// Starts or continues the move of a partition to the directory with this id. Cancels a move to any other

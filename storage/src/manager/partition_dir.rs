@@ -1,7 +1,8 @@
 //! The names of partition folders, and the kind of folder that each name means.
 //!
 //! Owns Kafka's naming (`UnifiedLog`, `LocalLog`): `orders-0` is a partition, `orders-0.{32 hex digits}-delete` one that is
-//! being removed, `-stray` one that was set aside, `-future` one that is being moved between directories. Pure.
+//! being removed, `-stray` one that was set aside, `-future` one that is being moved between directories. `-hidden` is Weir's
+//! own, for records that are kept for an undo. Pure.
 
 use std::sync::Arc;
 
@@ -14,6 +15,7 @@ const MAX_NAME_BYTES: usize = 255;
 const MAX_TOPIC_BYTES: usize = 249;
 
 const DELETE_SUFFIX: &str = "-delete";
+const HIDDEN_SUFFIX: &str = "-hidden";
 const STRAY_SUFFIX: &str = "-stray";
 const FUTURE_SUFFIX: &str = "-future";
 
@@ -22,6 +24,7 @@ const FUTURE_SUFFIX: &str = "-future";
 pub(crate) enum Folder {
     Partition(TopicPartition),
     Deleted,
+    Hidden,
     Stray,
     /// A copy of a partition; `None` if the topic's name was cut, so that the partition is unknown.
     Future(Option<TopicPartition>),
@@ -35,6 +38,8 @@ impl Folder {
             Self::Stray
         } else if name.ends_with(DELETE_SUFFIX) && is_marked(name, DELETE_SUFFIX) {
             Self::Deleted
+        } else if is_marked(name, HIDDEN_SUFFIX) {
+            Self::Hidden
         } else if name.ends_with(FUTURE_SUFFIX) && is_marked(name, FUTURE_SUFFIX) {
             Self::Future(name.rsplit_once('.').and_then(|(partition, _)| parse(partition)))
         } else {
@@ -71,9 +76,20 @@ pub(super) fn deleted_name(partition: &TopicPartition, id: Uuid) -> String {
     marked(partition, id, DELETE_SUFFIX)
 }
 
+/// `orders-0.{id}-hidden`.
+pub(super) fn hidden_name(partition: &TopicPartition, id: Uuid) -> String {
+    marked(partition, id, HIDDEN_SUFFIX)
+}
+
 /// `orders-0.{id}-stray`.
 pub(super) fn stray_name(partition: &TopicPartition, id: Uuid) -> String {
     marked(partition, id, STRAY_SUFFIX)
+}
+
+/// The path of a hidden folder, with `-stray` for its suffix.
+pub(super) fn stray_in_place_of_hidden(path: &std::path::Path) -> std::path::PathBuf {
+    let id = path.extension().and_then(|extension| extension.to_str()?.strip_suffix(HIDDEN_SUFFIX)).unwrap_or_default();
+    path.with_extension(format!("{id}{STRAY_SUFFIX}"))
 }
 
 /// `orders-0.{id}-future`.

@@ -6,15 +6,17 @@
 
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use uuid::Uuid;
 use weir_protocol::ids::{TopicId, TopicPartition};
 
+use super::checkpoints::FoundOffsets;
 use super::directory::Directory;
 use super::error::{CreateError, DeleteError};
+use super::hidden::{self, HiddenFolder};
 use super::load::Assignment;
 use super::state::{DueFolder, Shared, Slot};
 use super::{letter_case, load, partition_dir, partition_metadata};
@@ -33,7 +35,15 @@ pub(super) fn create(
     if shared.is_closed() {
         return Err(CreateError::Closed);
     }
-    let directory = match reserve(shared, partition, topic_id, wanted)? {
+    let key = (topic_id, partition.partition, None);
+    let hidden_in = shared.hidden.lock().get(&key).map(|folder| &shared.directories[folder.directory]);
+    let wanted =
+        hidden_in.filter(|directory| directory.context.is_available()).map(|directory| directory.id).or(wanted);
+    let reserved = match reserve(shared, partition, topic_id, wanted)? {
+        Reserved::New(directory) if hidden_in.is_some() => bring_back(shared, directory, partition, key)?,
+        reserved => reserved,
+    };
+    let directory = match reserved {
         Reserved::New(directory) => directory,
         Reserved::Exists(log) => return Ok(log),
         Reserved::Found(directory) => {
@@ -59,6 +69,34 @@ pub(super) fn create(
             shared.logs.write().remove(partition);
             directory.partitions.fetch_sub(1, Ordering::Relaxed);
             Err(error)
+        }
+    }
+}
+
+/// Renames a hidden folder to the name that is reserved for it, unless the folder has been removed meanwhile.
+fn bring_back(
+    shared: &Shared,
+    directory: Arc<Directory>,
+    partition: &TopicPartition,
+    key: hidden::Key,
+) -> Result<Reserved, CreateError> {
+    let folder = shared.hidden.lock().remove(&key).filter(|folder| folder.directory == directory.index);
+    let Some(folder) = folder else { return Ok(Reserved::New(directory)) };
+    let dir = directory.path.join(partition_dir::name(partition));
+    let is_free = set_leftover_aside(shared, &dir, &directory, partition);
+    let cleared = is_free.and_then(|()| super::relief::clear_the_name(shared, &directory, partition));
+    match cleared.and_then(|()| folder.bring_back(&directory, partition)) {
+        Ok(found) => {
+            directory.found.lock().insert(partition.clone(), found);
+            directory.flushes.ask(|round| (round.checkpoint, round.high_watermarks) = (true, true));
+            Ok(Reserved::Found(directory))
+        }
+        Err(source) => {
+            directory.context.fail("bringing a deleted partition back", &source);
+            shared.hidden.lock().insert(key, folder);
+            shared.logs.write().remove(partition);
+            directory.partitions.fetch_sub(1, Ordering::Relaxed);
+            Err(CreateError::Io { partition: partition.clone(), source })
         }
     }
 }
@@ -161,7 +199,19 @@ fn set_leftover_aside(
     Ok(())
 }
 
-pub(super) fn delete(shared: &Shared, partition: &TopicPartition, topic_id: TopicId) -> Result<(), DeleteError> {
+/// The fate of a deleted partition's files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Files {
+    Removed,
+    Hidden,
+}
+
+pub(super) fn delete(
+    shared: &Shared,
+    partition: &TopicPartition,
+    topic_id: TopicId,
+    files: Files,
+) -> Result<(), DeleteError> {
     let slot = {
         let mut logs = shared.logs.write();
         let slot = match logs.get(partition) {
@@ -186,7 +236,19 @@ pub(super) fn delete(shared: &Shared, partition: &TopicPartition, topic_id: Topi
     super::futures::cancel(shared, partition);
     let directory = &shared.directories[slot.directory()];
     crate::hold_point::reach("delete-before-rename");
-    let renamed = rename_deleted(shared, directory, partition, &slot);
+    // A log that could not be opened may be that of another topic, and an empty one has nothing to keep.
+    let hidden = match &slot {
+        Slot::Online { log, .. } if files == Files::Hidden && log.log_end_offset().get() > 0 => {
+            Some(HiddenFolder::new(shared, directory, (partition, topic_id), FoundOffsets::of(log)))
+        }
+        _ => None,
+    };
+    let deleted = || directory.path.join(partition_dir::deleted_name(partition, (shared.config.new_id)()));
+    let path = hidden.as_ref().map_or_else(deleted, |hidden| hidden.path().to_owned());
+    let renamed = match &slot {
+        Slot::Online { log, .. } => log.abandon_to(&path),
+        _ => fs::rename(directory.path.join(partition_dir::name(partition)), &path),
+    };
     directory.forget(partition);
     shared.logs.write().remove(partition);
     directory.partitions.fetch_sub(1, Ordering::Relaxed);
@@ -196,29 +258,20 @@ pub(super) fn delete(shared: &Shared, partition: &TopicPartition, topic_id: Topi
         }
         DeleteError::Io { partition: partition.clone(), source }
     })?;
-    let Some(path) = renamed else { return Ok(()) };
-    let delay_ms = i64::try_from(shared.config.file_delete_delay_ms).unwrap_or(i64::MAX);
-    let due_ms = shared.monotonic_ms().saturating_add(delay_ms);
-    shared.deletions.lock().push(DueFolder { due_ms, path });
+    if renamed.is_none() {
+        return Ok(());
+    }
+    if let Some(hidden) = hidden {
+        hidden.keep(shared);
+    } else {
+        let delay_ms = i64::try_from(shared.config.file_delete_delay_ms).unwrap_or(i64::MAX);
+        let due_ms = shared.monotonic_ms().saturating_add(delay_ms);
+        shared.deletions.lock().push(DueFolder { due_ms, path });
+    }
     shared.metrics.partitions_deleted.add(1);
     // A checkpoint that names a partition without a folder would tell the next start of a loss.
     directory.flushes.ask(|round| round.checkpoint = true);
     shared.alarm.ring();
     shared.cleaning.note_change();
     Ok(())
-}
-
-/// Renames a partition's folder to `-delete`; returns the new path.
-fn rename_deleted(
-    shared: &Shared,
-    directory: &Directory,
-    partition: &TopicPartition,
-    slot: &Slot,
-) -> io::Result<PathBuf> {
-    let renamed = directory.path.join(partition_dir::deleted_name(partition, (shared.config.new_id)()));
-    match slot {
-        Slot::Online { log, .. } => log.abandon_to(&renamed),
-        _ => fs::rename(directory.path.join(partition_dir::name(partition)), &renamed),
-    }?;
-    Ok(renamed)
 }

@@ -19,7 +19,7 @@ use super::checkpoints;
 use super::directory::Directory;
 use super::disk_space::{DiskSpace, LEAST_ROOM_BYTES, Reserve};
 use super::state::Shared;
-use super::{flusher, futures};
+use super::{flusher, futures, hidden};
 use crate::faults::{self, Operation};
 use crate::log::{Depth, Log};
 
@@ -180,6 +180,12 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
     let context = &directory.context;
     context.set_compacted_segment_bytes(space.compacted_segment_bytes());
     context.set_tight(space.is_tight(reserve));
+    let room_for_hidden = u64::try_from(space.room_below(shared.config.max_hidden_disk_percent)).unwrap_or(0);
+    context.set_crowded(room_for_hidden == 0);
+    let hidden_bytes = hidden::size_bytes(shared, directory);
+    if hidden_bytes > 0 && context.is_crowded() {
+        shared.alarm.ring();
+    }
     context.set_nearly_full(space.is_nearly_full(reserve, context.is_nearly_full()));
     if space.has_none() {
         context.run_out_of_room();
@@ -211,12 +217,13 @@ pub(super) fn look_at_disk(shared: &Shared, directory: &Directory) -> u64 {
         directory.spare.keep(room);
     }
     let uploaded: u64 = shared.logs_of(directory).iter().map(|log| log.uploaded_bytes()).sum();
-    if let Some(lasts) = directory.note_room(shared.monotonic_ms(), room.saturating_add(uploaded)).filter(|_| !is_full)
+    if let Some(lasts) =
+        directory.note_room(shared.monotonic_ms(), room.saturating_add(uploaded + hidden_bytes)).filter(|_| !is_full)
     {
         let (dir, usable_bytes) = (directory.path.display(), space.usable);
         tracing::warn!(%dir, usable_bytes, "at the present rate the disk is full in {lasts}: add space, or keep less of the largest topics");
     }
-    room
+    if hidden_bytes > 0 { room.min(room_for_hidden) } else { room }
 }
 
 /// Whether a file of [`LEAST_ROOM_BYTES`] can be written.

@@ -6,17 +6,18 @@
 
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, RwLock};
 use weir_protocol::ids::TopicPartition;
 
 use super::cleaning::Cleaning;
-use super::config::LogManagerConfig;
+use super::config::{Clock, LogManagerConfig};
 use super::directory::Directory;
 use super::futures::FutureReplica;
+use super::hidden::{self, HiddenFolder};
 use super::metrics::LogManagerMetrics;
 use crate::log::Log;
 
@@ -53,6 +54,9 @@ pub(super) struct Shared {
     /// Copies of the partitions that are being moved to another directory.
     pub(super) futures: Mutex<HashMap<TopicPartition, FutureReplica>>,
     pub(super) deletions: Mutex<Vec<DueFolder>>,
+    pub(super) hidden: Mutex<HashMap<hidden::Key, HiddenFolder>>,
+    /// See [`super::LogManager::set_expiry_clock`].
+    pub(super) expiry_clock: OnceLock<Clock>,
     pub(super) metrics: LogManagerMetrics,
     pub(super) alarm: Arc<Alarm>,
     pub(super) cleaning: Cleaning,
@@ -72,6 +76,11 @@ impl Shared {
     /// The wall clock, for comparison with timestamps.
     pub(super) fn now_ms(&self) -> i64 {
         (self.config.clock)()
+    }
+
+    /// The time by which records expire.
+    pub(super) fn expiry_ms(&self) -> i64 {
+        self.expiry_clock.get().unwrap_or(&self.config.clock)()
     }
 
     /// The monotonic clock, for delays.

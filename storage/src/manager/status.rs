@@ -29,7 +29,7 @@ pub struct LogDirStatus {
     pub full_in: Option<TimeLeft>,
     /// Size of its disk, -1 if unknown.
     pub total_bytes: i64,
-    /// Free space of its disk, -1 if unknown.
+    /// Free space of its disk, with that of hidden records; -1 if unknown.
     pub usable_bytes: i64,
     /// State in which the previous process left the directory.
     pub last_stop: LastStop,
@@ -155,6 +155,8 @@ impl LogManager {
         if let Some(space) = space {
             self.note_free_bytes(&directory.path, space.usable);
         }
+        let space =
+            space.map(|it| DiskSpace { usable: it.usable + super::hidden::size_bytes(&self.shared, directory), ..it });
         let bytes =
             |part: fn(DiskSpace) -> u64| space.map_or(-1, |space| i64::try_from(part(space)).unwrap_or(i64::MAX));
         let logs = self.shared.logs_of(directory).into_iter().filter(|log| is_listed(log));

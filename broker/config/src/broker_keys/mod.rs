@@ -23,6 +23,7 @@ mod share;
 mod tiered;
 mod tls;
 mod transaction;
+mod undo;
 mod web;
 pub(super) mod why;
 mod zones;
@@ -37,7 +38,7 @@ use super::definition::Kind::{Boolean, List, Long, String};
 use super::definition::Update::{ClusterWide, ReadOnly};
 
 /// The tables of the listed keys.
-static FAMILIES: [&[Definition]; 21] = [
+static FAMILIES: [&[Definition]; 22] = [
     balancer::KEYS,
     bucket::KEYS,
     cluster::KEYS,
@@ -57,6 +58,7 @@ static FAMILIES: [&[Definition]; 21] = [
     tiered::KEYS,
     tls::KEYS,
     transaction::KEYS,
+    undo::KEYS,
     web::KEYS,
     zones::KEYS,
 ];

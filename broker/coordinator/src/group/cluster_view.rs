@@ -21,6 +21,11 @@ pub trait ClusterView: fmt::Debug + Send + Sync + 'static {
 
     /// The age at which a topic's records are deleted; `None` if they are kept at any age.
     fn retention_ms(&self, image: &MetadataImage, topic: &str) -> Option<i64>;
+
+    /// The time by which offsets expire while the wall clock shows `wall_ms`. It is earlier if that clock is in doubt.
+    fn expiry_ms(&self, wall_ms: i64) -> i64 {
+        wall_ms
+    }
 }
 
 /// A cluster without topics or settings, which is all that classic groups need.

@@ -102,6 +102,10 @@ struct Made {
 
 impl Driver {
     async fn cycle(&mut self, backups: &Backups) -> Result<(), String> {
+        // The time of the newest backup decides which others have expired.
+        if backups.node.clock.is_wrong() {
+            return Err("the clock of the broker that makes them is wrong".to_owned());
+        }
         let before = backups.node.image();
         let attempt = Attempt::new(backups, &before);
         let outcome = self.back_up(&attempt, &before).await;

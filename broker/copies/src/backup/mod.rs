@@ -85,13 +85,13 @@ use tokio::runtime::Handle;
 use tokio::sync::{Notify, mpsc, watch};
 use weir_bucket::BucketError;
 use weir_client::timestamp::format as time;
-use weir_config::in_metadata::layers;
+use weir_config::in_metadata::stored_default_retention;
 use weir_private::troubles::{Facts, Severity, Trouble};
 
 use coverage::Coverage;
 use head::{Head, HeadName};
 use weir_broker::cluster::administration::Administration;
-use weir_broker::cluster::deletion_hold::backup_retention_ms;
+
 use weir_broker::coordinators::transactions::Transactions;
 use weir_broker::durability::Trims;
 use weir_broker::durability::tiering::{Standing, Tiering, is_lost};
@@ -176,9 +176,11 @@ impl Backups {
         self.node.image().driving_broker() == Some(self.node.id())
     }
 
-    /// `bucket.backup.retention.ms`.
+    /// `bucket.backup.retention.ms`, or a longer one that an undo may bring back. A jump of the clock does not count as time.
     fn retention_ms(&self) -> i64 {
-        backup_retention_ms(layers(self.node.id(), &self.node.settings, &self.node.image()))
+        let image = self.node.image();
+        let retention_ms = stored_default_retention(self.node.id(), &self.node.settings, &image).backups_ms;
+        retention_ms.saturating_add(image.undo().skipped_ms())
     }
 
     /// Reads a head; `None` if it is missing or damaged.

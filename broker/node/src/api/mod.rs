@@ -8,6 +8,7 @@
 //! | `settings` | settings, quotas |
 //! | `cluster` | nodes, the quorum, features, scaling, usage, cost, clients |
 //! | `copies` | the bucket, backups, links, deliveries |
+//! | `undo` | the changes that can be undone |
 
 #[cfg(test)]
 mod authorisation_tests;
@@ -18,3 +19,4 @@ mod security;
 mod settings;
 pub(crate) mod table;
 mod topics;
+mod undo;

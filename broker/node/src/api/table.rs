@@ -82,6 +82,8 @@ pub(crate) fn private_table(copies: &Arc<Copies>) -> Vec<PrivateRow> {
             [Alter on Cluster, Create on Cluster | Topic, Read on Topic, Describe on Topic | Group]
         ),
         private_row!(Backups, copies::backups::handle(copies), [DescribeConfigs on Cluster, Alter on Cluster]),
+        private_row!(Undo, undo::handle, [Alter on Cluster, Create on Cluster | Topic, Delete on Topic, AlterConfigs on Topic, Read on Topic | Group]),
+        private_row!(Stored, undo::stored, [ClusterAction on Cluster]),
         private_row!(LinkStep, copies::links::handle_step(copies), [ClusterAction on Cluster]),
     ]
 }

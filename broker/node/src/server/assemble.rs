@@ -11,6 +11,7 @@ use weir_broker::broker::Broker;
 use weir_broker::cluster::administration::Administration;
 use weir_broker::cluster::client_address::ClientAddresses;
 use weir_broker::cluster::departures::Departures;
+use weir_broker::cluster::expiry_clock::ExpiryClock;
 use weir_broker::cluster::lifecycle::{self, Lifecycle};
 use weir_broker::cluster::publisher::Publisher;
 use weir_broker::cluster::reconfigure::Reconfigurer;
@@ -84,10 +85,13 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
     let peers =
         Arc::new(Peers::new(config.node_id, image_source(controller), peer_listener(config, node.certificates)?));
     // Before any log is opened.
+    let clock = Arc::new(ExpiryClock::since(logs.last_checkpoint_ms()));
+    let (of_logs, image) = (clock.clone(), image_source(controller));
+    logs.set_expiry_clock(Arc::new(move || of_logs.expiry_ms(&image())));
     let retention_holds = RetentionHolds::install(config.node_id, &config.settings, image_source(controller), logs);
     let partitions = node.partitions(&replica_settings, &peers);
     let coordinators::Started { groups, transactions, decisions, coordinators } =
-        coordinators::start(config.node_id, &config.settings, controller, &partitions, node.side);
+        coordinators::start(config.node_id, &config.settings, controller, &partitions, node.side, clock.clone());
     let transactions = Arc::new(Transactions {
         id: config.node_id,
         coordinator: transactions,
@@ -118,7 +122,7 @@ pub(super) fn broker(node: &Foundation<'_>) -> Result<Assembled, StartError> {
         departures: departures.clone(),
         moves: moves.clone(),
     }));
-    let administration = node.administration(reconfigurer);
+    let administration = node.administration(reconfigurer, clock);
     let leaders = Leaders { id: config.node_id, partitions: partitions.clone(), peers: peers.clone() };
     let surveyor = Surveyor::new(administration.clone(), logs.clone(), groups.clone(), leaders);
     let secrets = Arc::new(StoredSecrets::new(administration.clone(), &config.metadata_log_dir));
@@ -221,7 +225,7 @@ impl Foundation<'_> {
 
     /// Makes the part that administration APIs use, and applies the settings that were changed in an earlier run: they
     /// must hold before the first connection is accepted.
-    fn administration(&self, reconfigurer: Arc<Reconfigurer>) -> Arc<Administration> {
+    fn administration(&self, reconfigurer: Arc<Reconfigurer>, clock: Arc<ExpiryClock>) -> Arc<Administration> {
         let (config, controller) = (self.config, &self.quorum.controller);
         reconfigurer.apply_limits(&controller.image());
         if reconfigurer.must_look_up_hosts(&controller.image()) {
@@ -241,6 +245,7 @@ impl Foundation<'_> {
             security: self.security.clone(),
             troubles: self.troubles.clone(),
             newest_backup_ms: Default::default(),
+            clock,
         });
         start_security(&administration);
         self.network.connection_quota().limit_addresses(administration.quotas.clone());

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use weir_broker::api::networks::ControllerNetwork;
 use weir_broker::cluster::administration::Administration;
 use weir_broker::cluster::client_address::ClientAddresses;
+use weir_broker::cluster::expiry_clock::ExpiryClock;
 use weir_broker::metering::quota::Quotas;
 use weir_broker::metering::request_metrics::RequestMetrics;
 use weir_broker::process::lazy_thread::LazyThread;
@@ -83,6 +84,7 @@ impl ControllerNode {
             security,
             troubles,
             newest_backup_ms: Default::default(),
+            clock: Arc::new(ExpiryClock::since(None)),
         });
         start_security(&administration);
         if let Some(network) = &network {

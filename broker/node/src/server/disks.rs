@@ -85,6 +85,7 @@ pub(super) fn log_manager_config(config: &BrokerConfig) -> Result<LogManagerConf
         retention_check_interval_ms: settings.number(key!("log.retention.check.interval.ms")),
         producer_id_expiration_ms: settings.number(key!("producer.id.expiration.ms")),
         file_delete_delay_ms: settings.get(key!("log.segment.delete.delay.ms")),
+        max_hidden_disk_percent: settings.number(key!("undo.max.disk.percent")) as u8,
         ..LogManagerConfig::new(config.log_dirs.clone(), config.node_id)
     })
 }

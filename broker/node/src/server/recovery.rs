@@ -65,7 +65,10 @@ fn load(broker: &Broker) {
                 }
                 Assignment::Ours { topic_id: topic.id, config }
             }
-            _ => Assignment::Stray,
+            _ => match topic_id {
+                Some(id) if known.is_none() && image.keeps_topic(id) => Assignment::Hidden(id),
+                _ => Assignment::Stray,
+            },
         }
     };
     let directory_of =

@@ -62,6 +62,7 @@ const TASKS: &[Task] = &[
     Task { name: "queues", ends: Stage::WithoutClients, start: queues },
     Task { name: "links", ends: Stage::InService, start: links },
     Task { name: "retention holds", ends: Stage::InService, start: holds },
+    Task { name: "undo", ends: Stage::InService, start: undo },
     Task { name: "scrub", ends: Stage::InService, start: scrub },
     Task { name: "history", ends: Stage::InService, start: history },
     Task { name: "zone periods", ends: Stage::InService, start: zone_periods },
@@ -336,6 +337,11 @@ fn holds(inputs: &mut TaskInputs<'_>) -> Started {
     start_when(inputs.broker.controller(), &thread, |image| retention_holds::delaying_groups(image).next().is_some());
     // Its task may wait for a coordinator whose disk does not answer.
     Ok(Some(Box::new(|| thread.abandon())))
+}
+
+fn undo(inputs: &mut TaskInputs<'_>) -> Started {
+    let task = inputs.side.spawn(weir_broker::undo::run(inputs.broker.clone()));
+    Ok(Some(Box::new(move || task.abort())))
 }
 
 fn scrub(inputs: &mut TaskInputs<'_>) -> Started {

@@ -20,6 +20,7 @@ use weir_protocol::messages::{
     SyncGroupResponse,
 };
 
+use super::former_offsets::FormerOffsets;
 use crate::api::call::Call;
 use crate::api::limiting::TOO_MANY_GROUPS;
 use crate::net::Dispatch;
@@ -95,13 +96,17 @@ pub(in crate::api) fn delete_groups(call: Call, mut request: DeleteGroupsRequest
     // One answer for each group, even if it is named more than once.
     denied.sort_unstable();
     denied.dedup();
+    let former =
+        FormerOffsets::read(&call, request.groups_names.iter().map(|group| group.as_str()), false, |_, _, _| true);
     let reply = call.node.groups.delete_groups(&request).map(move |mut response: DeleteGroupsResponse| {
         let code = ErrorCode::GroupAuthorizationFailed.code();
         let refuse = |group| DeletableGroupResult::default().with_group_id(group).with_error_code(code);
         response.results.extend(denied.into_iter().map(refuse));
         response
     });
-    send(call, reply)
+    former.send(call, reply, |response, group, _| {
+        response.results.iter().any(|it| it.error_code == 0 && it.group_id.as_str() == group)
+    })
 }
 
 /// Removes the groups on which the client may not perform `operation`.

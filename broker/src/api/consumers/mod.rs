@@ -2,6 +2,7 @@
 
 pub(super) mod consumer_groups;
 pub(super) mod find_coordinator;
+mod former_offsets;
 pub(super) mod groups;
 pub(super) mod offset_commit;
 pub(super) mod offset_delete;

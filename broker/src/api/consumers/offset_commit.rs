@@ -2,12 +2,14 @@
 //! the others to the group coordinator. Requests name topics by name up to v9 and by id from v10 on (KIP-848).
 
 use weir_controller::image::{MetadataImage, Topic};
+use weir_private::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicId};
 use weir_protocol::messages::offset_commit_request::OffsetCommitRequestTopic;
 use weir_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use weir_protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
+use super::former_offsets::FormerOffsets;
 use super::groups::{send, with_context};
 use crate::api::call::Call;
 use crate::api::wire::topic_name;
@@ -29,8 +31,28 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetCommitRequest) -> Di
     if request.topics.is_empty() {
         return call.ready(&joined(refused, OffsetCommitResponse::default()));
     }
+    let former = is_reset(&request).then(|| {
+        let is_replaced = |topic: &str, partition, offset| {
+            let partitions = request.topics.iter().filter(|it| it.name.as_str() == topic).flat_map(|it| &it.partitions);
+            partitions.into_iter().any(|it| it.partition_index == partition && it.committed_offset != offset)
+        };
+        FormerOffsets::read(&call, [request.group_id.as_str()], true, is_replaced)
+    });
     let reply = with_context(&call, |context| call.node.groups.offset_commit(context, &request));
-    send(call, reply.map(|committed| joined(refused, committed)))
+    let reply = reply.map(|committed| joined(refused, committed));
+    let Some(former) = former else { return send(call, reply) };
+    former.send(call, reply, |response, _, offset| {
+        let topics = response.topics.iter().filter(|topic| topic.name.as_str() == offset.topic);
+        topics
+            .flat_map(|topic| &topic.partitions)
+            .any(|it| it.error_code == 0 && it.partition_index == offset.partition)
+    })
+}
+
+/// Whether the commit comes from no member, and from no link.
+fn is_reset(request: &OffsetCommitRequest) -> bool {
+    request.generation_id_or_member_epoch < 0
+        && request.topics.iter().all(|topic| !topic.unknown_tagged_fields.contains_key(&COPIED_OFFSETS_TAG))
 }
 
 /// Removes from the request what the coordinator is not asked for; everything, unless the request is `authorised`

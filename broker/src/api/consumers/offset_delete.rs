@@ -8,7 +8,7 @@ use weir_protocol::messages::offset_delete_request::OffsetDeleteRequestTopic;
 use weir_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use weir_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
-use super::groups::send;
+use super::former_offsets::FormerOffsets;
 use crate::api::call::Call;
 use crate::net::Dispatch;
 use crate::security::{Operation, Resource};
@@ -20,6 +20,8 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetDeleteRequest) -> Di
     let image = call.image();
     let refused: Vec<_> = request.topics.iter_mut().filter_map(|topic| take_refused(&call, &image, topic)).collect();
     request.topics.retain(|topic| !topic.partitions.is_empty());
+    let is_named = |topic: &str, _, _| request.topics.iter().any(|it| it.name.as_str() == topic);
+    let former = FormerOffsets::read(&call, [request.group_id.as_str()], false, is_named);
     let reply = call.node.groups.offset_delete(&request).map(move |mut response: OffsetDeleteResponse| {
         if response.error_code == ErrorCode::None.code() {
             for refused in refused {
@@ -31,7 +33,12 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetDeleteRequest) -> Di
         }
         response
     });
-    send(call, reply)
+    former.send(call, reply, |response, _, offset| {
+        let topics = response.topics.iter().filter(|topic| topic.name.as_str() == offset.topic);
+        topics
+            .flat_map(|topic| &topic.partitions)
+            .any(|it| it.error_code == 0 && it.partition_index == offset.partition)
+    })
 }
 
 /// Removes the partitions that may not be read or do not exist from `topic`, and returns their refusal.

@@ -1,12 +1,15 @@
 //! DeleteRecords (21): moves a partition's log start offset forward (KIP-107), and answers once every live replica has
-//! done so.
+//! done so. While deletions can be undone, it has the controller move the start that clients see instead ([`crate::undo`]).
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::{Instant, timeout_at};
+use weir_config::in_metadata::is_repartition;
+use weir_controller::decide::{NewStart, Stamp};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex};
+use weir_protocol::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId};
 use weir_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use weir_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 
@@ -17,6 +20,7 @@ use crate::net::Dispatch;
 use crate::partition::purgatory::Wake;
 use crate::partition::{Partition, PartitionError, Placement};
 use crate::security::{Operation, Resource};
+use crate::undo;
 
 /// The requested offset that stands for the high watermark.
 const UP_TO_HIGH_WATERMARK: i64 = -1;
@@ -36,20 +40,41 @@ struct Pending {
     place: (usize, usize),
 }
 
+/// The partitions of one topic whose records are to be hidden, each with the index of its answer.
+struct Trim {
+    at_topic: usize,
+    topic_id: TopicId,
+    stamp: Stamp,
+    partitions: Vec<(usize, Arc<Partition>, NewStart)>,
+}
+
 pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispatch {
     let image = call.image();
     let deadline = Instant::now() + Duration::from_millis(request.timeout_ms.max(0) as u64);
     let mut response = DeleteRecordsResponse::default();
     let mut pending = Vec::new();
+    let mut trims = Vec::new();
+    let stamp = call.stamp();
     for (at_topic, topic) in request.topics.into_iter().enumerate() {
         let mut results = Vec::with_capacity(topic.partitions.len());
         let authorised = call.authorise(Operation::Delete, Resource::Topic(&topic.name));
+        // Kafka Streams deletes the records of these topics all the time.
+        let stamp = stamp.as_ref().filter(|_| !is_repartition(&topic.name));
+        let mut hidden = Vec::new();
         for (at_part, asked) in topic.partitions.iter().enumerate() {
             let index = PartitionIndex(asked.partition_index);
             let placement = call.node.partitions.find(&image, &topic.name, index);
             let allowed = authorised.map_err(PartitionError::from);
             let deleted = allowed.and_then(|()| check(placement, &topic.name, asked.offset));
             let deleted = deleted.and_then(|(partition, before)| {
+                if stamp.is_some() {
+                    let start = undo::new_start(&partition, before)?;
+                    let low = start.offsets.start.max(before);
+                    if !start.offsets.is_empty() {
+                        hidden.push((at_part, partition, start));
+                    }
+                    return Ok(low);
+                }
                 call.node.durability.on_trim(&partition, before);
                 let is_tiered = partition.is_tiered() || partition.pointer().is_some();
                 if !is_tiered {
@@ -63,14 +88,24 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
             });
             results.push(answer(asked.partition_index, deleted));
         }
+        if let Some((stamp, (_, partition, _))) = stamp.zip(hidden.first()) {
+            trims.push(Trim { at_topic, topic_id: partition.topic().id, stamp: stamp.clone(), partitions: hidden });
+        }
         response.topics.push(DeleteRecordsTopicResult::default().with_partitions(results).with_name(topic.name));
     }
-    if pending.is_empty() {
+    if pending.is_empty() && trims.is_empty() {
         return call.ready(&response);
     }
     // Shared by all partitions: a full disk delays the answer no longer than for one of them.
     let own_deadline = deadline.max(Instant::now() + OWN_WRITE_PATIENCE);
     call.later(async move |call| {
+        let outcomes = join_all(trims.iter().map(|trim| hide(&call, trim, own_deadline))).await;
+        for (trim, code) in trims.iter().zip(outcomes).filter_map(|(trim, outcome)| Some((trim, outcome.err()?))) {
+            for (at_part, ..) in &trim.partitions {
+                let result = &mut response.topics[trim.at_topic].partitions[*at_part];
+                *result = answer(result.partition_index, Err(code.into()));
+            }
+        }
         let commit = async |pending: &Pending| delete_tiered(&call, pending, own_deadline).await;
         let committed = by_partition::join(&mut pending, |it| it.partition.key(), commit).await;
         for (Pending { partition, before, place: (topic, part), .. }, committed) in pending.into_iter().zip(committed) {
@@ -83,6 +118,14 @@ pub(in crate::api) fn handle(call: Call, request: DeleteRecordsRequest) -> Dispa
         }
         response
     })
+}
+
+async fn hide(call: &Call, trim: &Trim, deadline: Instant) -> Result<(), ErrorCode> {
+    let starts = trim.partitions.iter().map(|(.., start)| start.clone()).collect();
+    let hidden = undo::hide(&call.node, trim.stamp.clone(), (trim.topic_id, None), starts);
+    timeout_at(deadline, hidden).await.map_err(|_| ErrorCode::RequestTimedOut)??;
+    trim.partitions.iter().for_each(|(_, partition, start)| call.node.queues.on_trim(partition, start.offsets.end));
+    Ok(())
 }
 
 /// Has the controller commit the start of a tiered log, and then deletes the records on this broker.

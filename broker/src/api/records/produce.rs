@@ -438,7 +438,7 @@ impl Refused {
             | ErrorCode::RecordListTooLarge
             | ErrorCode::CorruptMessage
             | ErrorCode::KafkaStorageError => Offset::NONE,
-            _ => partition.log().map_or(Offset::NONE, |log| partition.log_start(log.log_start_offset())),
+            _ => partition.log().map_or(Offset::NONE, |log| partition.visible_start(&log)),
         };
         Self { error, log_start_offset }
     }

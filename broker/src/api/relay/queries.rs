@@ -167,7 +167,7 @@ fn raise_to_log_start(call: &Call, answer: &mut ListOffsetsResponse) {
             let placement =
                 call.node.partitions.find(&image, topic.name.as_str(), PartitionIndex(listed.partition_index));
             let Placement::Local(partition) = placement else { continue };
-            let start = partition.opened_log().map_or(0, |log| partition.log_start(log.log_start_offset()).get());
+            let start = partition.opened_log().map_or(0, |log| partition.visible_start(&log).get());
             if (0..start).contains(&listed.offset) {
                 listed.offset = start;
                 listed.leader_epoch = LeaderEpoch::NONE.get();

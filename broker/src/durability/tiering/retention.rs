@@ -16,9 +16,11 @@ use tokio::time::{sleep, timeout};
 use weir_bucket::layout::Walk;
 use weir_config::key;
 use weir_controller::decide::{PointerChange, PointerMove};
+use weir_controller::record::PointerStart;
 use weir_private::bucket_usage::BucketUsage;
-use weir_protocol::clock::now_ms;
+
 use weir_protocol::ids::{LeaderEpoch, Offset};
+use weir_storage::config::LogConfig;
 use weir_storage::log::{Log, ReadError, Uploaded};
 use weir_storage::retention_hold::RetentionHold;
 
@@ -73,6 +75,7 @@ fn delete_and_measure(
 ) -> (BTreeMap<Arc<str>, Lag>, Vec<PointerMove>) {
     let lost = tiering.lost.lock().clone();
     let is_proved = tiering.store.is_proved();
+    let now_ms = tiering.node.expiry_ms();
     let mut lags = BTreeMap::<_, Lag>::new();
     let mut trims = Vec::new();
     for partition in partitions {
@@ -100,17 +103,17 @@ fn delete_and_measure(
         // A leader with room keeps to the holds on retention, which a disk that is nearly full cannot.
         if leader_epoch.is_none()
             && log.context().is_tight()
-            && let Ok(Some(end)) = log.expired_end(safe.newest_ms, now_ms())
+            && let Ok(Some(end)) = log.expired_end(safe.newest_ms, now_ms)
             && !is_stopped
         {
             let _ = log.advance_log_start_offset(end);
         }
-        if !is_stopped && let Err(error) = log.delete_tiered_segments(&safe, now_ms()) {
+        if !is_stopped && let Err(error) = log.delete_tiered_segments(&safe, now_ms) {
             tracing::warn!(partition = %partition.topic_partition(), %error, "retention failed");
         }
         if let Some(leader_epoch) = leader_epoch {
             let whole = WholeLog::new(partition, Some(tiering));
-            let start = if may_have_lost_pointer { None } else { whole.start_on_disk(now_ms()) };
+            let start = if may_have_lost_pointer { None } else { whole.start_on_disk(now_ms) };
             trims.extend(start.map(|start| pointer_move(partition, leader_epoch, PointerChange::Trim(start))));
             let from = first_pending(partition, &log);
             lag.uploaded_bytes += pointer.map_or(0, |pointer| pointer.size_bytes());
@@ -141,7 +144,9 @@ pub(super) async fn expire_parts(tiering: Arc<Tiering>) {
     loop {
         sleep(tiering.retention_interval()).await;
         let own = tiering.clone();
-        let due = move || own.tiered().into_iter().filter_map(|it| Due::of(&own, it)).collect::<Vec<_>>();
+        let due = move || {
+            own.tiered().into_iter().filter_map(|it| Due::of(&own, it, None, own.node.expiry_ms())).collect::<Vec<_>>()
+        };
         let Some(due) = on_disk(due).await else { return };
         let moves: Vec<_> = due.into_iter().map(|due| due.into_move(&tiering)).collect();
         let moves: Vec<_> = stream::iter(moves).buffer_unordered(PARALLEL_MANIFESTS).collect().await;
@@ -151,7 +156,7 @@ pub(super) async fn expire_parts(tiering: Arc<Tiering>) {
 }
 
 /// A partition of which a part may have expired.
-struct Due {
+pub(super) struct Due {
     partition: Arc<Partition>,
     leader_epoch: LeaderEpoch,
     expiry: Expiry<'static>,
@@ -159,18 +164,31 @@ struct Due {
 }
 
 impl Due {
-    fn of(tiering: &Arc<Tiering>, partition: Arc<Partition>) -> Option<Self> {
+    /// Judges by `config`, or else by the log's own retention.
+    pub(super) fn of(
+        tiering: &Arc<Tiering>,
+        partition: Arc<Partition>,
+        config: Option<&LogConfig>,
+        now_ms: i64,
+    ) -> Option<Self> {
         partition.opened_log()?;
         let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch::NONE).ok()?;
-        let expiry = WholeLog::new(&partition, Some(tiering)).expiry(now_ms())?;
+        let expiry = WholeLog::new(&partition, Some(tiering)).expiry(config.unwrap_or(&log.config()), now_ms)?;
         let holds = (expiry.is_due() && partition.gap().is_none()).then(|| log.retention_holds())?;
         drop(log);
         expiry.with_holds(&holds).is_due().then(|| Self { partition, leader_epoch, expiry, holds })
     }
 
     async fn into_move(self, tiering: &Tiering) -> Option<PointerMove> {
-        let Self { partition, leader_epoch, expiry, holds } = self;
-        let expiry = expiry.with_holds(&holds);
+        let start = self.start(tiering).await?;
+        (start != self.expiry.pointer().start)
+            .then(|| pointer_move(&self.partition, self.leader_epoch, PointerChange::Trim(start)))
+    }
+
+    /// The start of the first part that has not expired.
+    pub(super) async fn start(&self, tiering: &Tiering) -> Option<PointerStart> {
+        let Self { partition, expiry, holds, .. } = self;
+        let expiry = expiry.with_holds(holds);
         let (loader, before) = (&tiering.loader, expiry.pointer());
         let start = if expiry.takes_all() {
             expiry.start(None)
@@ -185,6 +203,6 @@ impl Due {
             walked.await.ok()?
         };
         debug_assert!(start.offset >= before.start.offset, "retention moves the log start back");
-        (start != before.start).then(|| pointer_move(&partition, leader_epoch, PointerChange::Trim(start)))
+        Some(start)
     }
 }

@@ -65,8 +65,7 @@ impl Tiering {
             // slips between the two.
             partition.follow_committed_start(&*partition.log()?);
             let on_disk = sought.on_disk(partition).await?;
-            let local_start = partition.log()?.log_start_offset();
-            let offsets = partition.log_start(local_start)..local_start;
+            let offsets = partition.log().map(|log| partition.visible_start(&log)..log.log_start_offset())?;
             let least_ms = match sought {
                 Sought::AtOrAfter(timestamp_ms) => timestamp_ms,
                 Sought::Newest => on_disk.map_or(0, |found| found.timestamp.saturating_add(1)),
@@ -82,7 +81,7 @@ impl Tiering {
                 }
                 None => None,
             };
-            let start = partition.log_start(partition.log()?.log_start_offset());
+            let start = partition.visible_start(&*partition.log()?);
             match uploaded.or(on_disk) {
                 // Retention has passed it meanwhile. "None" would send the consumer to the end.
                 Some(found) if found.offset < start => tokio::time::sleep(RETRY).await,

@@ -13,15 +13,16 @@ use weir_private::bucket_usage::BucketUsage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset};
 use weir_storage::access::Access;
+use weir_storage::config::LogConfig;
 use weir_storage::log::{EpochEnd, TimestampAndOffset};
 
 use super::decide::{Draft, Expiry};
 use super::epochs::EpochSearch;
 use super::reader::{BucketRead, Wanted};
-use super::retention::usage;
+use super::retention::{Due, usage};
 use super::search::Sought;
 use super::store::is_lost;
-use super::{Tiering, disk_look_up, start_at};
+use super::{Tiering, disk_look_up, on_disk, start_at};
 use crate::partition::decide::tier::uploaded;
 use crate::partition::{Partition, PartitionError, Read, ReadFailure, Reader};
 
@@ -109,7 +110,7 @@ impl<'a> WholeLog<'a> {
     pub fn offsets(self) -> Result<LogOffsets, PartitionError> {
         let log = self.partition.log()?;
         Ok(LogOffsets {
-            start: self.partition.log_start(log.log_start_offset()),
+            start: self.partition.visible_start(&log),
             last_stable: log.last_stable_offset(),
             high_watermark: log.high_watermark(),
             end: log.log_end_offset(),
@@ -285,8 +286,8 @@ impl<'a> WholeLog<'a> {
 
     /// The first record on disk (KIP-405).
     pub(crate) fn first_on_disk(self) -> Result<Position, PartitionError> {
-        let local_start = self.partition.log()?.log_start_offset();
-        self.position(self.partition.log_start(local_start).max(local_start))
+        let log = self.partition.log()?;
+        self.position(self.partition.visible_start(&log).max(log.log_start_offset()))
     }
 
     /// The first record that is still to be uploaded (KIP-1023).
@@ -313,13 +314,31 @@ impl<'a> WholeLog<'a> {
     }
 
     /// The retention of the whole log, for its parts in the bucket. May wait for the disk.
-    pub(super) fn expiry(self, now_ms: i64) -> Option<Expiry<'static>> {
+    pub(super) fn expiry(self, config: &LogConfig, now_ms: i64) -> Option<Expiry<'static>> {
         let log = self.partition.opened_log()?;
         let pointer = self.partition.tiered_pointer()?;
-        let config = log.config();
         let (ms, bytes) = if config.cleanup.delete { (config.retention_ms, config.retention_bytes) } else { (-1, -1) };
         let pending_bytes = if bytes < 0 { 0 } else { log.bytes_from(pointer.end.offset).ok()? };
         Some(Expiry::new(pointer, ms, bytes, pending_bytes, now_ms))
+    }
+
+    /// The end of the first records that have expired at `now_ms` by the retention in `config`. Deletes nothing.
+    pub(crate) async fn expired_end(
+        partition: Arc<Partition>,
+        tiering: Option<&Arc<Tiering>>,
+        config: Arc<LogConfig>,
+        now_ms: i64,
+    ) -> Option<Offset> {
+        let own = tiering.cloned();
+        let look = move || {
+            let newest_ms = uploaded(partition.tiered_pointer().as_ref()).newest_ms;
+            let on_disk = partition.opened_log()?.expired_end_by(&config, newest_ms, now_ms).ok()?;
+            Some((on_disk, own.and_then(|tiering| Due::of(&tiering, partition, Some(&config), now_ms))))
+        };
+        match on_disk(look).await?? {
+            (None, Some(due)) => Some(due.start(tiering?).await?.offset),
+            (end, _) => end,
+        }
     }
 
     /// The start that the controller should store, if that lies on the disk. Needs no store, and may wait for the disk.
@@ -337,7 +356,10 @@ impl<'a> WholeLog<'a> {
                 && tiering.findings.was_searched(self.partition.key(), local_start);
             let next_ms = if is_sole_cause { 0 } else { self.partition.record_time_ms(local_start).unwrap_or(now_ms) };
             let holds = log.retention_holds();
-            self.expiry(now_ms)?.with_holds(&holds).takes_gap(local_start, next_ms).then_some(local_start)?
+            self.expiry(&log.config(), now_ms)?
+                .with_holds(&holds)
+                .takes_gap(local_start, next_ms)
+                .then_some(local_start)?
         } else if let Some(end) = log.expired_end(uploaded(pointer.as_ref()).newest_ms, now_ms).ok()? {
             end
         } else {

@@ -45,3 +45,5 @@ mod secret;
 mod steps;
 pub(crate) mod subjects;
 pub(crate) mod survey;
+
+pub(crate) use losses::broker_keeps_less;

@@ -32,6 +32,7 @@ pub(crate) mod serve;
 pub(crate) mod sql;
 mod topic;
 mod transaction;
+mod undo;
 mod user;
 pub(crate) mod welcome;
 
@@ -118,6 +119,8 @@ pub(crate) enum Command {
     Apply(apply::Arguments),
     /// Print the topics, users, ACLs and other items as YAML for `weir apply`.
     Export(export::Arguments),
+    /// List the deletions of the last day, or take one back.
+    Undo(undo::Arguments),
     /// Check the cluster's health, and show how to fix each problem.
     Health(health::Arguments),
     /// Show the cluster, its brokers and its quorum, and change its members.
@@ -172,6 +175,7 @@ pub(crate) fn carry_out(command: Command, new_console: NewConsole) -> Result<(),
         Command::Quota(arguments) => run(quota::run(arguments)),
         Command::Apply(arguments) => run(apply::run(arguments)),
         Command::Export(arguments) => run(export::run(arguments)),
+        Command::Undo(arguments) => run(undo::run(arguments)),
         Command::Health(arguments) => run(health::run(arguments)),
         Command::Cluster(arguments) => run(cluster::run(arguments)),
         Command::Partition(arguments) => run(partition::run(arguments)),

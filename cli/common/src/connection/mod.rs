@@ -216,7 +216,10 @@ fn security_protocol(properties: &Properties) -> Result<(bool, bool), CommandErr
 pub async fn connect(config: ClientConfig) -> Result<Client, CommandError> {
     crate::error::refusal::remember(&config);
     let error = match Client::connect(config.clone()).await {
-        Ok(client) => return Ok(client),
+        Ok(client) => {
+            crate::input::confirm::note_cluster(&client);
+            return Ok(client);
+        }
         Err(error) => error,
     };
     Err(login::missing(&config, &error).await.unwrap_or_else(|| CommandError::client("reach the cluster", error)))

@@ -1,17 +1,21 @@
 //! The question before a command deletes something, and `--yes`, which answers it in advance.
 //!
-//! It is asked only if a person can answer: standard input and standard error are terminals, and the command was typed
-//! there. Scripts are never stopped, even if a person starts them.
+//! It is asked wherever a person can answer: standard input and standard error are terminals. That includes a wrapper
+//! script, which is how many reach their production cluster.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::OnceLock;
 
 use clap::Args;
-use rustix::process::{getpgrp, getpid};
+use weir_client::Client;
 
 use crate::error::{CommandError, Failure};
 
+/// The first line of a question.
+static CLUSTER: OnceLock<String> = OnceLock::new();
+
 /// The option of commands that ask before they delete.
-#[derive(Clone, Copy, Debug, Args)]
+#[derive(Clone, Copy, Debug, Default, Args)]
 pub struct Confirmation {
     /// Do not ask for confirmation (only a terminal is asked).
     #[arg(long, short = 'y')]
@@ -35,7 +39,7 @@ impl Failure for Unconfirmed {}
 impl Confirmation {
     /// Whether a question would be shown, so that its facts are worth a request.
     pub fn will_ask(self) -> bool {
-        !self.yes && is_typed() && io::stdin().is_terminal() && io::stderr().is_terminal()
+        !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal()
     }
 
     /// [`Self::ask`] for a loss that only the command has found out: a script needs `--yes` too.
@@ -52,15 +56,20 @@ impl Confirmation {
             return Ok(());
         }
         let mut answer = String::new();
-        let asked = write!(io::stderr(), "{question} [y/N] ");
+        let asked = write!(io::stderr(), "{}{question} [y/N] ", CLUSTER.get().map_or("", String::as_str));
         asked.and_then(|()| io::stdin().read_line(&mut answer)).map_err(CommandError::Output)?;
         if is_yes(&answer) { Ok(()) } else { Err(Declined.into()) }
     }
 }
 
-/// Whether this is a job of its own: a shell makes one of each line that is typed, but not of the commands in a script.
-fn is_typed() -> bool {
-    getpgrp() == getpid()
+/// Notes the cluster that questions name: the first one that the command has reached.
+pub(crate) fn note_cluster(client: &Client) {
+    CLUSTER.get_or_init(|| {
+        let metadata = client.metadata();
+        let id = metadata.cluster_id.as_deref().unwrap_or("without an id");
+        let address = client.config().bootstrap.first().map_or_else(String::new, |address| format!(" at {address}"));
+        format!("On cluster {id}{address}:\n")
+    });
 }
 
 fn is_yes(answer: &str) -> bool {

@@ -10,6 +10,7 @@ pub(super) fn log_topic_changes(request: &ControllerRequest, response: &Controll
         (ControllerRequest::Metered(request), ControllerResponse::Metered(response)) => {
             log_topic_changes(&request.request, &response.response);
         }
+        (ControllerRequest::Stamped(stamped), _) => log_topic_changes(&stamped.request, response),
         (ControllerRequest::CreateTopics(request), ControllerResponse::CreateTopics(response))
             if !request.validate_only =>
         {

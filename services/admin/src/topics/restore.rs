@@ -1,10 +1,10 @@
-//! Restores a topic from a backup, gives groups their offsets in it back, and tells whether a deletion could be undone.
+//! Restores a topic from a backup, and gives groups their offsets in it back.
 
 use futures_util::stream::{self, StreamExt};
 use serde::Serialize;
 use weir_client::{Admin, Client, ClientError, CoordinatorKind};
 use weir_private::topic_restore::{
-    Committed, Coverage, GroupOffsets, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest,
+    Committed, GroupOffsets, RestoreTopic, Restored, TopicRestoreAnswer, TopicRestoreRequest,
 };
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -13,7 +13,6 @@ use weir_protocol::messages::{GroupId, OffsetCommitRequest, OffsetCommitResponse
 use crate::brokers::{self, Unanswered};
 use crate::failure::reason;
 use crate::links::other_answer;
-use crate::text::timestamp;
 
 /// The most groups whose offsets are committed at a time.
 const PARALLEL_GROUPS: usize = 16;
@@ -73,7 +72,12 @@ async fn restore_group(admin: &Admin, topic: &str, group: &str, offsets: &[Commi
 }
 
 /// Returns the first error of a partition. A coordinator that does not know the topic yet is asked again.
-async fn commit(client: &Client, topic: &str, group: &str, offsets: &[Committed]) -> Result<ErrorCode, ClientError> {
+pub(crate) async fn commit(
+    client: &Client,
+    topic: &str,
+    group: &str,
+    offsets: &[Committed],
+) -> Result<ErrorCode, ClientError> {
     let text = |text: &str| StrBytes::from_string(text.to_owned());
     let partitions = offsets.iter().map(|committed| {
         OffsetCommitRequestPartition::default()
@@ -89,42 +93,4 @@ async fn commit(client: &Client, topic: &str, group: &str, offsets: &[Committed]
         codes.find(|code| *code != 0).map_or(ErrorCode::None, ErrorCode::from_code)
     };
     Ok(code(&client.ask_coordinator(CoordinatorKind::Group, group, &request, code).await?))
-}
-
-/// The answer to whether a deletion of records in some topics could be undone.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Undo {
-    /// No backup has records of these topics.
-    Impossible,
-    /// The newest backup has records of some of them.
-    Possible(Coverage),
-    /// No broker has told.
-    Unknown,
-}
-
-impl Undo {
-    /// Asks a broker.
-    pub async fn of(client: &Client, topics: &[String]) -> Self {
-        match brokers::ask_any(client, &TopicRestoreRequest::Coverage { topics: topics.to_vec() }).await {
-            Ok(TopicRestoreAnswer::Coverage(Some(coverage))) if !coverage.topics.is_empty() => Self::Possible(coverage),
-            Ok(TopicRestoreAnswer::Coverage(_)) => Self::Impossible,
-            _ => Self::Unknown,
-        }
-    }
-
-    /// The words that follow "delete the records".
-    pub fn finality(&self) -> &'static str {
-        if *self == Self::Impossible { " for good" } else { "" }
-    }
-
-    /// A sentence about the backup, followed by a space; otherwise empty.
-    pub fn remedy(&self) -> String {
-        let Self::Possible(Coverage { backup_ms, topics }) = self else { return String::new() };
-        format!(
-            "The backup of {} has the records of {} up to that time, and `weir topic restore` restores them while it \
-             is kept. ",
-            timestamp::format(*backup_ms),
-            topics.join(", ")
-        )
-    }
 }

@@ -15,3 +15,4 @@ pub(super) mod schemas;
 pub(super) mod search;
 pub(super) mod topics;
 pub(super) mod transactions;
+pub(super) mod undo;

@@ -9,6 +9,7 @@ pub(crate) const GROUPS: &str = "M2 8h12M5 8c3 0 1-5 5-5h4M5 8c3 0 1 5 5 5h4";
 pub(crate) const QUEUES: &str = "M2 9l2-6h8l2 6v4H2zM2 9h3l1 1.5h4L11 9h3";
 pub(crate) const DELIVERIES: &str = "M1.5 8H10M7 5l3 3-3 3M10 2.5h4v11h-4";
 pub(crate) const TRANSACTIONS: &str = "M4 2.5H2v11h2M12 2.5h2v11h-2M5.5 8l2 2 3-4";
+pub(crate) const UNDO: &str = "M5.5 3 2.5 6l3 3M2.5 6H10a3.5 3.5 0 0 1 0 7H6";
 pub(crate) const SCHEMAS: &str = "M6 2C2 2 6 8 2 8c4 0 0 6 4 6M10 2c4 0 0 6 4 6-4 0 0 6-4 6";
 pub(crate) const CLIENTS: &str = "M6 2v3M10 2v3M4 5h8v2a4 4 0 0 1-8 0zM8 11v3";
 pub(crate) const BROKERS: &str = "M2 3h12v10H2zM2 8h12M4.5 5.5h1M4.5 10.5h1";

@@ -35,6 +35,7 @@ const NAVIGATION: &[(&str, &[Section])] = &[
             ("moves", "Moves", icon::MOVES),
             ("links", "Links", icon::LINKS),
             ("cost", "Cost", icon::COST),
+            ("undo", "Undo", icon::UNDO),
         ],
     ),
     ("Access", &[("users", "Users", icon::USERS), ("acls", "ACLs", icon::ACLS), ("quotas", "Quotas", icon::QUOTAS)]),

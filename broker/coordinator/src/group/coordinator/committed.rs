@@ -1,15 +1,43 @@
-//! Committed offsets of all groups, for metrics.
+//! Committed offsets: of all groups, for metrics, and of one group before they are deleted or replaced.
 
 use std::time::Instant;
 
+use weir_private::undo::GroupOffset;
+
 use super::GroupCoordinator;
 use crate::group::ids::GroupId;
+use crate::group::shard::hidden_topic;
 use crate::group::state::TopicOffsets;
 
 /// Most groups that are visited while their shard stays locked, so that a commit waits for microseconds.
 const GROUPS_AT_ONCE: usize = 100;
 
 impl GroupCoordinator {
+    /// Those offsets of a group that `is_lost`, by topic and partition. With `only_of_members`, none for a group that has never
+    /// had a member, or has one now.
+    pub fn offsets_to_keep(
+        &self,
+        group_id: &str,
+        only_of_members: bool,
+        is_lost: impl Fn(&str, i32, i64) -> bool,
+    ) -> Vec<GroupOffset> {
+        let read = self.runtime.read(self.runtime.partition_of(group_id), |shard| {
+            let topics =
+                shard.durable().offsets().of_group(group_id).filter(|_| !only_of_members || shard.is_left(group_id));
+            let topics = topics.into_iter().flatten().filter(|(topic, _)| hidden_topic(topic).is_none());
+            let offsets =
+                topics.flat_map(|(topic, offsets)| offsets.iter().map(move |(index, it)| (topic, *index, &it.value)));
+            let lost = offsets.filter(|(topic, partition, value)| is_lost(topic, *partition, value.offset));
+            Vec::from_iter(lost.map(|(topic, partition, value)| GroupOffset {
+                topic: topic.to_string(),
+                partition,
+                offset: value.offset,
+                metadata: value.metadata.to_string(),
+            }))
+        });
+        read.unwrap_or_default()
+    }
+
     /// Calls `visit` with each group that this broker coordinates and its offsets. Leaves out shards that are busy until
     /// `deadline`. The shard is locked during a visit, but not all the time between two.
     pub fn for_each_with_offsets(&self, deadline: Instant, mut visit: impl FnMut(&GroupId, &TopicOffsets)) {

@@ -1,4 +1,4 @@
-//! Removes offsets that are no longer needed: past their retention, or of a deleted topic (KIP-211).
+//! Removes offsets that are no longer needed: past their retention (KIP-211).
 //!
 //! Retention runs from an offset's commit, or from the time when its group became empty if that is later. The offsets of topics
 //! that members subscribe to do not expire. Unless the operator has set the retention, an offset stays as long as its topic's
@@ -11,12 +11,9 @@
 //! would remove that commit too.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
 
-use weir_protocol::messages::StrBytes;
-
+use super::deleted_topics::hidden_topic;
 use super::{ClassicState, Effects, GroupCoordinatorShard, GroupView, Now, Timer};
-use crate::DeletedTopic;
 use crate::group::ids::GroupId;
 use crate::group::record::CoordinatorRecord;
 use crate::group::state::{Group, OffsetAndMetadata};
@@ -65,7 +62,7 @@ impl GroupCoordinatorShard {
         }
         // A topic may have been deleted while no broker ran this shard.
         let image = self.cluster.image();
-        self.forget_share_states(|id| image.applied().is_some() && image.topic(id).is_none(), effects);
+        self.forget_share_states(|id| image.applied().is_some() && !image.keeps_topic(id), effects);
         self.tidy_known_partitions(&image);
         let expired = effects.records.len() - before;
         if expired > 0 {
@@ -80,7 +77,7 @@ impl GroupCoordinatorShard {
         let Some(view) = self.view(group_id) else { return true };
         let Some(empty_since_ms) = retention_from(&view) else { return true };
         for (topic, offsets) in topics {
-            let subscribed = view.is_subscribed_to(topic);
+            let subscribed = view.is_subscribed_to(topic) || hidden_topic(topic).is_some();
             let retention_ms = LazyCell::new(|| self.retention_ms(group_id, topic));
             for (partition, offset) in offsets {
                 let pending = self.durable.pending().holds(group_id, topic, *partition);
@@ -112,13 +109,14 @@ impl GroupCoordinatorShard {
         offset: &OffsetAndMetadata,
         retention_ms: impl Fn() -> i64,
     ) -> bool {
-        if self.cluster.image().deletion_hold(now.wall_ms).is_some() {
+        let now_ms = self.cluster.expiry_ms(now.wall_ms);
+        if self.cluster.image().deletion_hold(now_ms).is_some() {
             return false;
         }
         if let Some(expire_timestamp_ms) = offset.value.expire_timestamp_ms {
-            return now.wall_ms >= expire_timestamp_ms;
+            return now_ms >= expire_timestamp_ms;
         }
-        let age_ms = now.wall_ms.saturating_sub(offset.value.commit_timestamp_ms.max(empty_since_ms));
+        let age_ms = now_ms.saturating_sub(offset.value.commit_timestamp_ms.max(empty_since_ms));
         // The topic's settings are looked up only for the few offsets that are old.
         age_ms >= self.config.offsets_retention_ms && age_ms >= retention_ms()
     }
@@ -130,24 +128,6 @@ impl GroupCoordinatorShard {
             Group::Consumer(group) => group.is_empty(),
             Group::Streams(group) => group.is_empty(),
             Group::Share(_) => false,
-        }
-    }
-
-    /// Removes the offsets of deleted topics from every group. An offset without a topic id is matched by name alone.
-    pub(super) fn forget_topics(&mut self, topics: &[DeletedTopic], effects: &mut Effects) {
-        let mut doomed: BTreeSet<(&GroupId, &StrBytes, i32)> = BTreeSet::new();
-        for (group_id, offsets) in self.durable.offsets().iter().chain(self.durable.pending().iter()) {
-            for deleted in topics {
-                let Some((name, partitions)) = offsets.get_key_value(&deleted.name) else { continue };
-                for (partition, offset) in partitions {
-                    if !offset.is_of_another_topic(deleted.id) {
-                        doomed.insert((group_id, name, *partition));
-                    }
-                }
-            }
-        }
-        for (group_id, topic, partition) in doomed {
-            effects.records.push(CoordinatorRecord::offset_tombstone(group_id, topic, partition));
         }
     }
 }

@@ -13,6 +13,7 @@
 mod added_partitions;
 mod consumer;
 mod delete_group;
+mod deleted_topics;
 mod describe;
 mod effects;
 mod epochs;
@@ -43,6 +44,7 @@ use weir_protocol::ids::{Offset, ProducerId};
 use weir_protocol::messages::StrBytes;
 
 pub use consumer::{HeartbeatAnswer, PatternMatches, PatternSearch};
+pub(crate) use deleted_topics::hidden_topic;
 pub use effects::{Answer, Effects};
 pub(crate) use effects::{join_error, sync_error};
 pub use epochs::GroupError;
@@ -178,8 +180,11 @@ impl CoordinatorShard for GroupCoordinatorShard {
     }
 
     fn on_topics_deleted(&mut self, topics: &[DeletedTopic], effects: &mut Effects) {
-        self.forget_topics(topics, effects);
-        self.forget_share_states(|id| topics.iter().any(|topic| topic.id == id), effects);
+        let image = self.cluster.image();
+        let mut hidden = self.hidden_topics();
+        hidden.retain(|it| image.applied().is_some() && !image.undo().hides_topic(it.id));
+        self.follow_topics(&[topics, &hidden].concat(), effects);
+        self.forget_share_states(|id| !image.keeps_topic(id) && topics.iter().any(|topic| topic.id == id), effects);
     }
 
     fn on_refused(&mut self, now: Now, code: ErrorCode, records: Vec<CoordinatorRecord>, effects: &mut Effects) {
@@ -226,6 +231,12 @@ impl GroupCoordinatorShard {
     /// Number of groups, with those that are not in the log yet.
     pub(crate) fn group_count(&self) -> usize {
         self.durable.group_count() + self.soft.classic.keys().filter(|id| self.durable.group(id).is_none()).count()
+    }
+
+    /// Whether the group has had members, and has none now.
+    pub(crate) fn is_left(&self, group_id: &str) -> bool {
+        self.view(group_id)
+            .is_some_and(|view| view.is_empty() && view.protocol_type().is_some_and(|name| !name.is_empty()))
     }
 
     /// Whether there is a group with this id, in the log or not.

@@ -18,6 +18,7 @@ use weir_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
 
+use super::deleted_topics::hidden_name;
 use super::epochs::offsets::check_fetch;
 use super::{Group, GroupCoordinatorShard};
 use crate::group::state::OffsetAndMetadata;
@@ -69,6 +70,10 @@ impl GroupCoordinatorShard {
             }
             let offset = self.durable.offsets().get(group_id, &topic.name, *partition);
             let offset = offset.filter(|offset| !has_outlived_its_topic(image, &topic.name, offset));
+            // The topic may be back a moment before its offsets are.
+            let hidden =
+                || self.durable.offsets().get(group_id, &hidden_name(image.topic_id(&topic.name)?), *partition);
+            let offset = offset.or_else(hidden);
             match offset.filter(|offset| exists && !offset.is_of_another_topic(topic.topic_id)) {
                 None if begins_at_0(*partition) => answer(*partition, None).with_committed_offset(0),
                 offset => answer(*partition, offset),

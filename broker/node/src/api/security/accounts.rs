@@ -5,7 +5,7 @@ use weir_broker::api::private_call::{PrivateCall, refuse_private};
 use weir_broker::cluster::administration::Administration;
 use weir_broker::net::Dispatch;
 use weir_broker::security::{Operation, Resource};
-use weir_controller::decide::{AccessKeyRequest, ApiError};
+use weir_controller::decide::{AccessKeyRequest, ApiError, Undoable};
 use weir_controller::record::AccessKeyRecord;
 use weir_private::accounts::{AccessKeyListing, AccountsRequest, AccountsResponse};
 use weir_protocol::clock::now_ms;
@@ -45,7 +45,7 @@ async fn answer(call: &PrivateCall, request: AccountsRequest) -> Result<Accounts
         }
         AccountsRequest::DeleteAccessKey { id } => {
             call.authorise(Operation::Alter)?;
-            node.submit(AccessKeyRequest::Delete(id.as_str().into())).await??;
+            node.submit(Undoable(node.stamp(call.actor()), AccessKeyRequest::Delete(id.as_str().into()))).await??;
             call.access().note_change(|| format!("deleted the access key {id}"));
             Ok(AccountsResponse::Deleted)
         }

@@ -95,8 +95,9 @@ pub(in crate::api) fn delete(call: Call<Administration>, request: DeleteAclsRequ
     let admitted = admit(&call, Operation::Alter, "No Authorizer is configured.");
     let asked: Vec<_> = request.filters.iter().map(|asked| admitted.clone().and_then(|()| filter(asked))).collect();
     call.later(async move |call| {
-        let outcomes =
-            submit_valid(&asked, async |filters| call.node.submit(decide::DeleteAclsRequest { filters }).await?);
+        let outcomes = submit_valid(&asked, async |filters| {
+            call.node.submit(decide::Undoable(call.stamp(), decide::DeleteAclsRequest { filters })).await?
+        });
         let results = outcomes.await.into_iter().map(|outcome| {
             let (code, message) = error_fields(&outcome);
             let deleted = outcome.iter().flatten().map(|acl| {

@@ -15,7 +15,7 @@ use weir_broker::cluster::administration::Administration;
 use weir_broker::net::Dispatch;
 use weir_broker::security::{Operation, Resource};
 use weir_config::Roles;
-use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, CredentialChange};
+use weir_controller::decide::{AlterScramCredentialsRequest, ApiError, CredentialChange, Undoable};
 use weir_controller::image::Accounts;
 use weir_controller::record::UserScramCredentialRecord;
 use weir_private::numbers::CREDENTIALS_TAG;
@@ -143,7 +143,11 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterUserScramC
     }
     call.later(async move |call| {
         let submitted = match allowed {
-            Ok(()) => call.node.submit(AlterScramCredentialsRequest { changes: changes.clone() }).await,
+            Ok(()) => {
+                call.node
+                    .submit(Undoable(call.stamp(), AlterScramCredentialsRequest { changes: changes.clone() }))
+                    .await
+            }
             Err(code) => Err(code),
         };
         let mut outcomes = match submitted {

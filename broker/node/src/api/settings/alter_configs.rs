@@ -21,7 +21,7 @@ use weir_config::settings::{SettingsWarning, definition_of, listener_key};
 use weir_controller::decide::{
     AlterConfigsRequest as DecideReplace, AlterConfigsResponse as Decided, ApiError, ConfigOperation,
     ConfigOperationType, IncrementalAlterConfigsRequest as DecideChange, Request, ResourceConfigOperations,
-    ResourceConfigValues,
+    ResourceConfigValues, Undoable,
 };
 use weir_controller::image::{ConfigResource, MetadataImage, ResourceConfigs};
 use weir_controller::moves::RATE_CONFIGS;
@@ -327,7 +327,7 @@ impl<T> Work<T> {
         let mut decided: Vec<Result<(), ApiError>> = Vec::new();
         let mut failure = ErrorCode::UnknownServerError;
         if !self.items.is_empty() {
-            match call.node.submit(request(self.items)).await {
+            match call.node.submit(Undoable(call.stamp(), request(self.items))).await {
                 Ok(response) => decided = response.resources.into_iter().map(|result| result.outcome).collect(),
                 Err(code) => failure = code,
             }

@@ -7,7 +7,7 @@ use weir_broker::api::wire::{error_fields, owned, text};
 use weir_broker::cluster::administration::Administration;
 use weir_broker::net::Dispatch;
 use weir_broker::security::{Operation, Resource};
-use weir_controller::decide::{AlterClientQuotasRequest as Decide, ApiError, QuotaAlteration};
+use weir_controller::decide::{AlterClientQuotasRequest as Decide, ApiError, QuotaAlteration, Undoable};
 use weir_controller::image::EntityQuotas;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::link::Extra;
@@ -125,7 +125,7 @@ pub(in crate::api) fn alter(call: Call<Administration>, request: AlterClientQuot
     let made = alterations.iter().filter(|_| !request.validate_only);
     let mut details = made.map(|it| (it.entity.clone(), audit_detail(it))).into_map();
     let decide = Decide { alterations, validate_only: request.validate_only };
-    call.later(async move |call| match call.node.submit(decide).await {
+    call.later(async move |call| match call.node.submit(Undoable(call.stamp(), decide)).await {
         Ok(results) => {
             let changed = results.iter().filter(|(_, outcome)| outcome.is_ok());
             for detail in changed.filter_map(|(entity, _)| details.remove(entity)) {

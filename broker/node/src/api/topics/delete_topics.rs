@@ -5,7 +5,7 @@ use weir_broker::api::wire::{error_fields, owned, topic_name};
 use weir_broker::cluster::administration::Administration;
 use weir_broker::net::Dispatch;
 use weir_broker::security::{Operation, Resource};
-use weir_controller::decide::{DeleteTopicResult, DeleteTopicsRequest as Decide, TopicRef};
+use weir_controller::decide::{DeleteTopicResult, DeleteTopicsRequest as Decide, TopicRef, Undoable};
 use weir_controller::image::MetadataImage;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::messages::delete_topics_response::DeletableTopicResult;
@@ -37,7 +37,8 @@ pub(in crate::api) fn handle(call: Call<Administration>, request: DeleteTopicsRe
         }));
         refusal.is_none()
     });
-    let decide = call.metered(Decide { topics: topics.clone() }, call.version() >= FIRST_STRICT_VERSION);
+    let decide =
+        call.metered(Undoable(call.stamp(), Decide { topics: topics.clone() }), call.version() >= FIRST_STRICT_VERSION);
     call.later(async move |call| {
         let (outcome, throttle_time_ms) = call.submit_metered(decide).await;
         let mut responses: Vec<_> = match outcome {

@@ -85,11 +85,11 @@ fn figures(call: &PrivateCall, image: &MetadataImage, topic: &image::Topic) -> O
 
 fn replica(partition: &Partition, registration: &PartitionRegistration) -> Replica {
     let log = partition.opened_log();
-    let on_disk = log.as_ref().map(|log| (log.log_start_offset(), log.high_watermark()));
+    let on_disk = log.as_ref().map(|log| (partition.visible_start(log), log.high_watermark()));
     Replica {
         partition: partition.index(),
         state: state(registration, partition.topic().config.load().min_insync_replicas),
-        offsets: on_disk.map(|(start, end)| partition.log_start(start).min(end).get()..end.get()),
+        offsets: on_disk.map(|(start, end)| start.min(end).get()..end.get()),
         disk_bytes: log.map_or(0, |log| log.size_bytes()),
         uploaded: partition.tiered_pointer().zip(on_disk).map(|(pointer, (local_start, _))| Uploaded {
             end_offset: pointer.end.offset.get(),

@@ -17,6 +17,7 @@ use weir_delivery::settings::{Options, flag};
 use weir_protocol::acl::Permission;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
+pub(crate) use self::of_brokers::broker_keeps_less;
 use self::of_brokers::{Brokers, is_off};
 use super::item::{Actual, Cluster, Item, Scope, Wanted, is_internal};
 use super::plan::{Action, Change, Plan};

@@ -16,13 +16,14 @@ const POLICY: &str = "log.cleanup.policy";
 /// The first that has a value applies.
 const RETENTION_TIMES: [&str; 3] = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
 /// The further limits on how long records, backups and offsets are kept.
-const LIMITS: [&str; 6] = [
+const LIMITS: [&str; 7] = [
     "log.retention.bytes",
     "log.cleaner.delete.retention.ms",
     "log.cleaner.min.compaction.lag.ms",
     "log.cleaner.max.compaction.lag.ms",
     "bucket.backup.retention.ms",
     "offsets.retention.minutes",
+    "undo.retention.ms",
 ];
 const BACKUP: &str = "backup.enable";
 /// The values for which backups cover a topic without [`BACKUP`].
@@ -49,11 +50,7 @@ impl Brokers {
         let (Item::Setting(Scope::Cluster, _), Some((key, new))) = (&change.item, change.setting()) else {
             return false;
         };
-        let is_lossy = |settings: &[Setting]| {
-            let old = value_from(settings, &key, ConfigSource::Cluster);
-            let new = new.clone().or_else(|| value_from(settings, &key, ConfigSource::File));
-            keeps_less(&key, old.as_deref(), new.as_deref())
-        };
+        let is_lossy = |settings: &[Setting]| broker_keeps_less(settings, &key, new.as_deref());
         if self.0.is_empty() { is_lossy(&[]) } else { self.0.iter().any(|it| is_lossy(it)) }
     }
 
@@ -96,6 +93,13 @@ impl Brokers {
             |it: &Setting| it.value.as_deref().map_or(it.source != ConfigSource::Default, |value| !is_off(value));
         self.0.is_empty() || self.0.iter().filter_map(|settings| find(settings, key)).any(is_on)
     }
+}
+
+/// Whether a broker with these `settings` keeps less once `key` of all brokers is set to `new`, or is unset.
+pub(crate) fn broker_keeps_less(settings: &[Setting], key: &str, new: Option<&str>) -> bool {
+    let old = value_from(settings, key, ConfigSource::Cluster);
+    let new = new.map(str::to_owned).or_else(|| value_from(settings, key, ConfigSource::File));
+    keeps_less(key, old.as_deref(), new.as_deref())
 }
 
 pub(super) fn is_off(value: &str) -> bool {

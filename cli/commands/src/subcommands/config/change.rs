@@ -7,9 +7,12 @@ use weir_admin::topics::min_insync;
 use weir_client::{Admin, ConfigChange, ConfigResource};
 use weir_config::serverless;
 
+use crate::declarative::broker_keeps_less;
 use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::input::name_value::{NameValue, name_alone};
+use crate::losses;
 use crate::output::{self, Format};
 
 #[derive(Debug, Args)]
@@ -24,6 +27,8 @@ pub(super) struct SetArguments {
     /// Only validate the change.
     #[arg(long)]
     validate_only: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 #[derive(Debug, Args)]
@@ -38,6 +43,8 @@ pub(super) struct UnsetArguments {
     /// Only validate the change.
     #[arg(long)]
     validate_only: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 /// The changes that `set` or `unset` asks for.
@@ -46,19 +53,20 @@ pub(super) struct Changes {
     /// Names with their new values; `None` removes a setting.
     values: Vec<(String, Option<String>)>,
     validate_only: bool,
+    confirmation: Confirmation,
 }
 
 impl From<SetArguments> for Changes {
     fn from(arguments: SetArguments) -> Self {
         let values = arguments.settings.into_iter().map(|it| (it.name, Some(it.value)));
-        Self { values: values.collect(), validate_only: arguments.validate_only }
+        Self { values: values.collect(), validate_only: arguments.validate_only, confirmation: arguments.confirmation }
     }
 }
 
 impl From<UnsetArguments> for Changes {
     fn from(arguments: UnsetArguments) -> Self {
         let values = arguments.names.into_iter().map(|name| (name, None));
-        Self { values: values.collect(), validate_only: arguments.validate_only }
+        Self { values: values.collect(), validate_only: arguments.validate_only, confirmation: arguments.confirmation }
     }
 }
 
@@ -80,6 +88,9 @@ pub(super) async fn run(
     format: Format,
 ) -> Result<(), CommandError> {
     let before = settings_before(admin, resource).await?;
+    if !changes.validate_only {
+        confirm(admin, resource, &before, changes).await?;
+    }
     let known: Vec<&str> = before.iter().map(|setting| &*setting.name).collect();
     let meant = meant(changes.values.iter().map(|(name, _)| &**name), &known);
     if let Err(error) = admin.alter_configs(resource, &changes.wire(), changes.validate_only).await {
@@ -129,6 +140,32 @@ pub(super) async fn run(
             });
             output::print(&lines.collect::<Vec<_>>().join("\n"))
         }
+    }
+}
+
+/// Asks before a change that deletes records or backups.
+async fn confirm(
+    admin: &Admin,
+    resource: &ConfigResource,
+    before: &[Setting],
+    changes: &Changes,
+) -> Result<(), CommandError> {
+    let Changes { values, confirmation, .. } = changes;
+    match resource {
+        ConfigResource::Topic(topic) => losses::ask_before_settings(admin, *confirmation, topic, &changes.wire()).await,
+        ConfigResource::ClusterDefault | ConfigResource::Broker(_) if confirmation.will_ask() => {
+            let lossy = values.iter().filter(|(name, value)| broker_keeps_less(before, name, value.as_deref()));
+            let names = Vec::from_iter(lossy.map(|(name, _)| name.as_str()));
+            let question = format!("change {} of {resource}, so that less is kept", names.join(", "));
+            if names.iter().any(|name| weir_controller::retention::Retention::has_key(name)) {
+                losses::ask(admin, *confirmation, (&question, &[]), false).await
+            } else if names.is_empty() {
+                Ok(())
+            } else {
+                confirmation.ask(&format!("{question}?"))
+            }
+        }
+        _ => Ok(()),
     }
 }
 
@@ -214,7 +251,8 @@ mod tests {
     #[test]
     fn a_key_of_scaling_on_one_broker_gets_a_warning() {
         let warns = |resource: &ConfigResource, name: &str| {
-            let changes = Changes { values: vec![(name.to_owned(), Some("4".to_owned()))], validate_only: false };
+            let values = vec![(name.to_owned(), Some("4".to_owned()))];
+            let changes = Changes { values, validate_only: false, confirmation: Confirmation::default() };
             changes.without_effect(resource).is_some()
         };
         let one = ConfigResource::Broker(weir_protocol::ids::BrokerId(1));

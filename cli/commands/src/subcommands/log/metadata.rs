@@ -136,6 +136,12 @@ fn fields_of(record: &MetadataRecord) -> Fields {
         ],
         MetadataRecord::BucketState(it) => fields![sweep: it.sweep, generation: it.generation],
         MetadataRecord::Backups(it) => fields![seen: it.seen, announced: it.announced, borrowed: it.borrowed],
+        // The former records may be credentials.
+        MetadataRecord::Undo(it) => fields![id: it.id, change: it.change],
+        MetadataRecord::VisibleStart(it) => {
+            fields![topic_id: format_uuid(&it.topic_id), partition: it.partition, offset: it.start.offset, leader_epoch: it.start.epoch]
+        }
+        MetadataRecord::StaticRetention(it) => fields![broker: it.broker, retention: it.retention],
         MetadataRecord::TopicOrigin(it) => {
             fields![name: it.origin.name, ancestors: it.origin.ancestors.len(), backup: it.origin.backup]
         }

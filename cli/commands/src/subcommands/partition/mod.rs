@@ -13,6 +13,7 @@ use weir_protocol::ids::{BrokerId, TopicPartition};
 
 use crate::connection::{ClusterOptions, balancer};
 use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::output::{self, Format};
 
@@ -90,6 +91,8 @@ enum Action {
         /// Elect any live replica if no replica in sync is alive: acknowledged records can be lost.
         #[arg(long)]
         unclean: bool,
+        #[command(flatten)]
+        confirmation: Confirmation,
     },
 }
 
@@ -125,8 +128,15 @@ pub(crate) async fn run(arguments: Arguments) -> Result<(), CommandError> {
             output::done(format, &format!("unpinned {count} {}", if count == 1 { "partition" } else { "partitions" }))
         }
         Action::Unthrottle => throttled::clear(&admin, format).await,
-        Action::Elect { partitions, unclean } => {
+        Action::Elect { partitions, unclean, confirmation } => {
             let partitions: Vec<TopicPartition> = partitions.into_iter().map(|Named(partition)| partition).collect();
+            if unclean {
+                let names = Vec::from_iter(partitions.iter().map(ToString::to_string)).join(", ");
+                confirmation.ask(&format!(
+                    "`weir undo` cannot take this back. elect a leader of {names} that is not in sync, and lose the \
+                     acknowledged records that it lacks?"
+                ))?;
+            }
             let election = if unclean { Election::Unclean } else { Election::Preferred };
             let asked = (!partitions.is_empty()).then_some(&*partitions);
             let outcome = admin.elect_leaders(election, asked).await;

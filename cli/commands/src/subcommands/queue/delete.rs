@@ -14,7 +14,7 @@ use weir_admin::queues::readers;
 use weir_admin::setting::{ConfigSource, Setting, settings};
 use weir_admin::text::shell::quoted;
 use weir_admin::topics::lookup::find;
-use weir_admin::topics::restore::Undo;
+use weir_admin::undo::Undo;
 use weir_client::host::DELIVERY_GROUP_PREFIX;
 use weir_client::{Admin, ConfigChange, ConfigResource, TopicSelector};
 use weir_delivery::api;

@@ -14,6 +14,7 @@ use crate::admin::moving::{MoveOptions, Mover};
 use crate::admin::topic_lookup::find;
 use crate::connection::candidates;
 use crate::error::CommandError;
+use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
 use crate::output::{self, Format};
@@ -53,6 +54,8 @@ pub(super) struct Arguments {
     /// Only validate the change.
     #[arg(long)]
     validate_only: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 #[derive(Debug, Serialize)]
@@ -105,6 +108,9 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let changes = arguments.changes();
     let replication = plan_replication(admin, arguments, &changes).await?;
     if !changes.is_empty() {
+        if !arguments.validate_only {
+            crate::losses::ask_before_settings(admin, arguments.confirmation, name, &changes).await?;
+        }
         let resource = ConfigResource::Topic(name.clone());
         if let Err(error) = admin.alter_configs(&resource, &changes, arguments.validate_only).await {
             // The known names are needed only for the hint, so a failure to get them is ignored.

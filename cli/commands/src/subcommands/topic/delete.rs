@@ -2,9 +2,11 @@
 
 use clap::Args;
 use weir_admin::dependents;
-use weir_admin::topics::restore::Undo;
+use weir_admin::log_position::LogPosition;
+use weir_admin::undo;
 use weir_client::{Admin, TopicSelector};
 use weir_delivery::api;
+use weir_private::undo::Kind;
 use weir_protocol::error_code::ErrorCode;
 
 use crate::admin::topic_lookup::unknown;
@@ -12,6 +14,7 @@ use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::losses::{self, Undoing};
 use crate::output::deletions::Deletions;
 use crate::output::{Format, remark};
 
@@ -25,6 +28,9 @@ pub(super) struct Arguments {
     /// Succeed if a topic does not exist.
     #[arg(long)]
     if_exists: bool,
+    /// Remove the records at once, so that `weir undo` cannot bring them back.
+    #[arg(long)]
+    purge: bool,
     #[command(flatten)]
     confirmation: Confirmation,
 }
@@ -38,8 +44,14 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
         for delivery in api::list_unless_kafka(admin.client()).await.unwrap_or_default() {
             arguments.names.iter().filter_map(|topic| delivery.use_of(topic)).for_each(|warning| remark(&warning));
         }
-        let remedy = Undo::of(admin.client(), &arguments.names).await.remedy();
-        arguments.confirmation.ask(&format!("{remedy}delete {} and all records in it?", arguments.names.join(", ")))?;
+        let mut records = Some(0);
+        for name in &arguments.names {
+            records =
+                records.zip(losses::count(admin, name, LogPosition::Latest).await).map(|(sum, count)| sum + count);
+        }
+        let records = records.map_or_else(String::new, |count| format!("{count} "));
+        let deletion = format!("delete {} and all {records}records in it", arguments.names.join(", "));
+        losses::ask(admin, arguments.confirmation, (&deletion, &arguments.names), arguments.purge).await?;
     }
     let targets: Vec<_> = arguments.names.iter().cloned().map(TopicSelector::Name).collect();
     let doing = || format!("delete {}", arguments.names.join(", "));
@@ -47,6 +59,19 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let mut deletions = Deletions::of("topic");
     for (name, answer) in answers {
         match answer {
+            Ok(()) if arguments.purge => {
+                // An earlier topic of this name may be hidden too.
+                let mut is_first = true;
+                let is_meant = |it: &weir_private::undo::Change| {
+                    matches!(it.kind, Kind::Topic { .. }) && std::mem::take(&mut is_first)
+                };
+                match undo::purge_of_topic(admin.client(), &name, is_meant).await {
+                    Ok(()) => deletions.deleted(name),
+                    Err(error) => {
+                        deletions.failed(Undoing::failed(format!("purge the deleted topic {name}"))(error).into())
+                    }
+                }
+            }
             Ok(()) => deletions.deleted(name),
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
                 if arguments.if_exists {

@@ -1,4 +1,5 @@
-//! `weir topic restore`: brings a deleted or trimmed topic back from a backup, and then the offsets of its groups.
+//! `weir topic restore`: brings a deleted or trimmed topic back. It undoes the deletion if it can; otherwise it takes the
+//! topic from a backup, and then the offsets of its groups.
 
 use std::time::{Duration, Instant};
 
@@ -7,17 +8,20 @@ use serde::Serialize;
 use weir_admin::brokers::Unanswered;
 use weir_admin::text::timestamp;
 use weir_admin::topics::restore::{self, GroupOutcome};
+use weir_admin::undo;
 use weir_client::{Admin, Isolation, OffsetSpec};
 use weir_private::topic_restore::{Change, Committed, Offsets, RestoreTopic, Restored};
+use weir_private::undo::{Change as Undoable, Kind, Placement};
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};
 
-use crate::admin::topic_lookup::until_usable;
+use crate::admin::topic_lookup::{self, until_usable};
 use crate::connection::candidates;
 use crate::error::{CommandError, Failure};
 use crate::input::backup_time;
 use crate::input::help::examples;
 use crate::input::name_value::NameValue;
+use crate::losses::NameTaken;
 use crate::output::{self, Format, numbers};
 
 /// Time for which the command waits until the leaders serve the restored offsets.
@@ -26,7 +30,7 @@ const SERVED_WITHIN: Duration = Duration::from_secs(10);
 /// Interval of the look at the leaders' starts.
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Restore a deleted or trimmed topic from a backup in the bucket, with its offsets.
+/// Restore a deleted or trimmed topic with its offsets: as `weir undo` does, or else from a backup in the bucket.
 #[derive(Debug, Args)]
 #[command(after_help = examples![
     "weir topic restore orders",
@@ -69,7 +73,8 @@ impl Failure for NotRestored {
 struct Report {
     topic: String,
     restored_from: String,
-    backup: String,
+    /// Null if the deletion was undone.
+    backup: Option<String>,
     change: Change,
     partitions: Vec<Offsets>,
     missing: Vec<Offsets>,
@@ -89,6 +94,12 @@ struct Group {
 
 pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> Result<(), CommandError> {
     let Arguments { name, at, new_name, configs } = arguments;
+    if at.is_none()
+        && configs.is_empty()
+        && let Some(change) = last_deletion(admin, &name, new_name.is_some()).await
+    {
+        return undo(admin, &change, (name, new_name), format).await;
+    }
     let configs = configs.into_iter().map(|config| (config.name, config.value)).collect();
     let asked = RestoreTopic { name: name.clone(), at_ms: at, new_name, configs };
     let topic = asked.target().to_owned();
@@ -98,7 +109,7 @@ pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> 
         notes: notes(&restored),
         topic,
         restored_from: name,
-        backup: timestamp::format(restored.backup_ms),
+        backup: Some(timestamp::format(restored.backup_ms)),
         change: restored.change,
         partitions: restored.offsets,
         missing: restored.missing,
@@ -112,9 +123,68 @@ pub(super) async fn run(admin: &Admin, arguments: Arguments, format: Format) -> 
         let note = "not every partition serves these offsets yet; `weir topic offsets` and `weir health` show more";
         report.notes.push(note.to_owned());
     }
+    print(&report, format)
+}
+
+/// The newest change of the topic, if its undo brings all its records back. Only a deleted topic can get another name.
+async fn last_deletion(admin: &Admin, name: &str, is_renamed: bool) -> Option<Undoable> {
+    let change = undo::list(admin.client(), Some(name)).await.ok()?.changes.into_iter().next()?;
+    let is_whole = change.removed_records == 0 && (change.records > Some(0) || change.kind == Kind::Retention);
+    (is_whole && (!is_renamed || matches!(change.kind, Kind::Topic { .. }))).then_some(change)
+}
+
+async fn undo(
+    admin: &Admin,
+    change: &Undoable,
+    (name, new_name): (String, Option<String>),
+    format: Format,
+) -> Result<(), CommandError> {
+    if new_name.is_none() && change.kind == (Kind::Topic { is_name_taken: true }) {
+        return Err(NameTaken { id: change.id, name }.into());
+    }
+    let placement = new_name.clone().map_or(Placement::AsBefore, Placement::As);
+    undo::revert(admin.client(), change, placement)
+        .await
+        .map_err(|source| NotRestored { name: name.clone(), source })?;
+    let topic = new_name.unwrap_or_else(|| name.clone());
+    until_usable(admin, &topic).await;
+    let mut notes = undo::shortfalls(change);
+    notes.push(format!("change {} is undone: {}", change.id, change.what));
+    let report = Report {
+        partitions: offsets(admin, &topic).await.unwrap_or_default(),
+        topic,
+        restored_from: name,
+        backup: None,
+        change: if matches!(change.kind, Kind::Topic { .. }) { Change::Created } else { Change::InPlace },
+        missing: Vec::new(),
+        groups: Vec::new(),
+        notes,
+    };
+    print(&report, format)
+}
+
+/// The offsets that the leaders serve, if they tell them in time.
+async fn offsets(admin: &Admin, topic: &str) -> Option<Vec<Offsets>> {
+    let partitions = topic_lookup::partitions(admin, topic, &[]).await.ok()?;
+    let list = async |spec| {
+        let wanted = Vec::from_iter(partitions.iter().map(|partition| (partition.clone(), spec)));
+        tokio::time::timeout(SERVED_WITHIN, admin.client().list_offsets(&wanted, Isolation::ReadUncommitted))
+            .await
+            .ok()?
+            .ok()
+    };
+    let starts = list(OffsetSpec::Earliest).await?;
+    let ends = list(OffsetSpec::Latest).await?;
+    let of = |it: &TopicPartition| {
+        Some(Offsets { partition: it.partition.get(), start: starts.get(it)?.offset?, end: ends.get(it)?.offset? })
+    };
+    partitions.iter().map(of).collect()
+}
+
+fn print(report: &Report, format: Format) -> Result<(), CommandError> {
     match format {
-        Format::Json => output::print_json(&report),
-        Format::Table => output::print(&text(&report)),
+        Format::Json => output::print_json(report),
+        Format::Table => output::print(&text(report)),
     }
 }
 
@@ -195,14 +265,16 @@ fn notes(restored: &Restored) -> Vec<String> {
 }
 
 fn text(report: &Report) -> String {
-    let Report { topic, restored_from, backup, .. } = report;
+    let Report { topic, restored_from, .. } = report;
+    let backup =
+        report.backup.as_ref().map_or_else(|| "the brokers".to_owned(), |time| format!("the backup of {time}"));
     let mut lines = vec![match report.change {
-        Change::Created if topic == restored_from => format!("restored topic {topic} from the backup of {backup}"),
-        Change::Created => format!("restored topic {restored_from} as {topic} from the backup of {backup}"),
-        Change::InPlace => format!("restored the earlier records of topic {topic} from the backup of {backup}"),
-        Change::None => format!(
-            "restored already: topic {topic}, from the backup of {backup}; --at and --as choose another backup or name"
-        ),
+        Change::Created if topic == restored_from => format!("restored topic {topic} from {backup}"),
+        Change::Created => format!("restored topic {restored_from} as {topic} from {backup}"),
+        Change::InPlace => format!("restored the earlier records of topic {topic} from {backup}"),
+        Change::None => {
+            format!("restored already: topic {topic}, from {backup}; --at and --as choose another backup or name")
+        }
     }];
     if !report.partitions.is_empty() {
         let row = |it: &Offsets| [it.partition.into(), it.start, it.end].map(|number: i64| number.to_string());

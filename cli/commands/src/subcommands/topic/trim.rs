@@ -3,15 +3,17 @@
 use clap::Args;
 use serde::Serialize;
 use weir_admin::log_position::LogPosition;
-use weir_admin::topics::restore::Undo;
 use weir_admin::topics::trim::Trim;
+use weir_admin::undo;
 use weir_client::Admin;
+use weir_private::undo::Kind;
 
 use crate::admin::topic_lookup;
 use crate::connection::candidates;
 use crate::error::CommandError;
 use crate::input::confirm::Confirmation;
 use crate::input::help::examples;
+use crate::losses::{self, Undoing};
 use crate::output::{self, Format, numbers};
 
 /// Delete the records before a point in the log, whatever the topic's retention.
@@ -28,6 +30,9 @@ pub(super) struct Arguments {
     /// Only in this partition; may be given many times.
     #[arg(long = "partition", short, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     partitions: Vec<i32>,
+    /// Remove the records at once, with those of the topic's earlier trims, so that `weir undo` cannot bring them back.
+    #[arg(long)]
+    purge: bool,
     #[command(flatten)]
     confirmation: Confirmation,
 }
@@ -48,9 +53,9 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
     let mut failures = Vec::new();
     if !first_kept.is_empty() {
         if arguments.confirmation.will_ask() {
-            let undo = Undo::of(admin.client(), std::slice::from_ref(name)).await;
-            let loss = format!("delete the oldest {} records of topic {name}{}?", trim.offsets(), undo.finality());
-            arguments.confirmation.ask(&(undo.remedy() + &loss))?;
+            let deletion = format!("delete the oldest {} records of topic {name}", trim.offsets());
+            losses::ask(admin, arguments.confirmation, (&deletion, std::slice::from_ref(name)), arguments.purge)
+                .await?;
         }
         let failed = |error| CommandError::client(format!("delete records of topic {name}"), error);
         for (partition, deleted) in admin.delete_records(first_kept).await.map_err(failed)? {
@@ -62,6 +67,12 @@ pub(super) async fn run(admin: &Admin, arguments: &Arguments, format: Format) ->
                 }
             }
         }
+    }
+    if arguments.purge {
+        let purged = undo::purge_of_topic(admin.client(), name, |change| change.kind == Kind::Trim).await;
+        failures.extend(
+            purged.err().map(|error| Undoing::failed(format!("purge the records of topic {name}"))(error).into()),
+        );
     }
     let trimmed = starts.iter().map(|(partition, start_offset)| Trimmed {
         partition: partition.partition.get(),

@@ -2,7 +2,7 @@
 
 use maud::html;
 use weir_admin::dependents;
-use weir_admin::topics::restore::Undo;
+use weir_admin::undo::Undo;
 use weir_client::TopicSelector;
 use weir_client::host::{Resource, SCHEMAS_TOPIC};
 use weir_delivery::api;

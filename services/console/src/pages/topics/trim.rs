@@ -3,8 +3,8 @@
 use maud::{Html, html};
 use weir_admin::failure::reason;
 use weir_admin::log_position::LogPosition;
-use weir_admin::topics::restore::Undo;
 use weir_admin::topics::trim::Trim;
+use weir_admin::undo::Undo;
 use weir_client::TopicMetadata;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{PartitionIndex, TopicPartition};

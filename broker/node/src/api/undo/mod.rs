@@ -1,0 +1,75 @@
+//! Weir's own API for `weir undo`, and the one by which brokers tell each other what an undo would find.
+//!
+//! An operator, who has Alter on the cluster, sees and undoes every change. Another user sees only its own changes, and only
+//! while it has the right to make them: ACLs go by name, and a name may have got another owner.
+
+mod list;
+
+use weir_broker::api::private_call::{PrivateCall, refuse_private};
+use weir_broker::net::Dispatch;
+use weir_broker::security::{Operation, Resource};
+use weir_controller::decide::{ApiError, UndoRequest, Undoable};
+use weir_controller::image::MetadataImage;
+use weir_controller::record::{Loss, UndoableChange};
+use weir_private::undo::{AskStored, Changes, Placement, UndoCommand, unknown};
+use weir_private::{Outcome, Refused};
+use weir_protocol::clock::now_ms;
+use weir_protocol::error_code::ErrorCode;
+
+pub(in crate::api) fn handle(call: PrivateCall) -> Dispatch {
+    let Some(command) = call.question() else { return refuse_private(&call.connection) };
+    Dispatch::Waiting(Box::pin(async move { call.answer::<UndoCommand>(answer(&call, command).await) }))
+}
+
+pub(in crate::api) fn stored(call: PrivateCall) -> Dispatch {
+    let Some(asked) = call.question() else { return refuse_private(&call.connection) };
+    let stored = call.authorise(Operation::ClusterAction).map(|()| weir_broker::undo::stored(&call.broker, &asked));
+    Dispatch::Waiting(Box::pin(async move { call.answer::<AskStored>(stored.map_err(Refused::from)) }))
+}
+
+async fn answer(call: &PrivateCall, command: UndoCommand) -> Outcome<UndoCommand> {
+    let image = call.node.image();
+    let (id, request, done) = match command {
+        UndoCommand::List { id, topic } => return Ok(list::changes(call, &image, id, topic.as_deref()).await),
+        UndoCommand::Revert(id, placement) => (id, UndoRequest::Revert(id, placement), "undid"),
+        UndoCommand::Purge(id) => (id, UndoRequest::Purge(id), "purged"),
+    };
+    let change = image.undo().change(id).filter(|change| may_undo(call, &image, change)).ok_or_else(|| unknown(id))?;
+    if let UndoRequest::Revert(_, placement) = &request {
+        check_revert(call, change, placement)?;
+    }
+    let outcome = call.node.submit(Undoable(call.node.stamp(call.actor()), request)).await?;
+    outcome.map_err(|ApiError { code, message }| message.map_or(code.into(), |message| Refused::new(code, message)))?;
+    call.access().note_change(|| format!("{done} change {id}: {}", list::describe(&image, change)));
+    Ok(Changes::default())
+}
+
+fn may_undo(call: &PrivateCall, image: &MetadataImage, change: &UndoableChange) -> bool {
+    let on_topic =
+        |operation| list::topic_name(image, change).is_some_and(|name| call.allows(operation, Resource::Topic(name)));
+    let has_right = || match &change.loss {
+        Loss::Topic { .. } | Loss::Records { .. } => on_topic(Operation::Delete),
+        Loss::Retention { .. } => on_topic(Operation::AlterConfigs),
+        Loss::Offsets { group, .. } => call.allows(Operation::Read, Resource::Group(group)),
+        Loss::Time { .. } | Loss::Access => false,
+    };
+    call.allows(Operation::Alter, Resource::Cluster) || (change.by.user == call.actor().user && has_right())
+}
+
+fn check_revert(call: &PrivateCall, change: &UndoableChange, placement: &Placement) -> Result<(), Refused> {
+    match (&change.loss, placement) {
+        // Under another name, the records get other readers.
+        (Loss::Topic { name, .. }, Placement::As(new_name)) if !call.allows(Operation::Alter, Resource::Cluster) => {
+            call.authorise_on(Operation::Read, Resource::Topic(name))?;
+            if !call.allows(Operation::Create, Resource::Cluster) {
+                call.authorise_on(Operation::Create, Resource::Topic(new_name))?;
+            }
+        }
+        (Loss::Time { .. }, _) if now_ms() >= change.at_ms => {
+            let message = "the clock is still ahead, so the records would expire again; set it right first";
+            return Err(Refused::new(ErrorCode::InvalidRequest, message));
+        }
+        _ => {}
+    }
+    Ok(())
+}

@@ -1,0 +1,63 @@
+//! The clock by which records, offsets and backups expire. No single wrong wall clock moves it ahead.
+//!
+//! It runs with the monotonic clock from the last time that was trusted. `crate::undo` sets that time: to the median of the
+//! brokers' clocks, or on a lone broker to its own, once a jump is stored as a change that can be undone.
+
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use weir_controller::image::MetadataImage;
+use weir_protocol::clock::now_ms;
+
+/// A wall clock that is this far from the trusted time is wrong. Any time service stays far below that.
+pub(crate) const MAX_ERROR_MS: i64 = 60_000;
+
+/// The trusted time of a node.
+#[derive(Debug)]
+pub struct ExpiryClock(Mutex<Anchor>);
+
+#[derive(Clone, Copy, Debug)]
+struct Anchor {
+    at: Instant,
+    trusted_ms: i64,
+    /// Whether the time was set in this process. Before that, it is only known not to be ahead.
+    is_set: bool,
+}
+
+impl ExpiryClock {
+    /// A clock that continues from the last time at which the node is known to have run.
+    pub fn since(last_run_ms: Option<i64>) -> Self {
+        let trusted_ms = now_ms().min(last_run_ms.unwrap_or(i64::MAX));
+        Self(Mutex::new(Anchor { at: Instant::now(), trusted_ms, is_set: false }))
+    }
+
+    /// The time by which data are removed.
+    pub fn expiry_ms(&self, image: &MetadataImage) -> i64 {
+        self.visible_ms().saturating_sub(image.undo().skipped_ms())
+    }
+
+    /// The time by which records expire for clients.
+    pub(crate) fn visible_ms(&self) -> i64 {
+        self.trusted_ms().min(now_ms())
+    }
+
+    pub(crate) fn trusted_ms(&self) -> i64 {
+        let Anchor { at, trusted_ms, .. } = *self.0.lock();
+        trusted_ms.saturating_add(at.elapsed().as_millis() as i64)
+    }
+
+    /// The time by which the wall clock is ahead of the trusted one. `None` until that is set.
+    pub(crate) fn ahead_ms(&self) -> Option<i64> {
+        let is_set = self.0.lock().is_set;
+        is_set.then(|| now_ms().saturating_sub(self.trusted_ms()))
+    }
+
+    /// Whether the wall clock is known to be wrong, or has just jumped.
+    pub fn is_wrong(&self) -> bool {
+        self.ahead_ms().is_some_and(|ahead_ms| ahead_ms.saturating_abs() > MAX_ERROR_MS)
+    }
+
+    pub(crate) fn set(&self, trusted_ms: i64) {
+        *self.0.lock() = Anchor { at: Instant::now(), trusted_ms, is_set: true };
+    }
+}

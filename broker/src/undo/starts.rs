@@ -1,0 +1,91 @@
+//! The two starts of the partitions that this broker leads: it hides records, and releases those whose deletion is final.
+
+use std::sync::Arc;
+
+use weir_config::in_metadata::visible_log_config;
+use weir_controller::decide::{NewStart, Stamp, UndoRequest};
+use weir_controller::image::MetadataImage;
+use weir_private::undo::ChangeId;
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
+
+use crate::broker::Broker;
+use crate::durability::tiering::{WholeLog, on_disk};
+use crate::partition::{Partition, PartitionError};
+
+/// The request to hide the records of a partition below `before`, which are committed. Its offsets may be none.
+pub(crate) fn new_start(partition: &Partition, before: Offset) -> Result<NewStart, PartitionError> {
+    partition.refuse_if_cut_off()?;
+    let (log, leader_epoch) = partition.log_as_leader(LeaderEpoch::NONE)?;
+    if before > log.high_watermark() {
+        // It was checked under an earlier leadership.
+        return Err(ErrorCode::NotLeaderOrFollower.into());
+    }
+    Ok(NewStart { partition: partition.index(), leader_epoch, offsets: partition.visible_start(&log)..before })
+}
+
+/// Has the controller raise the starts that clients see.
+pub(crate) async fn hide(
+    broker: &Broker,
+    stamp: Stamp,
+    (topic_id, part_of): (TopicId, Option<ChangeId>),
+    starts: Vec<NewStart>,
+) -> Result<(), ErrorCode> {
+    let request = UndoRequest::Hide { stamp, topic_id, part_of, starts };
+    let answer = broker.administration.submit(request).await.map_err(|_| ErrorCode::RequestTimedOut)?;
+    answer.map_err(|error| error.code)
+}
+
+/// Hides the records that have expired only by a change that can still be undone.
+pub(super) async fn hide_expired(broker: &Broker, image: &MetadataImage) {
+    if image.undo().changes().next().is_none() {
+        return;
+    }
+    let now_ms = broker.administration.clock.visible_ms();
+    for topic in image.topics() {
+        let Some(cause) = image.undo().shortening(topic.id) else { continue };
+        let Some(state) = broker.partitions.topic_state(topic.id) else { continue };
+        let config = Arc::new(visible_log_config(broker.id(), broker.settings(), image, &topic.name));
+        if *config == state.config.load().log && image.undo().skipped_ms() == 0 {
+            continue;
+        }
+        let mut starts = Vec::new();
+        let partitions = topic.partitions().filter(|(_, it)| it.leader == broker.id());
+        for partition in Vec::from_iter(partitions.filter_map(|(index, _)| broker.partitions.get(topic.id, index))) {
+            let end =
+                WholeLog::expired_end(partition.clone(), broker.durability.tiering(), config.clone(), now_ms).await;
+            let Some(end) = end else { continue };
+            let start = on_disk(move || new_start(&partition, end).ok()).await.flatten();
+            starts.extend(start.filter(|start| !start.offsets.is_empty()));
+        }
+        if !starts.is_empty() {
+            let stamp = Stamp { by: cause.by.clone(), at_ms: now_ms, until_ms: cause.until_ms };
+            let _ = hide(broker, stamp, (topic.id, Some(cause.id)), starts).await;
+        }
+    }
+}
+
+/// Raises the stored starts past the hidden records that no change can bring back. The followers learn them from their leader.
+pub(super) async fn release(broker: &Broker, image: &MetadataImage) {
+    for ((topic_id, index), visible) in Vec::from_iter(image.undo().visible_starts()) {
+        let Some(partition) = broker.partitions.get(topic_id, index) else { continue };
+        let Some(log) = partition.opened_log().map(|log| Arc::clone(&log)) else { continue };
+        // The log may hide more than `image` knows, and that is not final.
+        let kept =
+            image.undo().first_kept(topic_id, index).map_or(visible.offset, |(first, _)| first.min(visible.offset));
+        let before = kept.min(log.hidden_end()).min(log.high_watermark());
+        if before <= partition.log_start(log.log_start_offset())
+            || partition.check_leadership(LeaderEpoch::NONE).is_err()
+        {
+            continue;
+        }
+        broker.durability.on_trim(&partition, before);
+        if partition.is_tiered() || partition.pointer().is_some() {
+            let Some(tiering) = broker.durability.tiering() else { continue };
+            if tiering.commit_start(&partition, before).await.is_err() {
+                continue;
+            }
+        }
+        on_disk(move || partition.delete_records(before)).await;
+    }
+}

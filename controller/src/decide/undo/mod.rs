@@ -1,0 +1,191 @@
+//! Undo (Weir's own): a change that deletes takes effect for clients at once, and for the bytes a day later.
+//!
+//! ```text
+//!                     ┌── Revert ──► undone
+//! can be undone ──────┤
+//!                     └── Expire, Purge ──► final: brokers remove what was hidden
+//! ```
+//!
+//! | file | owns |
+//! |---|---|
+//! | `losses` | finds the deletions among the records of any request, so that no request needs to know of undo |
+//! | `hide` | the starts that clients see after a trim or under a shortened retention |
+//! | `revert` | takes a change back |
+//!
+//! Invariant: a visible start is never below the first offset that a change hides. The records between the stored start and
+//! that first offset are the only ones that brokers may remove because of it.
+
+mod hide;
+mod losses;
+mod revert;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use weir_private::undo::{Actor, ChangeId, Placement};
+use weir_protocol::error_code::ErrorCode;
+use weir_protocol::ids::{BrokerId, TopicId};
+
+use super::{ApiError, Context, ControllerRequest, ControllerResponse, Decision, Request};
+use crate::image::{MetadataImage, UNDO_VERSION_FEATURE};
+use crate::record::{Loss, MetadataRecord, StaticRetentionRecord, UndoRecord, UndoableChange};
+use crate::retention::Retention;
+
+pub use hide::NewStart;
+
+/// The client and the time of a change, as the broker that was asked knows them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stamp {
+    /// The client.
+    pub by: Actor,
+    /// The present time.
+    pub at_ms: i64,
+    /// The time at which the change becomes final.
+    pub until_ms: i64,
+}
+
+impl Stamp {
+    fn on(&self, id: ChangeId, loss: Loss, former: Vec<MetadataRecord>) -> UndoableChange {
+        UndoableChange { id, by: self.by.clone(), at_ms: self.at_ms, until_ms: self.until_ms, loss, former }
+    }
+}
+
+/// A request whose deletions can be undone. Its answer is that of the request inside.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StampedRequest {
+    /// The client and the time.
+    pub stamp: Stamp,
+    /// The request.
+    pub request: Box<ControllerRequest>,
+}
+
+/// A request with its stamp. Without one, its deletions are final.
+#[derive(Clone, Debug)]
+pub struct Undoable<R>(pub Option<Stamp>, pub R);
+
+impl<R: Request> From<Undoable<R>> for ControllerRequest {
+    fn from(Undoable(stamp, request): Undoable<R>) -> Self {
+        match stamp {
+            Some(stamp) => Self::Stamped(StampedRequest { stamp, request: Box::new(request.into()) }),
+            None => request.into(),
+        }
+    }
+}
+
+impl<R: Request> Request for Undoable<R> {
+    type Answer = R::Answer;
+
+    fn answer(response: ControllerResponse) -> Option<R::Answer> {
+        R::answer(response)
+    }
+}
+
+/// A step in the life of changes that can be undone.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum UndoRequest {
+    /// Raises the starts that clients see.
+    Hide {
+        /// The client and the time.
+        stamp: Stamp,
+        /// The topic.
+        topic_id: TopicId,
+        /// The change by which the records have expired. `None` for a trim.
+        part_of: Option<ChangeId>,
+        /// One for each partition.
+        starts: Vec<NewStart>,
+    },
+    /// Notes a loss of offsets or of time, which no record of the metadata shows.
+    Note(Stamp, Loss),
+    /// Notes the retention that a broker was started with, or that it has left.
+    Started(BrokerId, Option<Retention>),
+    /// Takes a change back.
+    Revert(ChangeId, Placement),
+    /// Makes a change final before its time, and the earlier ones that hide records in front of its own.
+    Purge(ChangeId),
+    /// Makes the changes final that are due at this time.
+    Expire(i64),
+}
+
+/// An error if nothing was changed.
+pub type UndoResponse = Result<(), ApiError>;
+
+/// The most changes that one request makes final.
+const MAX_EXPIRED: usize = 10_000;
+
+pub(super) fn decide_stamped(image: &MetadataImage, stamped: &StampedRequest, context: &mut Context<'_>) -> Decision {
+    let mut decision = super::decide(image, &stamped.request, context);
+    if image.has_undo() {
+        decision.records = losses::with_changes(image, decision.records, &stamped.stamp);
+    }
+    decision
+}
+
+pub(super) fn decide(
+    image: &MetadataImage,
+    request: &UndoRequest,
+    context: &mut Context<'_>,
+) -> Decision<UndoResponse> {
+    match records(image, request, context) {
+        Ok(records) => Decision { records, response: Ok(()) },
+        Err(error) => Decision::unchanged(Err(error)),
+    }
+}
+
+fn records(
+    image: &MetadataImage,
+    request: &UndoRequest,
+    context: &Context<'_>,
+) -> Result<Vec<MetadataRecord>, ApiError> {
+    if !image.has_undo() {
+        let message = format!("The feature {UNDO_VERSION_FEATURE} is not finalized.");
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
+    let undo = image.undo();
+    Ok(match request {
+        UndoRequest::Hide { stamp, topic_id, part_of, starts } => {
+            hide::decide(image, stamp, *topic_id, *part_of, starts)?
+        }
+        UndoRequest::Note(stamp, loss) => {
+            // A broker repeats a request whose answer it has not got.
+            let is_known = undo.changes().any(|it| it.at_ms == stamp.at_ms && it.loss == *loss);
+            Vec::from_iter((!is_known).then(|| stamp.on(undo.next_id(), loss.clone(), Vec::new()).into()))
+        }
+        &UndoRequest::Started(broker, retention) => vec![StaticRetentionRecord { broker, retention }.into()],
+        UndoRequest::Revert(id, placement) => {
+            let change = find(image, *id)?;
+            let mut records = revert::decide(image, change, placement, context)?;
+            records.extend(end(image, [*id].into()));
+            records
+        }
+        &UndoRequest::Purge(id) => {
+            let purged = with_parts(image, find(image, id)?);
+            end(image, purged.flat_map(|change| hide::in_front_of(image, change)).chain([id]).collect())
+        }
+        &UndoRequest::Expire(now_ms) => end(image, undo.due(now_ms).into_iter().rev().take(MAX_EXPIRED).collect()),
+    })
+}
+
+fn find(image: &MetadataImage, id: ChangeId) -> Result<&Arc<UndoableChange>, ApiError> {
+    let change = image.undo().change(id).filter(|change| change.part_of().is_none());
+    change.ok_or_else(|| refused(format!("Change {id} is undone or final, or there has been none with that id.")))
+}
+
+/// A change, and the records that have expired because of it.
+fn with_parts<'a>(
+    image: &'a MetadataImage,
+    change: &'a Arc<UndoableChange>,
+) -> impl Iterator<Item = &'a Arc<UndoableChange>> {
+    image.undo().changes().filter(|it| it.id == change.id || it.part_of() == Some(change.id))
+}
+
+/// The records that end these changes and their parts.
+fn end(image: &MetadataImage, ids: BTreeSet<ChangeId>) -> Vec<MetadataRecord> {
+    let ended =
+        image.undo().changes().filter(|it| ids.contains(&it.id) || it.part_of().is_some_and(|id| ids.contains(&id)));
+    ended.map(|change| UndoRecord { id: change.id, change: None }.into()).collect()
+}
+
+fn refused(reason: impl Into<String>) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, reason.into())
+}

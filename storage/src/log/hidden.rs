@@ -1,0 +1,118 @@
+//! Records that clients no longer see, and that stay so that their deletion can be undone.
+//!
+//! The owner sets the visible start, and sets it again after a restart. Everything else in the log goes by the stored start.
+
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+
+use parking_lot::Mutex;
+use weir_protocol::ids::{LeaderEpoch, Offset};
+
+use super::state::State;
+use super::{Log, StorageError};
+use crate::segment::SegmentFile;
+
+/// The first records of a log, which are hidden.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Hidden {
+    /// The offset after them.
+    pub end: Offset,
+    /// Records of later leader epochs are not hidden, whatever their offsets are.
+    pub epoch: LeaderEpoch,
+    /// The time since when the first of them is hidden.
+    pub since_ms: i64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Hiding {
+    /// May be locked while the log's state is locked, not the other way round.
+    hidden: Mutex<Option<Hidden>>,
+    is_set: AtomicBool,
+    /// [`Hidden::end`], or the start of a later epoch if that is lower.
+    end: AtomicI64,
+}
+
+impl Hiding {
+    /// Follows a change of the leader epochs.
+    #[inline]
+    pub(super) fn publish(&self, state: &State) {
+        if self.is_set.load(Ordering::Acquire) {
+            self.update(Some(state), |_| {});
+        }
+    }
+
+    /// Without the `state`, the log must have no later epoch.
+    fn update(&self, state: Option<&State>, change: impl FnOnce(&mut Option<Hidden>)) {
+        let mut hidden = self.hidden.lock();
+        change(&mut hidden);
+        let end = hidden.map_or(Offset(0), |hidden| {
+            let epochs = state.map_or(&[][..], |state| state.epochs.entries());
+            let later = epochs.get(epochs.partition_point(|entry| entry.epoch <= hidden.epoch));
+            later.map_or(hidden.end, |later| later.start_offset.min(hidden.end))
+        });
+        self.end.store(end.get(), Ordering::Release);
+        self.is_set.store(hidden.is_some(), Ordering::Release);
+    }
+}
+
+impl Log {
+    /// Hides records, or shows them again. Waits for an append only if the log has a later leader epoch.
+    pub fn set_hidden(&self, hidden: Option<Hidden>) {
+        let has_later_epoch = hidden.is_some_and(|hidden| self.latest_epoch() > Some(hidden.epoch));
+        // A log whose disk does not answer serves no reader, and its next change corrects the end.
+        let state = has_later_epoch.then(|| self.lock_as_it_is().ok()).flatten();
+        self.hiding.update(state.as_deref(), |own| *own = hidden);
+    }
+
+    /// The offset below which clients see no record, on this disk or elsewhere; 0 if none is hidden.
+    #[inline]
+    pub fn hidden_end(&self) -> Offset {
+        match self.hiding.end.load(Ordering::Acquire) {
+            0 => Offset(0),
+            end => Offset(end).min(self.log_end_offset()),
+        }
+    }
+
+    /// The first offset on this disk that clients can read.
+    pub fn visible_start_offset(&self) -> Offset {
+        self.log_start_offset().max(self.hidden_end())
+    }
+
+    /// The size of the segments that have only hidden records, and the time since when they are hidden. A tiered log has
+    /// none: its segments leave the disk once they are uploaded.
+    pub(crate) fn hidden_segments(&self) -> Option<(u64, i64)> {
+        if !self.hiding.is_set.load(Ordering::Acquire) || self.config().local_retention.is_some() {
+            return None;
+        }
+        let since_ms = (*self.hiding.hidden.lock())?.since_ms;
+        let (_, bytes) = self.hidden_front(&*self.lock_as_it_is().ok()?);
+        (bytes > 0).then_some((bytes, since_ms))
+    }
+
+    /// Deletes those segments. Hidden records in the next one stay, because their removal would free nothing.
+    pub(crate) fn delete_hidden_segments(&self, now_ms: i64) -> Result<usize, StorageError> {
+        let (end, _) = self.hidden_front(&*self.lock_answering()?);
+        // It fails only after a truncation.
+        let _ = self.advance_log_start_offset(end);
+        self.delete_expired_segments(now_ms)
+    }
+
+    fn hidden_front(&self, state: &State) -> (Offset, u64) {
+        let end = self.hidden_end().min(state.high_watermark);
+        if end == state.log_end {
+            return (end, state.size_bytes());
+        }
+        let count = state.segment_index(end);
+        (state.base_offset_at(count), state.sealed[..count].iter().map(|sealed| u64::from(sealed.size)).sum())
+    }
+
+    /// Copies the segments with records from `offset` on into `folder`. Returns their size.
+    pub(crate) fn copy_tail(&self, offset: Offset, folder: &std::path::Path) -> std::io::Result<u64> {
+        let _segments = self.lock_segments()?;
+        let paths: Vec<_> = {
+            let state = self.lock_answering()?;
+            let views = (state.segment_index(offset)..=state.sealed.len()).map(|index| state.view(index));
+            views.filter(|view| view.size > 0).map(|view| view.segment.path(&state.dir, SegmentFile::Log)).collect()
+        };
+        paths.iter().filter_map(|path| Some(std::fs::copy(path, folder.join(path.file_name()?)))).sum()
+    }
+}
