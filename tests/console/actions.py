@@ -11,7 +11,7 @@ from harness import eventually
 class Case:
     """NAME in a text stands for the one name of the case's topic, group, subject or user; URL for a closed port."""
 
-    # Takes the cluster and the name. Its result is kept until the case ends.
+    # Takes the cluster and the name. Its result is kept until the case ends. A dictionary names parts of the address.
     prepare: Callable
     # The fields of the form, as a query.
     fields: str
@@ -34,6 +34,13 @@ def topic(cluster, name):
     cluster.weir("topic", "create", name)
     cluster.settle()
     cluster.produce(name, ["one"])
+
+
+def deleted_topic(cluster, name):
+    topic(cluster, name)
+    cluster.weir("topic", "delete", name)
+    cluster.settle()
+    return {"change": cluster.json("undo")[0]["id"]}
 
 
 def dead_letter_topic(cluster, name):
@@ -104,6 +111,7 @@ LOGIN = "WEIR_PASSWORD=a-new-password weir topic list --user NAME; echo $?"
 
 CASES = {
     "moves/{topic}/{partition}/cancel": Case(scenes.slow_move, "", "weir partition moves", destroys=True),
+    "undo/{change}": Case(deleted_topic, "", TOPICS),
     "new-topic": Case(nothing, "name=NAME", TOPICS, "Topic(Create)"),
     "topics/{topic}/change": Case(topic, "retention.ms=400d", "weir config get topic NAME"),
     "topics/{topic}/grow": Case(topic, "partitions=2", TOPICS, destroys=True),

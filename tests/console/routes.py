@@ -43,4 +43,4 @@ ACTIONS = [route for route in ROUTES if route.kind == "Action"]
 def all_called(name, **others):
     """Returns the names for `Route.address` in a cluster where everything has one name."""
     kinds = ("topic", "group", "queue", "delivery", "link", "transaction", "subject", "user", "client", "dashboard")
-    return dict.fromkeys(kinds, name) | {"broker": 1, "partition": 0, "offset": 0} | others
+    return dict.fromkeys(kinds, name) | {"broker": 1, "partition": 0, "offset": 0, "change": 1} | others

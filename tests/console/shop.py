@@ -52,7 +52,7 @@ NAMES = {
     "dashboard": "Sales",
 }
 # The routes that answer with a file or a stream.
-NO_PAGES = ("topics/{topic}/export",)
+NO_PAGES = ("topics/{topic}/export", "undo/{change}")
 # Forms that are filled in, and other states of pages.
 VARIANTS = {
     "topic-tiered": "topics/page-views",

@@ -150,11 +150,11 @@ def test_a_copied_topic_leads_only_those_to_its_link_who_may_see_it(cluster, nam
 @pytest.mark.parametrize("action", ACTIONS, ids=str)
 def test_an_action_has_an_effect_only_with_its_right(cluster, action):
     case, name = CASES[action.path], unique("own")
-    address = action.address(all_called(name))
     fields = dict(parse_qsl(case.fields.replace("NAME", name).replace("URL", cluster.closed_url)))
     needed = rights(action, case.needs)
     holder, lacking = with_only(cluster, *needed), [with_all_but(cluster, right) for right in needed[:2]]
-    _kept = case.prepare(cluster, name)
+    kept = case.prepare(cluster, name)
+    address = action.address(all_called(name, **(kept if isinstance(kept, dict) else {})))
 
     def state():
         cluster.settle()

@@ -31,6 +31,8 @@ from harness import PATIENCE_S, eventually
 FAST = {
     "bucket.upload.interval.ms": 1000,
     "bucket.sweep.interval.ms": 2000,
+    # The drills of backups begin where a deletion has become final. test_undo.py has the day before that.
+    "undo.retention.ms": 0,
     "log.retention.check.interval.ms": 500,
     "log.segment.delete.delay.ms": 100,
     "log.initial.task.delay.ms": 100,

@@ -13,6 +13,7 @@ has() { local command; for command in "$@"; do command -v "$command" >/dev/null 
 
 is_root() { [ "$(id -u)" -eq 0 ]; }
 has_postgres() { compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null; }
+has_faketime() { compgen -G '/usr/lib/*/faketime' >/dev/null; }
 may_use_apt() { has apt-get && is_root; }
 
 # missing_for PART... : names the tools of these parts that this machine lacks.
@@ -24,6 +25,7 @@ missing_for() {
         root) is_root || echo root ;;
         chromium) has chromium || may_use_apt || echo chromium ;;
         postgresql) has_postgres || may_use_apt || echo "postgresql (Debian's package)" ;;
+        faketime) has_faketime || may_use_apt || echo "libfaketime (Debian's package)" ;;
         micromamba) has micromamba || echo "micromamba (https://mamba.readthedocs.io tells how to install it)" ;;
         *) has "$tool" || echo "$tool" ;;
       esac
@@ -247,6 +249,9 @@ install_old_kafka() { from_maven tests/links/old-kafka/pom.xml old-kafka; }
 
 part drills python3 "pytest and a client, for drills (pip)"
 install_drills() { from_pip tests/drills drills; }
+
+part faketime faketime "libfaketime, which gives a node a wrong clock (on the machine, with apt-get)"
+install_faketime() { has_faketime || from_debian libfaketime; }
 
 part relay python3 "pytest and a client, for the relay (pip)"
 install_relay() { from_pip tests/relay relay; }

@@ -165,7 +165,7 @@ suite links-long run_long "links java old_kafka"
 suite drills-long run_long drills
 run_long() { run_pytest "$1" "${1%-long}" "${2:-}" -m long --capture=no; }
 
-suite drills run_drills drills
+suite drills run_drills drills faketime
 run_drills() {
   if [ -n "${WEIR_TESTS_RELAY:-}" ]; then
     run_pytest drills drills "${2:-test_drills.py}"

@@ -93,7 +93,7 @@ fn command(weir: &Weir, line: &str) -> (bool, String) {
 }
 
 #[test]
-fn the_number_of_partitions_changes_only_with_a_new_topic_and_then_for_the_coordinator_too() {
+fn the_topic_of_offsets_is_neither_extended_nor_deleted() {
     let dir = TempDir::new().expect("a directory");
     let (weir, mut wire) = start(&dir);
     wire.create_topics(&[NewTopic { name: TOPIC.to_owned(), partitions: 1, configs: &[] }]).expect("created");
@@ -101,11 +101,8 @@ fn the_number_of_partitions_changes_only_with_a_new_topic_and_then_for_the_coord
     let (succeeded, said) = command(&weir, "topic alter __consumer_offsets --partitions 3");
     assert!(!succeeded && said.contains("would lose those that exist"), "{said}");
 
-    assert_eq!(command(&weir, "topic delete __consumer_offsets --yes"), (true, String::new()));
-    wire.create_topics(&[NewTopic { name: OFFSETS.to_owned(), partitions: 3, configs: &[] }]).expect("created");
-    commit(&mut wire, "b");
-    // Its hash is 98.
-    assert_eq!(wire.fetch(OFFSETS, 2, 0, 1 << 20).expect("an answer").high_watermark, 1);
+    let (succeeded, said) = command(&weir, "topic delete __consumer_offsets --yes");
+    assert!(!succeeded && said.contains("has the offsets of all groups, and cannot be deleted"), "{said}");
 }
 
 #[test]

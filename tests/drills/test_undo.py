@@ -1,0 +1,473 @@
+"""Every deletion can be undone for a day: from Weir's commands and Kafka's admin client, with and without a bucket."""
+
+import os
+import pty
+import subprocess
+import time
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from confluent_kafka import OFFSET_INVALID, ConsumerGroupTopicPartitions, KafkaError, TopicPartition
+from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, OffsetSpec
+from harness import PATIENCE_S, eventually, unique
+from rig import TIERED, files_hold, values
+
+# The default day. The disk of the machine that runs the tests may be fuller than three quarters.
+UNDO = {"undo.retention.ms": None, "undo.max.disk.percent": 100}
+NO_BUCKET = UNDO | {"bucket.url": None}
+
+
+
+@pytest.fixture(scope="module", params=[(1, NO_BUCKET), (3, UNDO)], ids=["one node without a bucket", "three with one"])
+def cluster(module_site, request):
+    nodes, settings = request.param
+    started = module_site.start(nodes=nodes, settings=settings)
+    yield started
+    started.kill()
+
+
+class WeirCommands:
+    def __init__(self, cluster):
+        self.weir = cluster.weir
+
+    def delete(self, topic):
+        self.weir("topic", "delete", topic)
+
+    def trim(self, topic, before):
+        self.weir("topic", "trim", topic, "--before", before)
+
+    def alter(self, topic, key, value):
+        self.weir("topic", "alter", topic, "--set", f"{key}={value}")
+
+    def delete_group(self, group):
+        self.weir("group", "delete", group)
+
+    def reset(self, group, topic, offset):
+        self.weir("group", "reset", group, "--topic", topic, "--to", offset, "--execute")
+
+
+class KafkaAdmin:
+    def __init__(self, cluster):
+                self.admin = AdminClient(cluster.config({"client.id": "terraform"}))
+
+    def delete(self, topic):
+        results(self.admin.delete_topics([topic]))
+
+    def trim(self, topic, before):
+        # librdkafka does not repeat this request if a restart has changed the leader.
+        self.admin.list_topics(topic, PATIENCE_S)
+        (deleted,) = results(self.admin.delete_records([TopicPartition(topic, 0, before)]))
+        assert deleted.low_watermark == before
+
+    def alter(self, topic, key, value):
+        entry = ConfigEntry(key, str(value), incremental_operation=AlterConfigOpType.SET)
+        results(self.admin.incremental_alter_configs([ConfigResource("topic", topic, incremental_configs=[entry])]))
+
+    def delete_group(self, group):
+        results(self.admin.delete_consumer_groups([group]))
+
+    def reset(self, group, topic, offset):
+        results(self.admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, [TopicPartition(topic, 0, offset)])]))
+
+
+@pytest.fixture(params=[WeirCommands, KafkaAdmin])
+def tool(cluster, request):
+    return request.param(cluster)
+
+
+def results(futures):
+    return [future.result(PATIENCE_S) for future in futures.values()]
+
+
+def change_of(cluster, subject):
+    """The newest change that names the subject."""
+    cluster.settle()
+    return next((change for change in cluster.json("undo") if subject in change["change"].split()), None)
+
+
+def undo(cluster, subject, *flags):
+    said = cluster.weir("undo", change_of(cluster, subject)["id"], *flags)
+    cluster.settle()
+    return said
+
+
+def offset_at(cluster, topic, spec):
+    admin = AdminClient(cluster.config())
+    return results(admin.list_offsets({TopicPartition(topic, 0): spec}))[0].offset
+
+
+def start_of(cluster, topic):
+    return offset_at(cluster, topic, OffsetSpec.earliest())
+
+
+def consume_as(cluster, group, topic, count):
+    """Has a member of the group read so many records, commit, and leave."""
+    with closing(cluster.consumer(group)) as consumer:
+        consumer.subscribe([topic])
+        messages = consumer.consume(count, PATIENCE_S)
+        assert len(messages) == count
+        consumer.commit(messages[-1], asynchronous=False)
+
+
+def committed(cluster, group, topic):
+    with closing(cluster.consumer(group)) as consumer:
+        return consumer.committed([TopicPartition(topic, 0)], PATIENCE_S)[0].offset
+
+
+def on_disk(cluster, text):
+    return any(files_hold(node.data.glob("*/*.log*"), text) for node in cluster.nodes.values())
+
+
+def restart(cluster):
+    cluster.kill()
+    cluster.start()
+
+
+def test_a_deleted_topic_comes_back_with_its_settings_and_its_groups_offsets(cluster, tool):
+    topic, group = cluster.create(unique("orders"), {"max.message.bytes": 777_777}, partitions=2), unique("billing")
+    written = cluster.write(topic, values("order", 100))
+    consume_as(cluster, group, topic, 40)
+
+    tool.delete(topic)
+    eventually(lambda: change_of(cluster, topic)["records"] == 100)
+    assert topic not in cluster.weir("topic", "list") and committed(cluster, group, topic) == OFFSET_INVALID
+    assert change_of(cluster, topic)["client_id"] == ("terraform" if isinstance(tool, KafkaAdmin) else "weir")
+    restart(cluster)
+
+    assert f"topic {topic} is back, with 100 records" in undo(cluster, topic)
+    assert cluster.read(topic) == written and cluster.read(topic, 1) == []
+    assert committed(cluster, group, topic) == 40
+    assert "777777" in str(cluster.json("config", "get", "topic", topic, "max.message.bytes"))
+    written += cluster.write(topic, values("later", 5))
+    restart(cluster)
+    assert cluster.read(topic) == written and change_of(cluster, topic) is None
+
+
+def test_a_topic_whose_name_is_taken_comes_back_beside_the_new_one_or_in_its_place(cluster):
+    topic, group = cluster.create(unique("orders")), unique("billing")
+    former = cluster.write(topic, values("former", 30))
+    consume_as(cluster, group, topic, 20)
+    cluster.weir("topic", "delete", topic)
+    new = cluster.write(cluster.create(topic), values("new", 10))
+    consume_as(cluster, group, topic, 3)
+    assert cluster.read(topic) == new
+
+    status, said = cluster.attempt("undo", change_of(cluster, topic)["id"])
+    assert status == 1 and f"--as {topic}-before" in said and "--replace" in said
+    undo(cluster, topic, "--replace")
+    assert cluster.read(topic) == former and committed(cluster, group, topic) == 20
+
+    undo(cluster, topic, "--as", f"{topic}-new")
+    assert cluster.read(f"{topic}-new") == new and committed(cluster, group, f"{topic}-new") == 3
+    assert cluster.read(topic) == former
+
+
+def test_a_trim_hides_records_as_kafka_deletes_them_and_is_undone(cluster, tool):
+    topic = cluster.create(unique("orders"))
+    written = cluster.write(topic, values("order", 100))
+    tool.trim(topic, 60)
+    for _ in range(2):
+        assert cluster.read(topic) == written[60:] and start_of(cluster, topic) == 60
+        assert offset_at(cluster, topic, OffsetSpec.for_timestamp(1)) == 60
+        with closing(cluster.consumer("unused", {"auto.offset.reset": "error"})) as consumer:
+            consumer.assign([TopicPartition(topic, 0, 10)])
+            assert consumer.poll(PATIENCE_S).error().code() == KafkaError._AUTO_OFFSET_RESET
+        restart(cluster)
+
+    first = change_of(cluster, topic)
+    tool.trim(topic, 80)
+    status, said = cluster.attempt("undo", first["id"])
+    assert status == 1 and "Undo that one first" in said
+    undo(cluster, topic)
+    assert cluster.read(topic) == written[60:]
+    assert "with 60 records" in undo(cluster, topic)
+    assert cluster.read(topic) == written
+
+
+def test_a_shortened_retention_is_undone(cluster, tool):
+    topic = cluster.create(unique("orders"), {"retention.ms": 999_999_999})
+    written = cluster.write(topic, values("order", 100))
+    tool.alter(topic, "retention.ms", 7)
+    eventually(lambda: start_of(cluster, topic) == 100)
+    restart(cluster)
+    assert cluster.read(topic) == [] and change_of(cluster, topic)["records"] == 100
+
+    undo(cluster, topic)
+    assert cluster.read(topic) == written
+    assert "999999999" in str(cluster.json("config", "get", "topic", topic, "retention.ms"))
+
+
+def test_compaction_waits_while_its_change_can_be_undone(cluster, tool):
+    eager = {"segment.ms": 100, "min.cleanable.dirty.ratio": 0, "max.compaction.lag.ms": 100}
+    topic, witness = (cluster.create(unique("orders"), eager) for _ in range(2))
+    for name in (topic, witness):
+        written = cluster.write(name, values("order", 100), key=b"one")
+        tool.alter(name, "cleanup.policy", "compact")
+    undo(cluster, witness, "--purge")
+    eventually(lambda: cluster.read(witness) == written[-1:])
+
+    assert cluster.read(topic) == written
+    cluster.weir("topic", "restore", topic)
+    assert cluster.read(topic) == written
+    assert "compact" not in cluster.weir("config", "get", "topic", topic, "cleanup.policy").split()
+
+
+def test_a_deleted_group_and_a_reset_are_undone(cluster, tool):
+    topic, group = cluster.create(unique("orders")), unique("billing")
+    cluster.write(topic, values("order", 100))
+    consume_as(cluster, group, topic, 40)
+
+    tool.reset(group, topic, 90)
+    assert committed(cluster, group, topic) == 90
+    undo(cluster, group)
+    assert committed(cluster, group, topic) == 40
+
+    tool.delete_group(group)
+    assert committed(cluster, group, topic) == OFFSET_INVALID
+    undo(cluster, group)
+    assert committed(cluster, group, topic) == 40
+
+
+def test_purge_removes_the_records_at_once(cluster):
+    deleted, trimmed = (cluster.create(unique("people")) for _ in range(2))
+    for topic in (deleted, trimmed):
+        cluster.write(topic, [f"personal {topic}".encode()])
+        assert on_disk(cluster, f"personal {topic}".encode())
+    cluster.weir("topic", "delete", deleted, "--purge")
+    cluster.weir("topic", "trim", trimmed, "--before", "latest", "--purge")
+    for topic in (deleted, trimmed):
+        eventually(lambda topic=topic: not on_disk(cluster, f"personal {topic}".encode()))
+        assert change_of(cluster, topic) is None
+
+
+def test_records_that_are_only_in_the_bucket_outlast_the_backups(site):
+    cluster = site.start(settings=UNDO | {"bucket.backup.retention.ms": 0})
+    written = {}
+    for topic in ("deleted", "trimmed", "expired", "purged"):
+        written[topic] = cluster.write(cluster.create(topic, TIERED), values(topic, 50))
+        cluster.until_uploaded(topic, off_disk=True)
+    cluster.weir("topic", "delete", "deleted")
+    cluster.weir("topic", "trim", "trimmed", "--before", 30)
+    cluster.weir("topic", "alter", "expired", "--set", "retention.ms=1000")
+    eventually(lambda: start_of(cluster, "expired") == 50)
+    assert cluster.read("trimmed") == written["trimmed"][30:]
+    assert offset_at(cluster, "trimmed", OffsetSpec.for_timestamp(1)) == 30
+    # A sweep has run once these records have left the bucket.
+    cluster.weir("topic", "delete", "purged", "--purge")
+    eventually(lambda: not site.bucket.holds(b"purged-0"))
+    restart(cluster)
+
+    for topic in ("deleted", "trimmed", "expired"):
+        undo(cluster, topic)
+        assert cluster.read(topic) == written[topic]
+
+
+def test_a_broker_that_was_stopped_during_the_deletion_hides_its_replica_too(site):
+    cluster = site.start(nodes=3, settings=NO_BUCKET)
+    written = cluster.write(cluster.create("orders"), values("order", 100))
+    cluster.nodes[3].stop()
+    cluster.weir("topic", "delete", "orders")
+    cluster.start()
+    eventually(lambda: list(cluster.nodes[3].data.glob("orders-0.*-hidden")))
+    # The two others lose theirs, and the longest log leads.
+    cluster.stop()
+    for node in (cluster.nodes[1], cluster.nodes[2]):
+        for file in node.data.glob("orders-0.*-hidden/*.log"):
+            file.write_bytes(b"")
+        for note in node.data.glob("orders-0.*-hidden/hidden.checkpoint"):
+            note.unlink()
+    cluster.start()
+
+    undo(cluster, "orders")
+    assert cluster.read("orders") == written
+    eventually(lambda: all(b"order-99" in node.segments("orders") for node in cluster.nodes.values()))
+
+
+def test_the_day_ends_and_shortening_it_is_itself_a_change(site):
+    cluster = site.start(settings=NO_BUCKET | {"undo.retention.ms": 6000})
+    for topic in ("deleted", "trimmed", "expired"):
+        cluster.write(cluster.create(topic), values(topic, 10))
+    cluster.weir("config", "set", "brokers", "undo.retention.ms=0")
+    cluster.weir("topic", "delete", "deleted")
+    cluster.weir("topic", "trim", "trimmed", "--before", 10)
+    cluster.weir("topic", "alter", "expired", "--set", "retention.ms=1")
+    assert len(cluster.json("undo")) == 4 and on_disk(cluster, b"deleted-9")
+
+    eventually(lambda: cluster.json("undo") == [])
+    eventually(lambda: not any(on_disk(cluster, f"{topic}-9".encode()) for topic in ("deleted", "trimmed", "expired")))
+    cluster.weir("topic", "delete", "trimmed")
+    assert cluster.json("undo") == []
+
+
+def test_a_disk_that_needs_room_gives_up_hidden_records_and_undo_says_so(site):
+    cluster = site.start(settings=NO_BUCKET)
+    for topic in ("deleted", "trimmed"):
+        cluster.write(cluster.create(topic), values(topic, 10))
+    cluster.weir("topic", "delete", "deleted")
+    cluster.weir("topic", "trim", "trimmed", "--before", 10)
+    cluster.configure({"undo.max.disk.percent": 0})
+    restart(cluster)
+
+    eventually(lambda: not on_disk(cluster, b"deleted-9") and not on_disk(cluster, b"trimmed-9"))
+    assert change_of(cluster, "deleted")["records"] == 0
+    assert "10 of its records have been removed" in cluster.attempt("undo", change_of(cluster, "trimmed")["id"])[1]
+
+
+def test_the_purges_of_kafka_streams_are_not_kept(site):
+    cluster = site.start(settings=NO_BUCKET)
+    topic = cluster.create("shop-orders-repartition")
+    cluster.write(topic, values("between", 10))
+    KafkaAdmin(cluster).trim(topic, 10)
+    eventually(lambda: not on_disk(cluster, b"between-9"))
+    assert cluster.json("undo") == []
+
+
+def test_one_brokers_file_deletes_nothing_and_a_change_of_all_is_undone(site):
+    cluster = site.start(nodes=3, settings=NO_BUCKET | {"log.retention.ms": -1})
+    topic = cluster.create("orders", partitions=3)
+    written = [cluster.write(topic, values("order", 10), partition) for partition in range(3)]
+    cluster.nodes[3].stop()
+    cluster.nodes[3].settings["log.retention.ms"] = 1
+    cluster.start()
+    cluster.weir("partition", "elect")
+    cluster.until_health(False, "keep less than those of broker", "log.retention.ms=-1")
+    # A topic with a retention of its own shows that each broker has checked its logs.
+    witness = cluster.create("witness", {"retention.ms": 1}, partitions=3)
+    for partition in range(3):
+        cluster.write(witness, [b"witness"], partition)
+    eventually(lambda: not on_disk(cluster, b"witness" + b"\0"))
+    assert [cluster.read(topic, partition) for partition in range(3)] == written
+
+    cluster.configure({"log.retention.ms": 1})
+    restart(cluster)
+    eventually(lambda: all(cluster.read(topic, partition) == [] for partition in range(3)))
+    undo(cluster, "log.retention.ms")
+    assert [cluster.read(topic, partition) for partition in range(3)] == written
+
+
+def own_clock(node):
+    """Gives a node a wall clock of its own, from its next start. Returns the function that sets it, as in `clock("+8d")`."""
+    (library,) = Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    file = node.folder / "clock"
+    node.variables |= {"LD_PRELOAD": str(library), "FAKETIME_TIMESTAMP_FILE": str(file), "FAKETIME_CACHE_DURATION": "1"}
+    node.variables |= {"FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1"}
+
+    def set_to(offset):
+        file.with_suffix(".new").write_text(offset + "\n")
+        file.with_suffix(".new").rename(file)
+
+    set_to("+0")
+    return set_to
+
+
+needs_faketime = pytest.mark.skipif(not list(Path("/usr/lib").glob("*/faketime")), reason="needs Debian's libfaketime")
+
+
+@needs_faketime
+@pytest.mark.parametrize("is_restarted", [False, True], ids=["while it runs", "at its start"])
+def test_one_wrong_clock_of_three_deletes_nothing(site, is_restarted):
+    cluster = site.cluster(nodes=3, settings=NO_BUCKET)
+    clock = own_clock(cluster.nodes[1])
+    cluster.start()
+    topic = cluster.create("orders", partitions=3)
+    written = [cluster.write(topic, values("order", 10), partition) for partition in range(3)]
+    cluster.write(cluster.create("deleted"), values("deleted", 10))
+    cluster.weir("topic", "delete", "deleted")
+    if is_restarted:
+        cluster.nodes[1].stop()
+    clock("+8d")
+    cluster.start()
+    cluster.weir("partition", "elect")
+    cluster.until_health(False, "ahead of the other brokers' clocks")
+    # Several checks of retention.
+    time.sleep(2)
+
+    clock("+0")
+    cluster.until_health(True)
+    assert [cluster.read(topic, partition) for partition in range(3)] == written
+    assert change_of(cluster, "deleted")["records"] == 10
+
+
+@needs_faketime
+def test_a_jump_of_a_lone_brokers_clock_is_undone(site):
+    cluster = site.cluster(settings=NO_BUCKET)
+    clock = own_clock(cluster.nodes[1])
+    cluster.start()
+    written = cluster.write(cluster.create("orders"), values("order", 10))
+    clock("+8d")
+    eventually(lambda: start_of(cluster, "orders") == 10)
+    status, said = cluster.attempt("undo", change_of(cluster, "clock")["id"])
+    assert status == 1 and "set it right first" in said
+
+    clock("+0")
+    eventually(lambda: cluster.attempt("undo", change_of(cluster, "clock")["id"])[0] == 0)
+    assert cluster.read("orders") == written
+
+
+def test_users_acls_and_quotas_come_back_and_only_an_operator_sees_the_changes_of_others(site):
+    cluster = site.start(settings=NO_BUCKET, secured=True)
+    ada = cluster.user("--topic orders --operation all")
+    cluster.weir("quota", "set", "--for-user", ada.name, "producer_byte_rate=1000000")
+    before = [cluster.json(kind, "list") for kind in ("user", "acl", "quota")]
+    cluster.weir("topic", "delete", cluster.create("orders"))
+    assert cluster.json("undo", user=ada) == []
+    assert "another user's" in cluster.attempt("undo", change_of(cluster, "orders")["id"], user=ada)[1]
+    undo(cluster, "orders")
+
+    cluster.weir("topic", "delete", "orders", user=ada)
+    (own,) = cluster.json("undo", user=ada)
+    assert own["user"] == ada.name
+    assert cluster.attempt("undo", own["id"], "--as", "public", user=ada)[0] == 1
+    cluster.weir("undo", own["id"], user=ada)
+
+    cluster.weir("quota", "delete", "--for-user", ada.name, "producer_byte_rate")
+    cluster.weir("acl", "delete", ada.name, "--yes")
+    cluster.weir("user", "delete", ada.name)
+    for change in cluster.json("undo"):
+        cluster.weir("undo", change["id"])
+    assert [cluster.json(kind, "list") for kind in ("user", "acl", "quota")] == before
+    assert "orders" in cluster.weir("topic", "list", user=ada)
+
+
+def test_an_unclean_election_sets_the_truncated_records_aside(site):
+    cluster = site.start(nodes=5, settings=NO_BUCKET)
+    admin = AdminClient(cluster.config())
+    results(admin.create_topics([NewTopic("orders", 1, replica_assignment=[[4, 5]], config={"min.insync.replicas": "1"})]))
+    cluster.write("orders", values("both", 10))
+    cluster.nodes[5].stop()
+    cluster.write("orders", values("only-one", 10))
+    cluster.nodes[4].stop()
+    cluster.nodes[5].start()
+    eventually(lambda: cluster.attempt("partition", "elect", "orders-0", "--unclean")[0] == 0)
+    cluster.write("orders", values("later", 1))
+    cluster.start()
+
+    eventually(lambda: b"later-0" in cluster.nodes[4].segments("orders"))
+    assert files_hold(cluster.nodes[4].data.glob("orders-0.*-hidden/*.log"), b"only-one-9")
+
+
+@pytest.mark.parametrize(
+    ("command", "question"),
+    [
+        ("topic delete orders", "delete orders and all 25 records in it?"),
+        ("topic trim orders --before 10", "delete the oldest 10 records of topic orders?"),
+        ("topic alter orders --set retention.ms=7", "of which 25 records are older by now?"),
+        ("config set topic orders cleanup.policy=compact", "which has 25 records?"),
+        ("config set brokers bucket.backup.retention.ms=7", "so that less is kept?"),
+    ],
+)
+def test_a_terminal_is_asked_also_through_a_wrapper(site, command, question):
+    cluster = site.start(settings=NO_BUCKET)
+    written = cluster.write(cluster.create("orders"), values("order", 25))
+    person, terminal = pty.openpty()
+    os.write(person, b"n\n")
+    wrapper = ["timeout", str(PATIENCE_S), "sh", "-c", f'"$0" {command} --bootstrap {cluster.bootstrap}; exit $?', cluster.binary]
+    status = subprocess.run(wrapper, stdin=terminal, stderr=terminal, check=False).returncode
+    screen = " ".join(os.read(person, 4096).decode().split())
+    os.close(person)
+    os.close(terminal)
+
+    assert status == 1 and question in screen, screen
+    assert f"at {cluster.bootstrap}:" in screen and "`weir undo` takes this back for" in screen
+    assert cluster.read("orders") == written and cluster.json("undo") == []
