@@ -1,8 +1,12 @@
 //! The settings that decide what is deleted, and their order from keeping less to keeping more.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
-use crate::image::ResourceConfigs;
+/// The settings of a topic or of brokers, by their keys.
+type Configs = BTreeMap<Arc<str>, Arc<str>>;
 
 /// The keys of [`Retention`] on a topic: age, size and policy.
 const TOPIC_KEYS: [&str; 3] = ["retention.ms", "retention.bytes", "cleanup.policy"];
@@ -48,12 +52,12 @@ impl Retention {
     }
 
     /// The retention of a topic that has these defaults and its own `set`.
-    pub fn on_topic(self, set: Option<&ResourceConfigs>) -> Self {
+    pub fn on_topic(self, set: Option<&Configs>) -> Self {
         set.map_or(self, |set| self.with(set, TOPIC_KEYS))
     }
 
     /// These defaults under the dynamic settings of one broker, or of all.
-    pub fn on_brokers(self, set: Option<&ResourceConfigs>) -> Self {
+    pub fn on_brokers(self, set: Option<&Configs>) -> Self {
         let Some(set) = set else { return self };
         Self {
             undo_ms: limit_in(set, UNDO_KEY).unwrap_or(self.undo_ms),
@@ -62,7 +66,7 @@ impl Retention {
         }
     }
 
-    fn with(self, set: &ResourceConfigs, [ms, bytes, policy]: [&str; 3]) -> Self {
+    fn with(self, set: &Configs, [ms, bytes, policy]: [&str; 3]) -> Self {
         let has = |word| set.get(policy).map(|policy| policy.split(',').any(|given| given.trim() == word));
         Self {
             ms: limit_in(set, ms).unwrap_or(self.ms),
@@ -115,6 +119,6 @@ impl Retention {
     }
 }
 
-fn limit_in(set: &ResourceConfigs, key: &str) -> Option<i64> {
+fn limit_in(set: &Configs, key: &str) -> Option<i64> {
     set.get(key)?.trim().parse().ok().map(Retention::limit)
 }

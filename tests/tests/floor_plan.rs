@@ -39,7 +39,7 @@ const CRATES: [&str; 25] = [
 ];
 
 /// The broker's rooms. Each imports only those before it.
-const BROKER_ROOMS: [&str; 17] = [
+const BROKER_ROOMS: [&str; 18] = [
     "net",
     "process",
     "security",
@@ -56,6 +56,7 @@ const BROKER_ROOMS: [&str; 17] = [
     "console",
     "deliveries",
     "broker",
+    "undo",
     "api",
 ];
 

@@ -1,6 +1,6 @@
 //! The clock by which records, offsets and backups expire. No single wrong wall clock moves it ahead.
 //!
-//! It runs with the monotonic clock from the last time that was trusted. `crate::undo` sets that time: to the median of the
+//! It runs with the monotonic clock from the last time that was trusted. `broker/undo` sets that time: to the median of the
 //! brokers' clocks, or on a lone broker to its own, once a jump is stored as a change that can be undone.
 
 use std::time::Instant;
