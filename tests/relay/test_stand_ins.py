@@ -32,13 +32,13 @@ BROKER_LOGINS = {
 
 @pytest.fixture(scope="module")
 def uneven(tmp_path_factory):
-    """Its brokers log in to each other for short sessions, and only node 2 has a retention time."""
+    """Its brokers log in to each other for short sessions, and check a retention of a day often."""
     with Bucket() as bucket:
         settings = BROKER_LOGINS | {"log.retention.check.interval.ms": 100}
         region = Region(tmp_path_factory.mktemp("uneven"), bucket, False, settings)
         for node in region.brokers:
             node.settings["listeners"] += f",BROKERS://127.0.0.1:{region.free_port()}"
-            node.settings["log.retention.ms"] = 86_400_000 if node.id == 2 else -1
+            node.settings["log.retention.ms"] = 86_400_000
         with region:
             yield region
 

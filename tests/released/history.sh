@@ -28,7 +28,7 @@ eventually answers || fail "the node does not answer"
 if [ "$mode" = write ]; then
   {
     # The feature level of the stop checkpoint needs 10,000 partitions once.
-    w topic create passing --partitions 10000; sleep 20; w topic delete passing --yes; eventually is_removed
+    w topic create passing --partitions 10000; sleep 20; w topic delete passing --purge --yes; eventually is_removed
     w topic create many --partitions 300; seq -f '%g:value' 3000 | w produce many --key-separator :
     w topic create gone; seq 100 | w produce gone
     declare_topics kept pruned; w apply "$work/shop.yaml"
@@ -37,7 +37,7 @@ if [ "$mode" = write ]; then
     accounts 1 3 2; w produce accounts -k 20 --tombstone; eventually has_rows 19 || fail "rows of the mirror: $(rows)"
     w backup create
   } >&2
-  records many; records gone; w topic delete gone --yes >&2
+  records many; records gone; w topic delete gone --purge --yes >&2
   kill $pid; wait $pid; rm "$work"/{node.log,shop.yaml}; [ -e "$work/data/stop-checkpoint" ] || { echo "no stop checkpoint" >&2; exit 1; }
   exit
 fi

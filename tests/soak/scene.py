@@ -21,6 +21,7 @@ EXPIRY = {
     "log.segment.delete.delay.ms": 1_000,
     "log.cleaner.delete.retention.ms": 60_000,
     "offsets.retention.minutes": 1,
+    "undo.retention.ms": 60_000,
     "offsets.retention.check.interval.ms": 10_000,
     "producer.id.expiration.ms": 120_000,
     "transactional.id.expiration.ms": 120_000,

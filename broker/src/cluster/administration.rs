@@ -22,7 +22,7 @@ use weir_protocol::ids::BrokerId;
 use weir_quorum::Controller;
 
 use crate::cluster::client_address::ClientAddresses;
-use crate::cluster::expiry_clock::ExpiryClock;
+use crate::cluster::expiry_clock::{ExpiryClock, Source};
 use crate::cluster::reconfigure::Reconfigurer;
 use crate::metering::quota::Quotas;
 use crate::metering::request_metrics::RequestMetrics;
@@ -104,8 +104,10 @@ impl Administration {
     /// The stamp of a change that is made now, if it can be undone.
     pub fn stamp(&self, by: Actor) -> Option<Stamp> {
         let undo_ms = self.undo_ms();
-        // A clock that is behind must not make the change final at once.
-        let at_ms = now_ms().max(self.clock.trusted_ms());
+        // A wrong clock must make the change final neither at once nor never.
+        let is_outvoted = self.clock.source() == Some(Source::Median) && self.clock.is_wrong();
+        let trusted_ms = self.clock.trusted_ms();
+        let at_ms = if is_outvoted { trusted_ms } else { now_ms().max(trusted_ms) };
         (undo_ms > 0).then(|| Stamp { by, at_ms, until_ms: at_ms.saturating_add(undo_ms) })
     }
 

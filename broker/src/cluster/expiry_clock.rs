@@ -20,20 +20,30 @@ pub struct ExpiryClock(Mutex<Anchor>);
 struct Anchor {
     at: Instant,
     trusted_ms: i64,
-    /// Whether the time was set in this process. Before that, it is only known not to be ahead.
-    is_set: bool,
+    /// `None` until the time is set in this process. Before that, it is only known not to be ahead.
+    source: Option<Source>,
+}
+
+/// The clocks from which the trusted time was taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    /// This broker's alone.
+    Own,
+    /// Those of several brokers.
+    Median,
 }
 
 impl ExpiryClock {
     /// A clock that continues from the last time at which the node is known to have run.
     pub fn since(last_run_ms: Option<i64>) -> Self {
         let trusted_ms = now_ms().min(last_run_ms.unwrap_or(i64::MAX));
-        Self(Mutex::new(Anchor { at: Instant::now(), trusted_ms, is_set: false }))
+        Self(Mutex::new(Anchor { at: Instant::now(), trusted_ms, source: None }))
     }
 
     /// The time by which data are removed.
     pub fn expiry_ms(&self, image: &MetadataImage) -> i64 {
-        self.visible_ms().saturating_sub(image.undo().skipped_ms())
+        let visible_ms = self.visible_ms();
+        visible_ms.saturating_sub(image.undo().skipped_ms(visible_ms))
     }
 
     /// The time by which records expire for clients.
@@ -48,8 +58,11 @@ impl ExpiryClock {
 
     /// The time by which the wall clock is ahead of the trusted one. `None` until that is set.
     pub(crate) fn ahead_ms(&self) -> Option<i64> {
-        let is_set = self.0.lock().is_set;
-        is_set.then(|| now_ms().saturating_sub(self.trusted_ms()))
+        self.source().map(|_| now_ms().saturating_sub(self.trusted_ms()))
+    }
+
+    pub(crate) fn source(&self) -> Option<Source> {
+        self.0.lock().source
     }
 
     /// Whether the wall clock is known to be wrong, or has just jumped.
@@ -57,7 +70,7 @@ impl ExpiryClock {
         self.ahead_ms().is_some_and(|ahead_ms| ahead_ms.saturating_abs() > MAX_ERROR_MS)
     }
 
-    pub(crate) fn set(&self, trusted_ms: i64) {
-        *self.0.lock() = Anchor { at: Instant::now(), trusted_ms, is_set: true };
+    pub(crate) fn set(&self, trusted_ms: i64, source: Source) {
+        *self.0.lock() = Anchor { at: Instant::now(), trusted_ms, source: Some(source) };
     }
 }

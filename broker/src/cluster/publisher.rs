@@ -3,6 +3,7 @@
 //! Only the table of partitions is updated on the controller's thread, so that an answered change is visible here.
 //! Roles follow on the replicas' thread, files and coordinators on a thread of their own, each in the order of the changes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::Instant;
@@ -14,7 +15,6 @@ use weir_controller::record::{ConfigResourceType, Loss};
 use weir_coordinator::DeletedTopic;
 use weir_protocol::ids::BrokerId;
 use weir_protocol::messages::StrBytes;
-use weir_protocol::ordered::Ordered;
 use weir_quorum::MetadataPublisher;
 
 use crate::cluster::departures::Departures;
@@ -45,15 +45,16 @@ impl MetadataPublisher for Publisher {
         let config_of = |topic: &str| topic_config(self.id, &self.settings, image, topic);
         let change = self.partitions.apply(delta, image, config_of);
         self.apply_configs(delta, image);
-        // A coordinator also hears of a topic that is back, and of one whose deletion has become final.
-        let undoable = delta.undoable.iter().filter_map(|change| match &change.loss {
-            Loss::Topic { topic_id, name } => Some((*topic_id, name)),
+        // A coordinator also hears of a topic that is back, and of one whose deletion has become final. But not by its name,
+        // which another topic may have by now.
+        let undoable = delta.undoable.iter().filter_map(|change| match change.loss {
+            Loss::Topic { topic_id, .. } => Some((topic_id, "")),
             _ => None,
         });
-        let deleted = delta.deleted_topics().map(|topic| (topic.id, &topic.name)).chain(undoable).into_set();
-        let deleted =
-            deleted.into_iter().map(|(id, name)| DeletedTopic { name: StrBytes::from_string(name.to_string()), id });
-        let deleted: Vec<_> = deleted.collect();
+        let names = BTreeMap::from_iter(undoable.chain(delta.deleted_topics().map(|topic| (topic.id, &*topic.name))));
+        let deleted = Vec::from_iter(
+            names.into_iter().map(|(id, name)| DeletedTopic { name: StrBytes::from_string(name.to_owned()), id }),
+        );
         let removed = change.removed.iter().cloned().map(FileTask::Delete);
         let forget = (!deleted.is_empty()).then_some(FileTask::ForgetTopics(deleted));
         let created = change.created.iter().cloned().map(FileTask::Open);

@@ -12,6 +12,7 @@ use weir_protocol::clock::now_ms;
 
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
+use crate::cluster::expiry_clock::Source;
 
 /// A lone broker takes a smaller step of its clock as it comes. A restart looks like a step too.
 const MIN_JUMP_MS: i64 = 3_600_000;
@@ -22,16 +23,20 @@ const MAX_DRIFT_MS: i64 = 1_000;
 pub(super) async fn settle(broker: &Broker) -> bool {
     let node = &broker.administration;
     if !broker.image().has_undo() {
-        node.clock.set(now_ms());
+        node.clock.set(now_ms(), Source::Own);
         return true;
     }
     let is_told = tell_retention(node).await;
     let has_drifted = node.clock.ahead_ms().is_none_or(|ahead_ms| ahead_ms.saturating_abs() > MAX_DRIFT_MS);
-    if !has_drifted {
+    let source = if broker.image().broker_count() > 1 { Source::Median } else { Source::Own };
+    if !has_drifted && node.clock.source() == Some(source) {
         return is_told;
     }
-    let trusted_ms = if broker.image().broker_count() > 1 { median_ms(broker).await } else { own_ms(node).await };
-    trusted_ms.inspect(|trusted_ms| node.clock.set(*trusted_ms)).is_some() && is_told && !node.clock.is_wrong()
+    let trusted_ms = match source {
+        Source::Median => median_ms(broker).await,
+        Source::Own => own_ms(node).await,
+    };
+    trusted_ms.inspect(|trusted_ms| node.clock.set(*trusted_ms, source)).is_some() && is_told && !node.clock.is_wrong()
 }
 
 /// The driving broker also ends the entries of brokers that have left.

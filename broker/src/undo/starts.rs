@@ -5,9 +5,11 @@ use std::sync::Arc;
 use weir_config::in_metadata::visible_log_config;
 use weir_controller::decide::{NewStart, Stamp, UndoRequest};
 use weir_controller::image::MetadataImage;
+use weir_controller::record::VisibleStart;
 use weir_private::undo::ChangeId;
 use weir_protocol::error_code::ErrorCode;
 use weir_protocol::ids::{LeaderEpoch, Offset, TopicId};
+use weir_storage::log::Log;
 
 use crate::broker::Broker;
 use crate::durability::tiering::{WholeLog, on_disk};
@@ -46,7 +48,7 @@ pub(super) async fn hide_expired(broker: &Broker, image: &MetadataImage) {
         let Some(cause) = image.undo().shortening(topic.id) else { continue };
         let Some(state) = broker.partitions.topic_state(topic.id) else { continue };
         let config = Arc::new(visible_log_config(broker.id(), broker.settings(), image, &topic.name));
-        if *config == state.config.load().log && image.undo().skipped_ms() == 0 {
+        if *config == state.config.load().log && image.undo().skipped_ms(now_ms) == 0 {
             continue;
         }
         let mut starts = Vec::new();
@@ -73,6 +75,12 @@ pub(super) async fn release(broker: &Broker, image: &MetadataImage) {
         // The log may hide more than `image` knows, and that is not final.
         let kept =
             image.undo().first_kept(topic_id, index).map_or(visible.offset, |(first, _)| first.min(visible.offset));
+        // Uploads make room in a tiered log. If they are stuck, only its deletion does.
+        let is_stuck = partition.is_tiered()
+            && log.context().is_tight()
+            && partition.pointer().is_none_or(|pointer| pointer.end.offset < log.hidden_end());
+        let kept = if is_stuck { visible.offset } else { kept };
+        follow_lost_end(broker, &partition, &log, visible).await;
         let before = kept.min(log.hidden_end()).min(log.high_watermark());
         if before <= partition.log_start(log.log_start_offset())
             || partition.check_leadership(LeaderEpoch::NONE).is_err()
@@ -87,5 +95,18 @@ pub(super) async fn release(broker: &Broker, image: &MetadataImage) {
             }
         }
         on_disk(move || partition.delete_records(before)).await;
+    }
+}
+
+/// Lowers the visible start of a log that has lost its end and continued below that start, as after an unclean election. Only
+/// the leader epochs tell the new records from the hidden ones, and a tiered log forgets its oldest epochs.
+async fn follow_lost_end(broker: &Broker, partition: &Partition, log: &Log, visible: VisibleStart) {
+    let offset = log.hidden_end();
+    if (Offset(1)..visible.offset.min(log.high_watermark())).contains(&offset)
+        && partition.check_leadership(LeaderEpoch::NONE).is_ok()
+        && let Some(epoch) = log.latest_epoch().filter(|epoch| *epoch > visible.epoch)
+    {
+        let (topic_id, partition) = partition.key();
+        let _ = broker.administration.submit(UndoRequest::Continued { topic_id, partition, epoch, offset }).await;
     }
 }

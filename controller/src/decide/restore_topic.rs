@@ -17,7 +17,7 @@ use super::{ApiError, Context, CreateTopicResult, CreatedTopic, Decision, NewTop
 use crate::image::{BUCKET_VERSION_FEATURE, BUCKET_VERSION_WITH_HISTORY, MetadataImage};
 use crate::record::{
     BackupId, BorrowedBackup, BucketPointer, BucketPointerRecord, MetadataRecord, RestoreStage, TopicOrigin,
-    TopicOriginRecord,
+    TopicOriginRecord, VisibleStart, VisibleStartRecord,
 };
 
 /// The most partitions of a restored topic. Their records must fit one change.
@@ -181,9 +181,20 @@ fn lower_starts(
         if !seen.insert(partition) {
             return Err(refused("There are two moves for one partition."));
         }
+        if image.undo().first_kept(topic_id, partition).is_some() {
+            return Err(refused(
+                "The brokers still have later records that were deleted. Undo that first: see `weir undo`.",
+            ));
+        }
         let change = PointerChange::Replace { before: Some(before), after };
         match change.apply(image.bucket().pointer(topic_id, partition), image.bucket().state()) {
-            Ok(pointer) => records.push(BucketPointerRecord { topic_id, partition, pointer: Some(pointer) }.into()),
+            Ok(pointer) => {
+                let offset = pointer.start.offset;
+                let visible = image.undo().visible_start(topic_id, partition).filter(|start| start.offset > offset);
+                let lowered = visible.map(|start| VisibleStart { offset, ..start });
+                records.extend(lowered.map(|start| VisibleStartRecord { topic_id, partition, start }.into()));
+                records.push(BucketPointerRecord { topic_id, partition, pointer: Some(pointer) }.into());
+            }
             Err(_) => moved.push(partition),
         }
     }

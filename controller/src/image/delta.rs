@@ -117,6 +117,11 @@ impl MetadataDelta {
                 image.apply(record)?;
                 change.into_iter().for_each(|change| self.note_undoable(image, change));
             }
+            MetadataRecord::TopicLink(link) => {
+                self.visible_starts.extend(image.undo.starts_of(link.topic_id));
+                image.apply(record)?;
+                self.note_other(record);
+            }
             MetadataRecord::Config(config) if let Some(topic_id) = image.switched_by(config) => {
                 self.pointers.extend(image.bucket.keys_of(topic_id));
                 image.apply(record)?;

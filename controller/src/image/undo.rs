@@ -92,10 +92,12 @@ impl UndoImage {
         changes.filter(shortens).max_by_key(|change| change.id)
     }
 
-    /// The time that jumps of the clock have skipped, and by which nothing is removed yet.
-    pub fn skipped_ms(&self) -> i64 {
-        let skipped =
-            |change: &Arc<UndoableChange>| if let Loss::Time { skipped_ms } = change.loss { skipped_ms } else { 0 };
+    /// The time that jumps of the clock have skipped, and by which nothing is removed yet. A clock that is back has skipped none.
+    pub fn skipped_ms(&self, now_ms: i64) -> i64 {
+        let skipped = |change: &Arc<UndoableChange>| match change.loss {
+            Loss::Time { skipped_ms } if now_ms > change.at_ms.saturating_sub(skipped_ms / 2) => skipped_ms,
+            _ => 0,
+        };
         self.of_all_topics().map(skipped).fold(0, i64::saturating_add)
     }
 
@@ -150,9 +152,13 @@ impl UndoImage {
         };
     }
 
+    /// The partitions of a topic that have a visible start.
+    pub(super) fn starts_of(&self, topic_id: TopicId) -> impl Iterator<Item = Key> {
+        self.starts.range((topic_id, PartitionIndex(0))..=(topic_id, PartitionIndex(i32::MAX))).map(|(key, _)| *key)
+    }
+
     pub(super) fn forget_starts(&mut self, topic_id: TopicId) {
-        let all = (topic_id, PartitionIndex(0))..=(topic_id, PartitionIndex(i32::MAX));
-        for key in Vec::from_iter(self.starts.range(all).map(|(key, _)| *key)) {
+        for key in Vec::from_iter(self.starts_of(topic_id)) {
             self.starts.remove(&key);
         }
     }

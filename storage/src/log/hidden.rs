@@ -2,7 +2,8 @@
 //!
 //! The owner sets the visible start, and sets it again after a restart. Everything else in the log goes by the stored start.
 
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicI64, Ordering};
 
 use parking_lot::Mutex;
 use weir_protocol::ids::{LeaderEpoch, Offset};
@@ -22,11 +23,14 @@ pub struct Hidden {
     pub since_ms: i64,
 }
 
+/// Empty for a log that has never hidden a record.
 #[derive(Debug, Default)]
-pub(super) struct Hiding {
+pub(super) struct Hiding(OnceLock<Box<Front>>);
+
+#[derive(Debug, Default)]
+struct Front {
     /// May be locked while the log's state is locked, not the other way round.
     hidden: Mutex<Option<Hidden>>,
-    is_set: AtomicBool,
     /// [`Hidden::end`], or the start of a later epoch if that is lower.
     end: AtomicI64,
 }
@@ -35,11 +39,13 @@ impl Hiding {
     /// Follows a change of the leader epochs.
     #[inline]
     pub(super) fn publish(&self, state: &State) {
-        if self.is_set.load(Ordering::Acquire) {
-            self.update(Some(state), |_| {});
+        if let Some(front) = self.0.get() {
+            front.update(Some(state), |_| {});
         }
     }
+}
 
+impl Front {
     /// Without the `state`, the log must have no later epoch.
     fn update(&self, state: Option<&State>, change: impl FnOnce(&mut Option<Hidden>)) {
         let mut hidden = self.hidden.lock();
@@ -50,7 +56,6 @@ impl Hiding {
             later.map_or(hidden.end, |later| later.start_offset.min(hidden.end))
         });
         self.end.store(end.get(), Ordering::Release);
-        self.is_set.store(hidden.is_some(), Ordering::Release);
     }
 }
 
@@ -60,13 +65,13 @@ impl Log {
         let has_later_epoch = hidden.is_some_and(|hidden| self.latest_epoch() > Some(hidden.epoch));
         // A log whose disk does not answer serves no reader, and its next change corrects the end.
         let state = has_later_epoch.then(|| self.lock_as_it_is().ok()).flatten();
-        self.hiding.update(state.as_deref(), |own| *own = hidden);
+        self.hiding.0.get_or_init(Box::default).update(state.as_deref(), |own| *own = hidden);
     }
 
     /// The offset below which clients see no record, on this disk or elsewhere; 0 if none is hidden.
     #[inline]
     pub fn hidden_end(&self) -> Offset {
-        match self.hiding.end.load(Ordering::Acquire) {
+        match self.hiding.0.get().map_or(0, |front| front.end.load(Ordering::Acquire)) {
             0 => Offset(0),
             end => Offset(end).min(self.log_end_offset()),
         }
@@ -80,10 +85,10 @@ impl Log {
     /// The size of the segments that have only hidden records, and the time since when they are hidden. A tiered log has
     /// none: its segments leave the disk once they are uploaded.
     pub(crate) fn hidden_segments(&self) -> Option<(u64, i64)> {
-        if !self.hiding.is_set.load(Ordering::Acquire) || self.config().local_retention.is_some() {
+        let since_ms = (*self.hiding.0.get()?.hidden.lock())?.since_ms;
+        if self.config().local_retention.is_some() {
             return None;
         }
-        let since_ms = (*self.hiding.hidden.lock())?.since_ms;
         let (_, bytes) = self.hidden_front(&*self.lock_as_it_is().ok()?);
         (bytes > 0).then_some((bytes, since_ms))
     }

@@ -89,6 +89,15 @@ pub(super) type OnReady<'a> = &'a (dyn Fn(&Arc<Log>) + Sync);
 pub(super) fn load(shared: &Shared, metadata: Metadata<'_>, on_ready: OnReady<'_>) -> LoadSummary {
     let assign = metadata.assign;
     let found: Vec<_> = shared.directories.iter().filter_map(|directory| survey(shared, directory, metadata)).collect();
+    // A deleted topic may be back under another name, whose first request must find these folders.
+    for found in &found {
+        for partition in found.partitions.iter().filter(|it| (metadata.directory_of)(it).is_none()) {
+            let dir = found.directory.path.join(partition_dir::name(partition));
+            if partition_metadata::read(&dir).is_ok_and(|id| matches!(assign(partition, id), Assignment::Hidden(_))) {
+                load_one(shared, &found.directory, partition, assign, on_ready);
+            }
+        }
+    }
     shared.surveyed.store(true, Ordering::Release);
     let threads = shared.config.recovery_threads_per_dir.max(1);
     std::thread::scope(|scope| {

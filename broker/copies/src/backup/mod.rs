@@ -180,7 +180,7 @@ impl Backups {
     fn retention_ms(&self) -> i64 {
         let image = self.node.image();
         let retention_ms = stored_default_retention(self.node.id(), &self.node.settings, &image).backups_ms;
-        retention_ms.saturating_add(image.undo().skipped_ms())
+        retention_ms.saturating_add(image.undo().skipped_ms(weir_protocol::clock::now_ms()))
     }
 
     /// Reads a head; `None` if it is missing or damaged.

@@ -1,6 +1,10 @@
 //! OffsetCommit (8): refuses topics that the client may not read, and topics and partitions that do not exist. Passes
 //! the others to the group coordinator. Requests name topics by name up to v9 and by id from v10 on (KIP-848).
 
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+use std::iter::repeat;
+
 use weir_controller::image::{MetadataImage, Topic};
 use weir_private::numbers::COPIED_OFFSETS_TAG;
 use weir_protocol::error_code::ErrorCode;
@@ -32,10 +36,12 @@ pub(in crate::api) fn handle(call: Call, mut request: OffsetCommitRequest) -> Di
         return call.ready(&joined(refused, OffsetCommitResponse::default()));
     }
     let former = is_reset(&request).then(|| {
-        let is_replaced = |topic: &str, partition, offset| {
-            let partitions = request.topics.iter().filter(|it| it.name.as_str() == topic).flat_map(|it| &it.partitions);
-            partitions.into_iter().any(|it| it.partition_index == partition && it.committed_offset != offset)
-        };
+        let new = LazyCell::new(|| {
+            let partitions = request.topics.iter().flat_map(|it| repeat(it.name.as_str()).zip(&it.partitions));
+            BTreeMap::from_iter(partitions.map(|(topic, it)| ((topic, it.partition_index), it.committed_offset)))
+        });
+        let is_replaced =
+            |topic: &str, partition, offset| (*new).get(&(topic, partition)).is_some_and(|new| *new != offset);
         FormerOffsets::read(&call, [request.group_id.as_str()], true, is_replaced)
     });
     let reply = with_context(&call, |context| call.node.groups.offset_commit(context, &request));

@@ -104,7 +104,8 @@ pub(super) fn revert(image: &MetadataImage, change: &UndoableChange) -> Result<V
         )));
     }
     let lowered = ranges.iter().filter_map(|(&partition, hidden)| {
-        let start = VisibleStart { offset: hidden.start, ..image.undo().visible_start(topic_id, partition)? };
+        let present = image.undo().visible_start(topic_id, partition)?;
+        let start = VisibleStart { offset: hidden.start.min(present.offset), ..present };
         Some(VisibleStartRecord { topic_id, partition, start }.into())
     });
     Ok(lowered.collect())

@@ -12,8 +12,7 @@
 //! | `hide` | the starts that clients see after a trim or under a shortened retention |
 //! | `revert` | takes a change back |
 //!
-//! Invariant: a visible start is never below the first offset that a change hides. The records between the stored start and
-//! that first offset are the only ones that brokers may remove because of it.
+//! Invariant: the hidden records before the first offset that a change hides are the only ones that brokers may remove because of it.
 
 mod hide;
 mod losses;
@@ -25,11 +24,13 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use weir_private::undo::{Actor, ChangeId, Placement};
 use weir_protocol::error_code::ErrorCode;
-use weir_protocol::ids::{BrokerId, TopicId};
+use weir_protocol::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use super::{ApiError, Context, ControllerRequest, ControllerResponse, Decision, Request};
 use crate::image::{MetadataImage, UNDO_VERSION_FEATURE};
-use crate::record::{Loss, MetadataRecord, StaticRetentionRecord, UndoRecord, UndoableChange};
+use crate::record::{
+    Loss, MetadataRecord, StaticRetentionRecord, UndoRecord, UndoableChange, VisibleStart, VisibleStartRecord,
+};
 use crate::retention::Retention;
 
 pub use hide::NewStart;
@@ -95,6 +96,17 @@ pub enum UndoRequest {
         /// One for each partition.
         starts: Vec<NewStart>,
     },
+    /// Lowers a visible start, because the log has lost its end and has new records from an earlier offset.
+    Continued {
+        /// The topic.
+        topic_id: TopicId,
+        /// The partition.
+        partition: PartitionIndex,
+        /// The epoch in which the broker leads it.
+        epoch: LeaderEpoch,
+        /// The offset of the first new record.
+        offset: Offset,
+    },
     /// Notes a loss of offsets or of time, which no record of the metadata shows.
     Note(Stamp, Loss),
     /// Notes the retention that a broker was started with, or that it has left.
@@ -145,6 +157,14 @@ fn records(
     Ok(match request {
         UndoRequest::Hide { stamp, topic_id, part_of, starts } => {
             hide::decide(image, stamp, *topic_id, *part_of, starts)?
+        }
+        &UndoRequest::Continued { topic_id, partition, epoch, offset } => {
+            let leads = image.partition(topic_id, partition).is_some_and(|it| it.leader_epoch == epoch);
+            let former = undo.visible_start(topic_id, partition).filter(|it| it.epoch < epoch && it.offset > offset);
+            let start = VisibleStart { offset, epoch };
+            Vec::from_iter(
+                (leads && former.is_some()).then(|| VisibleStartRecord { topic_id, partition, start }.into()),
+            )
         }
         UndoRequest::Note(stamp, loss) => {
             // A broker repeats a request whose answer it has not got.

@@ -62,6 +62,12 @@ impl Replicas {
         replicas
     }
 
+    /// The highest start of the replicas. All take it over once that replica leads. The bucket has a start of its own.
+    fn common_start(&self, image: &MetadataImage, key @ (topic_id, partition): (TopicId, PartitionIndex)) -> i64 {
+        let on_disks = self.offsets.get(&key).filter(|_| image.bucket().pointer(topic_id, partition).is_none());
+        on_disks.into_iter().flatten().map(|offsets| offsets.start).max().unwrap_or(0)
+    }
+
     /// The number of the `wanted` offsets that the fullest replica has, together with the bucket.
     fn count(
         &self,
@@ -88,7 +94,8 @@ fn listing(image: &MetadataImage, parts: &[&UndoableChange], replicas: &Replicas
     for part in parts {
         if let Loss::Records { topic_id, ranges, .. } = &part.loss {
             for (&index, hidden) in ranges {
-                let left = replicas.count(image, (*topic_id, index), hidden.start.get()..hidden.end.get());
+                let start = hidden.start.get().max(replicas.common_start(image, (*topic_id, index)));
+                let left = replicas.count(image, (*topic_id, index), start..hidden.end.get());
                 records += left;
                 removed_records += (hidden.end - hidden.start).cast_unsigned() - left;
                 brokers.extend(image.partition(*topic_id, index).iter().flat_map(|it| it.replicas.iter().copied()));

@@ -9,7 +9,7 @@ use weir_tests::disk::{NoDisk, SmallDisk};
 
 use super::reads::{fetch_of_both, record_bytes};
 use super::replicas::{TOPIC, move_to};
-use super::site::{ONLY_IN_BUCKET, Site, TIERED};
+use super::site::{NO_UNDO, ONLY_IN_BUCKET, Site, TIERED};
 use super::topic::{RECORDS, Topic, now_ms};
 use super::{Outcome, Place};
 
@@ -65,7 +65,7 @@ pub(super) fn a_new_cluster_does_not_take_its_late_markers_for_a_takeover(place:
 }
 
 pub(super) fn a_store_that_is_away_for_longer_than_the_retention(place: &Place<'_>) -> Outcome {
-    let (site, proxy) = Site::start_with_proxy(place, &[])?;
+    let (site, proxy) = Site::start_with_proxy(place, &[NO_UNDO])?;
     let (mut topic, mut late) = (site.create("away", ONLY_IN_BUCKET)?, site.create("late", "")?);
     topic.write(100)?;
     let uploaded_end = topic.wait_until_only_in_bucket()?.end;

@@ -6,7 +6,7 @@ use weir_protocol::error_code::ErrorCode;
 use weir_tests::bucket::{objects, wait_for_backup};
 
 use super::reads::assert_searches;
-use super::site::{ONLY_IN_BUCKET, SWEEPS, Site, TIERED};
+use super::site::{NO_UNDO, ONLY_IN_BUCKET, SWEEPS, Site, TIERED};
 use super::topic::{RECORDS, Topic, now_ms};
 use super::{Outcome, Place};
 
@@ -15,7 +15,7 @@ const HOUR_MS: i64 = 3_600_000;
 const MANY_PARTS: i64 = 20;
 
 pub(super) fn a_trim_deep_in_the_bucket_outlasts_uploads_and_restarts(place: &Place<'_>) -> Outcome {
-    let mut site = Site::start(place, 1, &[SWEEPS, "bucket.upload.interval.ms=100"])?;
+    let mut site = Site::start(place, 1, &[NO_UNDO, SWEEPS, "bucket.upload.interval.ms=100"])?;
     let mut topic = site.create("trimmed", ONLY_IN_BUCKET)?;
     let upload = |topic: &mut Topic, part: i64| {
         topic.write_batch(&Topic::batch(&[10 * part, 10 * part + 1, 10 * part + 2], 100))?;
@@ -42,7 +42,7 @@ pub(super) fn a_trim_deep_in_the_bucket_outlasts_uploads_and_restarts(place: &Pl
 }
 
 pub(super) fn records_expire_by_time_in_both_tiers(place: &Place<'_>) -> Outcome {
-    let site = Site::start(place, 1, &[SWEEPS])?;
+    let site = Site::start(place, 1, &[NO_UNDO, SWEEPS])?;
     let mut topic = site.create("aging", &format!("{ONLY_IN_BUCKET} retention.ms={}", i64::MAX))?;
     topic.upload(100)?;
     let objects = site.data_objects();
@@ -93,7 +93,7 @@ pub(super) fn a_record_from_the_future_does_not_pin_the_disk(place: &Place<'_>) 
 }
 
 pub(super) fn a_deleted_topic_leaves_the_bucket_although_its_broker_is_killed(place: &Place<'_>) -> Outcome {
-    let mut site = Site::start(place, 1, &[SWEEPS])?;
+    let mut site = Site::start(place, 1, &[NO_UNDO, SWEEPS])?;
     site.create("reused", ONLY_IN_BUCKET)?.upload(100)?;
     let of_deleted = [site.data_objects(), objects(&site.bucket, "manifests")].concat();
     site.weir("topic delete reused --yes")?;
@@ -107,7 +107,7 @@ pub(super) fn a_deleted_topic_leaves_the_bucket_although_its_broker_is_killed(pl
 }
 
 pub(super) fn uploads_that_were_never_committed_do_not_count_and_are_swept(place: &Place<'_>) -> Outcome {
-    let mut site = Site::start(place, 1, &[SWEEPS])?;
+    let mut site = Site::start(place, 1, &[NO_UNDO, SWEEPS])?;
     let mut topic = site.create("failing", &format!("{ONLY_IN_BUCKET} retention.bytes=150000"))?;
     wait_for_backup(&site.bucket)?;
     // A file in the place of their folder lets every manifest fail, after its records were written.
@@ -132,7 +132,7 @@ pub(super) fn uploads_that_were_never_committed_do_not_count_and_are_swept(place
 }
 
 pub(super) fn two_clusters_share_a_prefix(place: &Place<'_>) -> Outcome {
-    let start = |name| Site::start_in(&place.dir.join(name), &place.dir.join("bucket"), 1, &[SWEEPS]);
+    let start = |name| Site::start_in(&place.dir.join(name), &place.dir.join("bucket"), 1, &[NO_UNDO, SWEEPS]);
     let (mut one, other) = (start("one")?, start("other")?);
     let (mut kept, mut deleted) = (one.create("same", ONLY_IN_BUCKET)?, other.create("same", ONLY_IN_BUCKET)?);
     kept.upload(100)?;

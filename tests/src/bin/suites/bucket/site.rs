@@ -18,6 +18,8 @@ use super::topic::Topic;
 pub(super) const TIERED: &str = "remote.storage.enable=true";
 /// The configs of a topic whose records leave the disk as soon as they are uploaded.
 pub(super) const ONLY_IN_BUCKET: &str = "remote.storage.enable=true local.retention.ms=1";
+/// The setting of a case that needs deleted records to be removed at once.
+pub(super) const NO_UNDO: &str = "undo.retention.ms=0";
 /// The setting of a case that needs objects to be deleted.
 pub(super) const SWEEPS: &str = "bucket.sweep.interval.ms=1000";
 const SETTINGS: [&str; 8] = [
@@ -164,7 +166,7 @@ impl Site {
             witness.append(&Topic::batch(&[0], 10))?;
             witness.wait_until_only_in_bucket()?;
         }
-        self.weir(&format!("topic delete {WITNESS} --yes")).map(drop)
+        self.weir(&format!("topic delete {WITNESS} --purge --yes")).map(drop)
     }
 
     /// Waits until the sweep has judged every object that exists now.

@@ -35,7 +35,7 @@ use crate::crossings::site::{Prepared, Site};
 pub(crate) const SHORT_LIVED: &str = "errand-";
 
 /// Settings of every node: whatever takes minutes by default happens many times in a round.
-const SETTINGS: [&str; 12] = [
+const SETTINGS: [&str; 13] = [
     "auto.create.topics.enable=false",
     "group.initial.rebalance.delay.ms=0",
     "group.consumer.heartbeat.interval.ms=500",
@@ -47,6 +47,7 @@ const SETTINGS: [&str; 12] = [
     "log.retention.check.interval.ms=300",
     "log.segment.delete.delay.ms=200",
     "offsets.topic.num.partitions=2",
+    "undo.retention.ms=2000",
     // A machine that others use too should not fence brokers all the time. A dead one is still noticed at once.
     "broker.session.timeout.ms=4000",
 ];

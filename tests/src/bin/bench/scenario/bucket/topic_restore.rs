@@ -29,7 +29,7 @@ pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet:
     load::run(&Load::new(bootstrap.clone(), cluster.pids(), work))?;
     wait_until_uploaded(&bootstrap, TOPIC, 0..PARTITIONS)?;
     wait_for_backup(&dir.path().join("bucket"))?;
-    run(format!("topic delete {TOPIC} --yes"))?;
+    run(format!("topic delete {TOPIC} --purge --yes"))?;
 
     let started = Instant::now();
     run(format!("topic restore {TOPIC}"))?;

@@ -5,8 +5,8 @@ use std::time::Instant;
 
 use weir_protocol::compression::Codec;
 
-use super::LOOK_OFTEN;
 use super::dirty_log::{DirtyLog, Shape};
+use super::{LOOK_OFTEN, NO_UNDO};
 use crate::load::VALUE_BYTES;
 use crate::pace::WARM_UP_SECONDS;
 use crate::report::{Measured, Sheet};
@@ -20,7 +20,7 @@ const SHAPE: Shape = Shape { codec: Codec::Zstd, value_bytes: VALUE_BYTES, keys:
 const AMPLE: f64 = 1.5;
 
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
-    let mut subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN])?;
+    let mut subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN, NO_UNDO])?;
     let live = Live::new(bench, &mut subject, &[])?;
     let needed = (live.seconds + WARM_UP_SECONDS) as f64 * AMPLE / seconds_of_a_pass(&subject)?;
     for round in 0..bench.options.repeat() {

@@ -7,8 +7,8 @@ use std::time::Instant;
 use weir_protocol::compression::Codec;
 use weir_tests::usage;
 
-use super::LOOK_OFTEN;
 use super::dirty_log::{DirtyLog, Shape};
+use super::{LOOK_OFTEN, NO_UNDO};
 use crate::report::{Measured, Sheet};
 use crate::scenario::Bench;
 use crate::subject::Subject;
@@ -20,7 +20,7 @@ const READ_BYTES: &str = "weir_log_cleaner_read_bytes_total";
 const LOG_BYTES: &str = "weir_log_size_bytes";
 
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
-    let subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN])?;
+    let subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN, NO_UNDO])?;
     let shape = Shape { codec: Codec::None, value_bytes: VALUE_BYTES, keys: bench.options.keys() };
     let log = DirtyLog::write(&subject, "many-keys", shape)?;
     // Read before the restart, because a starting broker answers before it has opened its logs.

@@ -10,3 +10,5 @@ pub(super) mod speed;
 
 /// Lets a pass begin at once, so that the time until it ends is that of the pass.
 const LOOK_OFTEN: &str = "log.cleaner.backoff.ms=50";
+/// Otherwise a topic that is switched to `compact` waits a day.
+const NO_UNDO: &str = "undo.retention.ms=0";

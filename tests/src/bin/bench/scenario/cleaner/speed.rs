@@ -7,7 +7,7 @@ use weir_protocol::compression::Codec;
 use weir_tests::usage;
 
 use super::dirty_log::{DirtyLog, Shape};
-use super::{LOOK_OFTEN, codec_floor};
+use super::{LOOK_OFTEN, NO_UNDO, codec_floor};
 use crate::load::VALUE_BYTES;
 use crate::memory;
 use crate::report::{Measured, Sheet};
@@ -23,7 +23,7 @@ const SHARE: u64 = 4;
 const THREADS: [&str; 3] = ["weir-clean-", "kafka-log-clean", "kafka-l..read-"];
 
 pub(in crate::scenario) fn measure(bench: &Bench<'_>, measured: Measured, sheet: &mut Sheet) -> io::Result<()> {
-    let mut subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN])?;
+    let mut subject = Subject::start(measured, bench.work_dir, &[LOOK_OFTEN, NO_UNDO])?;
     for (codec, name, cpu, rate) in CODECS {
         let keys = bench.options.throughput_bytes() / SHARE / VALUE_BYTES as u64 * 2 / 3;
         let shape = Shape { codec, value_bytes: VALUE_BYTES, keys };

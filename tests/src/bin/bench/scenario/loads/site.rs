@@ -24,8 +24,12 @@ use crate::load::{self, Load, LoadRun, Work};
 use crate::report::Measured;
 use crate::subject::KAFKA_JVM_FLAGS;
 
-const SETTINGS: [&str; 3] =
-    ["offsets.topic.num.partitions=1", "offsets.topic.replication.factor=1", "log.segment.delete.delay.ms=0"];
+const SETTINGS: [&str; 4] = [
+    "offsets.topic.num.partitions=1",
+    "offsets.topic.replication.factor=1",
+    "log.segment.delete.delay.ms=0",
+    "undo.retention.ms=0",
+];
 const USER: &str = "bench";
 const PASSWORD: &str = "only-on-loopback";
 /// The beginning of the names of idle topics.
