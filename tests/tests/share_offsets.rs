@@ -56,6 +56,7 @@ impl Nodes {
             &bucket,
             "bucket.upload.interval.ms=1000",
             "log.retention.check.interval.ms=100",
+            "undo.retention.ms=2000",
             "default.replication.factor=3",
             "offsets.topic.num.partitions=1",
         ];
