@@ -8,8 +8,20 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from confluent_kafka import OFFSET_INVALID, ConsumerGroupTopicPartitions, KafkaError, TopicPartition
-from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic, OffsetSpec
+from confluent_kafka import (
+    OFFSET_INVALID,
+    ConsumerGroupTopicPartitions,
+    KafkaError,
+    TopicPartition,
+)
+from confluent_kafka.admin import (
+    AdminClient,
+    AlterConfigOpType,
+    ConfigEntry,
+    ConfigResource,
+    NewTopic,
+    OffsetSpec,
+)
 from harness import PATIENCE_S, eventually, unique
 from rig import TIERED, files_hold, values
 
@@ -471,3 +483,37 @@ def test_a_terminal_is_asked_also_through_a_wrapper(site, command, question):
     assert status == 1 and question in screen, screen
     assert f"at {cluster.bootstrap}:" in screen and "`weir undo` takes this back for" in screen
     assert cluster.read("orders") == written and cluster.json("undo") == []
+
+
+def test_a_purged_trim_is_restored_from_a_backup_and_stays_restored(site):
+    cluster = site.start(settings=UNDO)
+    written = cluster.write(cluster.create("orders", TIERED), values("order", 30))
+    cluster.until_uploaded("orders", off_disk=True)
+    site.bucket.until_backups()
+    cluster.weir("topic", "trim", "orders", "--before", 20, "--purge")
+    site.bucket.until_backups()
+
+    assert cluster.json("topic", "restore", "orders")["backup"]
+    assert cluster.read("orders") == written
+    restart(cluster)
+    assert cluster.read("orders") == written
+
+
+@needs_faketime
+def test_a_broker_that_began_alone_compares_its_clock_with_those_that_join(site):
+    cluster = site.cluster(nodes=3, settings=NO_BUCKET)
+    own_clock(cluster.nodes[1])("+8d")
+    cluster.start()
+    cluster.until_health(False, "ahead of the other brokers' clocks")
+
+
+@needs_faketime
+def test_deletions_become_final_after_a_jump_of_the_clock_that_nobody_undoes(site):
+    cluster = site.cluster(settings=NO_BUCKET | {"undo.retention.ms": 5000})
+    clock = own_clock(cluster.nodes[1])
+    cluster.start()
+    cluster.write(cluster.create("orders"), values("order", 10))
+    clock("+400d")
+    eventually(lambda: start_of(cluster, "orders") == 10)
+    clock("+0")
+    eventually(lambda: cluster.json("undo") == [])
