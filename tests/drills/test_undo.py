@@ -222,7 +222,7 @@ def test_compaction_waits_while_its_change_can_be_undone(cluster, tool):
     assert cluster.read(topic) == written
     cluster.weir("topic", "restore", topic)
     assert cluster.read(topic) == written
-    assert "compact" not in cluster.weir("config", "get", "topic", topic, "cleanup.policy").split()
+    assert "cleanup.policy  delete" in cluster.weir("config", "get", "topic", topic, "cleanup.policy")
 
 
 def test_a_deleted_group_and_a_reset_are_undone(cluster, tool):
