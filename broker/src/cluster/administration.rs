@@ -22,11 +22,11 @@ use weir_protocol::ids::BrokerId;
 use weir_quorum::Controller;
 
 use crate::cluster::client_address::ClientAddresses;
-use crate::cluster::expiry_clock::{ExpiryClock, Source};
 use crate::cluster::reconfigure::Reconfigurer;
 use crate::metering::quota::Quotas;
 use crate::metering::request_metrics::RequestMetrics;
 use crate::peers::controller_client::ControllerClient;
+use crate::process::expiry_clock::{ExpiryClock, Source};
 use crate::process::troubles::Troubles;
 use crate::security::Security;
 use crate::security::tls::Certificates;

@@ -9,7 +9,6 @@
 //! - `balancer`: on the active controller, the loop that moves replicas without a command.
 //! - `published_ports`: in a container, the limit that added processes without published ports put on the cluster's size.
 //! - `deletion_hold`: the time after a recovery in which nothing is deleted.
-//! - `expiry_clock`: the time by which data expire, whatever the wall clock says.
 //! - `stored_secrets`: the key that encrypts the passwords of deliveries and links.
 //! - `uncreated_topics`: internal topics that the controller has rejected.
 //!
@@ -30,7 +29,6 @@ pub mod client_address;
 mod cordon;
 pub mod deletion_hold;
 pub mod departures;
-pub mod expiry_clock;
 pub mod features;
 pub mod growth;
 pub mod lifecycle;

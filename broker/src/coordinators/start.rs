@@ -23,9 +23,9 @@ use weir_coordinator::{CONSUMER_OFFSETS, InternalTopic, TRANSACTION_STATE};
 use weir_protocol::ids::BrokerId;
 use weir_quorum::Controller;
 
-use crate::cluster::expiry_clock::ExpiryClock;
 use crate::coordinators::{Coordinators, PartitionLog};
 use crate::partition::PartitionTable;
+use crate::process::expiry_clock::ExpiryClock;
 
 /// The coordinators of a broker.
 pub struct Started {

@@ -1,4 +1,4 @@
-//! The process that a node runs in: its threads, its log, its standing troubles, and what ends a start early.
+//! The process that a node runs in: its threads, its log, its standing troubles, its trusted time, and what ends a start early.
 //!
 //! # The threads of a node
 //!
@@ -43,6 +43,7 @@
 //! | short-lived, with their parent's name | start the node and the runtimes of deliveries; load and close logs in parallel |
 //! | one with the main thread's name | waits for the end of input or for a lock, if `weir serve` is to stop then |
 
+pub mod expiry_clock;
 #[cfg(test)]
 pub(crate) mod kernel_thread;
 pub mod lazy_thread;

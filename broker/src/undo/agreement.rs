@@ -12,7 +12,7 @@ use weir_protocol::clock::now_ms;
 
 use crate::broker::Broker;
 use crate::cluster::administration::Administration;
-use crate::cluster::expiry_clock::Source;
+use crate::process::expiry_clock::Source;
 
 /// A lone broker takes a smaller step of its clock as it comes. A restart looks like a step too.
 const MIN_JUMP_MS: i64 = 3_600_000;
