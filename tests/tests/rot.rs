@@ -189,7 +189,7 @@ fn an_only_replica_keeps_its_damage_and_reports_it_also_after_a_restart() {
     let spoiled = fs::read(&segment).unwrap();
     site.until_metric(0, "damaged_segments", 1.0);
     let health = site.health();
-    for words in ["offsets 2 to 2 of events-0", "there is no other copy", "weir topic trim"] {
+    for words in ["offsets 2 to 2 of events-0", "there is no other copy", "weir topic trim --purge"] {
         assert!(health.contains(words), "{words:?} is not in {health}");
     }
     let consumed = site.run("consume events --from earliest --exit-at-end");
@@ -199,7 +199,7 @@ fn an_only_replica_keeps_its_damage_and_reports_it_also_after_a_restart() {
     site.cluster.node(0).start(PATIENCE).unwrap();
     site.until_metric(0, "damaged_segments", 1.0);
     assert_eq!(fs::read(&segment).unwrap(), spoiled);
-    site.weir("topic trim events --before 3 --yes");
+    site.weir("topic trim events --before 3 --purge --yes");
     site.until_metric(0, "damaged_segments", 0.0);
     assert_eq!(site.weir("consume events --from earliest --exit-at-end"), "record-3\nrecord-4\nrecord-5\n");
 }

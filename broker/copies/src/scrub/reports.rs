@@ -68,7 +68,7 @@ pub(super) fn unmended_segments(troubles: &Troubles, unmended: &[&Unmended]) {
     } else {
         "start the other replicas if they are down; the broker retries by itself. If an intact replica is rejected, \
          move the partition off this broker and back. Without an intact replica, restore the segment from a backup, or \
-         discard the records: by `weir topic trim`, or as docs/guides/recover.md describes"
+         discard the records: by `weir topic trim --purge`, or as docs/guides/recover.md describes"
     };
     let trouble = Trouble {
         facts: Facts::default(),

@@ -83,6 +83,8 @@ impl BenchTopic {
                 deleted => deleted?,
             }
         }
+        // Nobody wants these records back. If this fails, they go after a day.
+        let _ = weir_admin::undo::purge_of_topic(admin.client(), &self.name, |_| true).await;
         Ok(())
     }
 }

@@ -46,7 +46,7 @@ fn lose_and_restore(stage: &Stage, random: &mut StdRng, topic: &str) -> io::Resu
     let at = format!("--at @{}", now_ms());
     let before = random.random_range(1..=BATCHES * RECORDS_PER_BATCH);
     let steps = [
-        (format!("topic trim {topic} --before {before} --yes"), format!("topic restore {topic}")),
+        (format!("topic trim {topic} --before {before} --purge --yes"), format!("topic restore {topic}")),
         (format!("topic delete {topic} --if-exists --yes"), format!("topic restore {topic} {at}")),
     ];
     for (loss, restore) in steps {
