@@ -125,7 +125,6 @@ def test_a_sas_with_a_plus_works_with_and_without_its_escapes(azure):
 
 
 def test_the_hint_of_a_table_follows_a_commit_although_google_throttles_its_rewrite(google, new_cluster):
-    # As many as the quick attempts of one upload.
     refusals = [error(429, "SlowDown")] * 3
     rows_arrived = []
 

@@ -334,12 +334,12 @@ def test_a_bucket_that_is_away_or_loses_answers_is_waited_for(laptop, s3, db, en
         endpoint.answer = answer
         return lost
 
-    # Each count exceeds the quick retries of one run.
+    # Each count exceeds the retries of one run, in which a request has eight attempts.
     bundles = lose_answers("PUT", "/_staged/")
     endpoint.start()
-    eventually(lambda: len(bundles) > 3)
+    eventually(lambda: len(bundles) > 8)
     uploads = lose_answers("PUT", ".jsonl")
-    eventually(lambda: len(uploads) > 6)
+    eventually(lambda: len(uploads) > 16)
     deletions = lose_answers("POST", "delete")
     eventually(lambda: deletions)
     endpoint.answer = lambda call: call.forward(s3.url)

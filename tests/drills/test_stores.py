@@ -1,7 +1,10 @@
 """Buckets and stores with rules of their own."""
 
+import time
+
 import pytest
 from harness import eventually
+from rig import TIERED, values
 from store import Store
 
 DENIED = (403, "AccessDenied")
@@ -65,6 +68,24 @@ def test_health_fails_for_as_long_as_deletions_do(site):
         assert not cluster.health().ok
     store.rule = lambda request: None
     cluster.until_health(True)
+
+
+def test_a_restore_outlasts_a_second_of_throttling(site):
+    store = site.enter_context(Store())
+    former = site.start(settings=store.settings)
+    written = former.write(former.create("ledger", TIERED), values("record", 20))
+    former.stop()
+    reads = []
+
+    def rule(request):
+        if request.command == "GET" and "/heads/" in request.key:
+            reads.append(time.monotonic())
+            return reads[-1] < reads[0] + 1 and (503, "SlowDown")
+        return None
+
+    store.rule = rule
+    assert site.start("--restore", settings=store.settings).read("ledger") == written
+    assert reads[-1] >= reads[0] + 1
 
 
 def test_keys_that_are_renewed_in_a_file_are_read_again(site):

@@ -2,9 +2,10 @@
 //! master key.
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
 
 use crate::blocks::{self, Decoder, HEADER_BYTES, RingKey};
 use crate::buffers::Buffers;
@@ -12,7 +13,7 @@ use crate::config::BucketConfig;
 use crate::error::BucketError;
 use crate::folder::{FILES_FOLDER, TABLES_FOLDER};
 use crate::ring::{self, KeyWrap, Ring, RingKeys};
-use crate::store::{Download, Entry, MAX_DELETED, Readers, Store, retrying};
+use crate::store::{Download, Entry, MAX_DELETED, Readers, Retries, Store};
 use crate::transfers::Transfers;
 
 /// The most content of an object. One request carries it, and it lies in memory as a whole.
@@ -56,10 +57,19 @@ impl Listed {
 }
 
 impl Bucket {
-    /// Prepares the connections, and asks the store nothing.
+    /// Prepares the connections, and asks the store nothing. Its retries are [`Retries::Patient`].
     pub fn open(config: &BucketConfig, keys: Option<Arc<dyn KeyWrap>>) -> Result<Self, BucketError> {
-        let (store, ring) =
-            (Arc::new(Store::open(config, Readers::Nodes, None)?), keys.map(|keys| Arc::new(Ring::new(keys))));
+        Self::open_with(config, keys, Retries::Patient)
+    }
+
+    /// The same with these retries.
+    pub fn open_with(
+        config: &BucketConfig,
+        keys: Option<Arc<dyn KeyWrap>>,
+        retries: Retries,
+    ) -> Result<Self, BucketError> {
+        let store = Arc::new(Store::open(config, Readers::Nodes, retries, None)?);
+        let ring = keys.map(|keys| Arc::new(Ring::new(keys)));
         Ok(Self { store, ring, buffers: Arc::default(), transfers: Arc::default() })
     }
 
@@ -100,13 +110,12 @@ impl Bucket {
         };
         let store = self.store.clone();
         let name = name.to_owned();
-        // A repeat sends the same bytes, so it does not matter which attempt the store keeps.
-        self.transfers.run(size as u64, async move { retrying(|| store.put(&name, stored.clone())).await }).await
+        self.transfers.run(size as u64, async move { store.put(&name, stored).await }).await
     }
 
     /// The whole content of an object. Its size is unknown, so it is not counted among the bytes in flight.
     pub async fn get(&self, name: &str) -> Result<Bytes, BucketError> {
-        retrying(|| self.read(name, None, false)).await
+        self.read(name, None, false).await
     }
 
     /// Exactly these bytes of an object's content, by one request. The object counts as damaged if it ends before them.
@@ -138,40 +147,34 @@ impl Bucket {
         pick: impl Fn(Listed) -> Option<T> + Clone + Send + Sync + 'static,
     ) -> Result<Vec<T>, BucketError> {
         let pick = move |Entry { name, size, .. }| pick(Listed { name, size });
-        let mut picked = retrying(|| self.store.list(folder.trim_end_matches('/'), pick.clone())).await?;
+        let mut picked = self.store.list(folder.trim_end_matches('/'), pick).await?;
         picked.sort_unstable();
         Ok(picked)
     }
 
     /// Passes each object below `folder` to `add`, in the store's order. Only the sum stays in memory, so the folder may hold
     /// any number of objects.
-    pub async fn fold<T: Clone + Send + 'static>(
+    pub async fn fold<T: Send + 'static>(
         &self,
         folder: &str,
         empty: T,
         add: fn(&mut T, Listed),
     ) -> Result<T, BucketError> {
-        let folder = folder.trim_end_matches('/');
-        let attempt = move || {
-            let sum = Arc::new(Mutex::new(Some(empty.clone())));
-            async move {
-                let shared = sum.clone();
-                let visit = move |Entry { name, size, .. }| {
-                    if let Some(sum) = shared.lock().unwrap_or_else(PoisonError::into_inner).as_mut() {
-                        add(sum, Listed { name, size });
-                    }
-                    None::<()>
-                };
-                self.store.list(folder, visit).await?;
-                Ok(sum.lock().unwrap_or_else(PoisonError::into_inner).take().expect("the sum is taken once"))
+        let sum = Arc::new(Mutex::new(Some(empty)));
+        let shared = sum.clone();
+        let visit = move |Entry { name, size, .. }| {
+            if let Some(sum) = shared.lock().as_mut() {
+                add(sum, Listed { name, size });
             }
+            None::<()>
         };
-        retrying(attempt).await
+        self.store.list(folder.trim_end_matches('/'), visit).await?;
+        Ok(sum.lock().take().expect("the sum is taken once"))
     }
 
     /// The names of the folders directly in `folder`, without that folder's name, sorted.
     pub async fn folders(&self, folder: &str) -> Result<Vec<String>, BucketError> {
-        let mut folders = retrying(|| self.store.folders(folder.trim_end_matches('/'))).await?;
+        let mut folders = self.store.folders(folder.trim_end_matches('/')).await?;
         folders.sort_unstable();
         Ok(folders)
     }
@@ -186,7 +189,7 @@ impl Bucket {
     /// Deletes objects. A missing one is no error.
     pub async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
         for names in names.chunks(MAX_DELETED) {
-            retrying(|| self.store.delete(names)).await?;
+            self.store.delete(names).await?;
         }
         Ok(())
     }
@@ -232,7 +235,7 @@ impl Bucket {
         let bytes = range.end - range.start;
         let bucket = self.clone();
         let name = name.to_owned();
-        self.transfers.run(bytes, async move { retrying(|| bucket.read(&name, Some(&range), may_end)).await }).await
+        self.transfers.run(bytes, async move { bucket.read(&name, Some(&range), may_end).await }).await
     }
 
     /// Verifies each chunk as it arrives, so that the runtime is never held for long.

@@ -10,7 +10,6 @@ use uuid::Uuid;
 use crate::bucket::{Bucket, CHECK_FOLDER};
 use crate::error::{BucketError, Fault};
 use crate::ring::RingKeys;
-use crate::store::retrying;
 
 /// The size of the object that is written and read whole.
 pub const TRIAL_BYTES: usize = 1024 * 1024;
@@ -111,7 +110,7 @@ async fn write_and_list(bucket: &Bucket, folder: &str, names: &[String]) -> Resu
     for name in &names[1..] {
         bucket.put(name, Vec::new()).await?;
     }
-    let listed: Vec<String> = retrying(|| bucket.store().list(folder, |entry| Some(entry.name))).await?;
+    let listed: Vec<String> = bucket.store().list(folder, |entry| Some(entry.name)).await?;
     expect(bucket, names.iter().all(|name| listed.contains(name)), "a listing without objects that were just written")?;
     Ok(listed.is_sorted())
 }

@@ -68,7 +68,7 @@ pub enum BucketError {
 impl BucketError {
     /// Whether the same call may succeed later without an operator's help.
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::Store { fault: Fault::Away | Fault::Busy | Fault::CutBody, .. })
+        matches!(self, Self::Store { fault, .. } if fault.is_transient())
     }
 
     pub(crate) fn damaged(name: &str, reason: impl Into<String>) -> Self {
@@ -114,6 +114,10 @@ pub enum Fault {
 }
 
 impl Fault {
+    pub(crate) fn is_transient(self) -> bool {
+        matches!(self, Self::Away | Self::Busy | Self::CutBody)
+    }
+
     /// The advice to the operator of the bucket at `url`.
     pub fn remedy(self, url: &str) -> &'static str {
         match (Provider::of(url), self) {

@@ -11,7 +11,7 @@ use weir_os::budget;
 
 use crate::config::{BucketConfig, CloudBucket};
 use crate::error::BucketError;
-use crate::store::{Entry, MAX_DELETED, Readers, Store, check_name, retrying};
+use crate::store::{Entry, MAX_DELETED, Readers, Retries, Store, check_name};
 use crate::transfers::Transfers;
 
 /// The folder of tables below `bucket.url`.
@@ -41,14 +41,14 @@ pub struct Stored {
 }
 
 impl Folder {
-    /// Prepares the connections, and asks the store nothing.
+    /// Prepares the connections, and asks the store nothing. Its retries are [`Retries::Patient`].
     pub fn open(config: &BucketConfig) -> Result<Self, BucketError> {
-        Store::open(config, Readers::Any, None).map(Self::top_of)
+        Store::open(config, Readers::Any, Retries::Patient, None).map(Self::top_of)
     }
 
     /// The same with the caller's client, whose trust, proxies and timeout take the place of those in `config`.
     pub fn open_over(config: &BucketConfig, client: HttpClient) -> Result<Self, BucketError> {
-        Store::open(config, Readers::Any, Some(client)).map(Self::top_of)
+        Store::open(config, Readers::Any, Retries::Patient, Some(client)).map(Self::top_of)
     }
 
     fn top_of(store: Store) -> Self {
@@ -97,7 +97,7 @@ impl Folder {
         let path = self.path(name);
         let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
         let store = self.store.clone();
-        self.transfers.run(bytes, async move { retrying(|| store.put(&path, pieces.clone())).await }).await
+        self.transfers.run(bytes, async move { store.put(&path, pieces).await }).await
     }
 
     /// A whole object. One of more than `max_bytes` is refused before it is read.
@@ -107,7 +107,7 @@ impl Folder {
 
         let path = self.path(name);
         let folder = self.clone();
-        let read = async move { retrying(|| folder.read(&path, None, max_bytes)).await };
+        let read = async move { folder.read(&path, None, max_bytes).await };
         self.transfers.run(max_bytes.min(MAX_COUNTED_BYTES), read).await
     }
 
@@ -118,7 +118,7 @@ impl Folder {
         }
         let (path, size) = (self.path(name), range.end - range.start);
         let folder = self.clone();
-        let read = async move { retrying(|| folder.read(&path, Some(range.clone()), size)).await };
+        let read = async move { folder.read(&path, Some(range), size).await };
         let content = self.transfers.run(size, read).await?;
         if (content.len() as u64) < size {
             return Err(BucketError::damaged(&self.path(name), "it ends before the range that is read"));
@@ -129,7 +129,7 @@ impl Folder {
     /// All objects below `folder`, at any depth, sorted by name. This folder itself is `""`.
     pub async fn list(&self, folder: &str) -> Result<Vec<Stored>, BucketError> {
         let (path, now) = (self.path(folder), SystemTime::now());
-        let mut entries = retrying(|| self.store.list(path.trim_end_matches('/'), Some)).await?;
+        let mut entries = self.store.list(path.trim_end_matches('/'), Some).await?;
         entries.sort_unstable_by(|one, other| one.name.cmp(&other.name));
         entries.dedup_by(|one, other| one.name == other.name);
         // A store whose clock is behind must not make a new object look abandoned.
@@ -145,7 +145,7 @@ impl Folder {
     pub async fn delete(&self, names: &[String]) -> Result<(), BucketError> {
         for names in names.chunks(MAX_DELETED) {
             let paths: Vec<_> = names.iter().map(|name| self.path(name)).collect();
-            retrying(|| self.store.delete(&paths)).await?;
+            self.store.delete(&paths).await?;
         }
         Ok(())
     }

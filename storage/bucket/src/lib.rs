@@ -2,13 +2,13 @@
 //!
 //! | module | owns |
 //! |---|---|
-//! | `bucket` | [`Bucket`]: puts, reads, lists and deletes objects; a few quick retries |
+//! | `bucket` | [`Bucket`]: puts, reads, lists and deletes objects |
 //! | `folder` | [`Folder`]: plain objects for other programs, such as tables |
 //! | `blocks` | the stored form of an object: blocks that verify by themselves, in the clear or encrypted |
 //! | `buffers` | memory for large objects, which is used again |
 //! | `pieces` | the content of an object while it is built |
 //! | `ring` | the keys under `keys/`, from which the key of each object is derived |
-//! | `store` | bytes under names, in S3, Azure, Google Cloud or a directory; the sources of credentials |
+//! | `store` | bytes under names, in S3, Azure, Google Cloud or a directory; retries; the sources of credentials |
 //! | `transfers` | the wait of background work for its share of the bytes in flight |
 //! | `check` | the trial of a store behind `weir bucket check` |
 //! | [`layout`] | the names of objects that hold logs, and the formats of their content |
@@ -52,4 +52,4 @@ pub use error::{BucketError, Fault};
 pub use folder::{FILES_FOLDER, Folder, Stored, TABLES_FOLDER};
 pub use pieces::Pieces;
 pub use ring::{KeyWrap, RingKeys};
-pub use store::Signer;
+pub use store::{Retries, Signer};

@@ -28,7 +28,7 @@ use weir_protocol::ordered::Ordered;
 
 use crate::blocks::{Decoder, KeyId, RingKey, encode};
 use crate::error::{BucketError, Fault};
-use crate::store::{MAX_DELETED, Store, retrying};
+use crate::store::{MAX_DELETED, Store};
 
 /// The folder of the wrapped ring keys.
 pub(crate) const FOLDER: &str = "keys";
@@ -224,7 +224,7 @@ impl Ring {
         let (master_id, random) = (self.masters.master_ids().swap_remove(0), Uuid::new_v4().simple());
         let name = format!("{FOLDER}/{:016x}-{generation}-{master_id}-{random}", key.id());
         let stored = encode(&name, vec![self.masters.wrap(key.secret()).into()], None, &mut BytesMut::new());
-        retrying(|| store.put(&name, stored.clone())).await
+        store.put(&name, stored).await
     }
 
     /// Opens every ring key that a master key of this node has wrapped, and keeps it.
@@ -257,7 +257,7 @@ impl Ring {
             if !master_ids.contains(master_id) {
                 continue;
             }
-            let unwrapped = retrying(|| read(store, name)).await.map(|wrapped| self.masters.unwrap(&wrapped));
+            let unwrapped = read(store, name).await.map(|wrapped| self.masters.unwrap(&wrapped));
             failure = match unwrapped.map(|secret| secret.map(RingKey::new).filter(|key| key.id() == id)) {
                 Ok(Some(key)) => {
                     self.keys.lock().insert(id, key);
@@ -274,7 +274,7 @@ impl Ring {
 
 /// The number of ring keys in the bucket, for a node without a master key.
 pub(crate) async fn count_without_master(store: &Store) -> Result<RingKeys, BucketError> {
-    let entries = retrying(|| store.list(FOLDER, Some)).await?;
+    let entries = store.list(FOLDER, Some).await?;
     let total = entries.into_iter().filter_map(|entry| parse_name(entry.name)).into_map().len();
     Ok(RingKeys { total, unreadable: total })
 }
@@ -282,7 +282,7 @@ pub(crate) async fn count_without_master(store: &Store) -> Result<RingKeys, Buck
 /// The stored copies of each ring key.
 async fn list(store: &Store) -> Result<BTreeMap<KeyId, Vec<Wrapped>>, BucketError> {
     let mut listed: BTreeMap<KeyId, Vec<Wrapped>> = BTreeMap::new();
-    for entry in retrying(|| store.list(FOLDER, Some)).await? {
+    for entry in store.list(FOLDER, Some).await? {
         if let Some((id, copy)) = parse_name(entry.name).filter(|_| entry.size <= MAX_COPY_BYTES) {
             listed.entry(id).or_default().push(copy);
         }

@@ -26,7 +26,7 @@ use weir_broker::queues::{QueueParts, orphans};
 use weir_broker::relay::{Relay, RelayParts, without_effect};
 use weir_broker::replication::files::FileTask;
 use weir_broker::security::audit::{AuditTopic, Backlog};
-use weir_bucket::Bucket;
+use weir_bucket::{Bucket, Retries};
 use weir_config::BrokerConfig;
 use weir_controller::image::{MetadataDelta, MetadataImage, RELAY_VERSION_FEATURE};
 use weir_coordinator::transaction::Decided;
@@ -275,7 +275,8 @@ fn relay(inputs: &mut TaskInputs<'_>) -> Started {
         local: broker.partitions.local().clone(),
         peers: inputs.peers.clone(),
         tiering: tiering.clone(),
-        bucket: Bucket::open(&settings.bucket, inputs.config.key_wrap()?).map_err(StartError::Bucket)?,
+        bucket: Bucket::open_with(&settings.bucket, inputs.config.key_wrap()?, Retries::Quick)
+            .map_err(StartError::Bucket)?,
     };
     let thread = LazyThread::with_task("weir-relay", async move {
         broker.replicas.set_relay(broker.relay.get_or_init(|| Relay::start(parts)).clone());

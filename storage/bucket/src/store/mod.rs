@@ -1,15 +1,17 @@
-//! Bytes under names, in an object store or in a directory. Knows nothing of blocks and keys, and tries each request once.
+//! Bytes under names, in an object store or in a directory. Knows nothing of blocks and keys.
 //!
 //! | file | owns |
 //! |---|---|
 //! | `remote` | S3, Azure Blob Storage and Google Cloud Storage, through `object_store` |
 //! | `directory` | files below a directory |
+//! | `retries` | the schedules on which `remote` sends a request again |
 
 mod directory;
 mod remote;
+mod retries;
 
 use std::ops::Range;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
@@ -22,6 +24,7 @@ use crate::error::{BucketError, Fault, StoreError};
 use directory::Directory;
 use remote::Remote;
 pub use remote::Signer;
+pub use retries::Retries;
 
 /// The most objects that one listing keeps in memory. It may pass any number of others.
 const MAX_LISTED: usize = 10_000_000;
@@ -70,16 +73,17 @@ impl Store {
     pub(crate) fn open(
         config: &BucketConfig,
         readers: Readers,
+        retries: Retries,
         client: Option<HttpClient>,
     ) -> Result<Self, BucketError> {
         let kind = match config {
             BucketConfig::Directory(path) => Kind::Directory(Directory::new(path, readers)),
-            BucketConfig::S3(config) => Kind::Remote(Remote::of_s3(config, client)?),
-            BucketConfig::Cloud(config) => Kind::Remote(Remote::of_cloud(config, client)?),
+            BucketConfig::S3(config) => Kind::Remote(Remote::of_s3(config, retries, client)?),
+            BucketConfig::Cloud(config) => Kind::Remote(Remote::of_cloud(config, retries, client)?),
             BucketConfig::ReadOnly { bucket, overlay } => {
                 return Ok(Self {
                     overlay: Some(Directory::new(overlay, readers)),
-                    ..Self::open(bucket, readers, client)?
+                    ..Self::open(bucket, readers, retries, client)?
                 });
             }
         };
@@ -202,30 +206,6 @@ impl Download<'_> {
         };
         Err(self.store.explain(self.name, error))
     }
-}
-
-/// Runs `attempt`, and again after a short pause while its error may pass and little time has gone. Callers retry beyond
-/// that.
-pub(crate) async fn retrying<T, F>(mut attempt: impl FnMut() -> F) -> Result<T, BucketError>
-where
-    F: Future<Output = Result<T, BucketError>>,
-{
-    /// The longest pause before each further attempt. The real one is at least half of it.
-    const PAUSES_MS: [u64; 2] = [40, 300];
-    /// No further attempt begins later than this after the first.
-    const WINDOW: Duration = Duration::from_secs(5);
-
-    let start = tokio::time::Instant::now();
-    for pause_ms in PAUSES_MS {
-        match attempt().await {
-            Err(error) if error.is_transient() && start.elapsed() < WINDOW => {
-                tracing::debug!(%error, "a request to the bucket is retried");
-            }
-            outcome => return outcome,
-        }
-        tokio::time::sleep(Duration::from_millis(fastrand::u64(pause_ms / 2..=pause_ms))).await;
-    }
-    attempt().await
 }
 
 /// A name stays below the prefix, and means the same in every store.

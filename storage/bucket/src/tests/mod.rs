@@ -4,6 +4,7 @@ mod credentials;
 mod directory;
 mod folder;
 mod keys;
+mod retries;
 mod s3;
 mod stand_in;
 

@@ -65,15 +65,23 @@ async fn a_range_takes_one_request_and_a_store_that_ignores_ranges_is_named() {
 }
 
 #[tokio::test]
-async fn a_cut_body_is_read_again_and_is_never_taken_for_damage() {
-    let whole = answer(200, "", stored("a", &[1; 40_000]));
-    let store =
-        StandIn::start(
-            move |turn, _| if turn == 1 { Reply::Send(whole.clone()) } else { Reply::Close(whole[..20_000].to_vec()) },
-        )
-        .await;
+async fn a_cut_body_is_resumed_and_is_never_taken_for_damage() {
+    let object = stored("a", &[1; 40_000]);
+    let store = StandIn::start(move |turn, request| match (turn, request.header("range")) {
+        (1, Some(range)) => {
+            let start: usize = range["bytes=".len()..].split('-').next().unwrap().parse().unwrap();
+            let range = format!("content-range: bytes {start}-{}/{}\r\n", object.len() - 1, object.len());
+            Reply::Send(answer(206, &range, &object[start..]))
+        }
+        (3, _) => Reply::Send(answer(416, "", "")),
+        _ => Reply::Close(answer(200, "", &object)[..20_000].to_vec()),
+    })
+    .await;
     assert_eq!(store.bucket().get("a").await.unwrap().len(), 40_000);
-    assert_fault(store.bucket().get("a").await, Fault::CutBody, "is incomplete");
+    // The store rejects the range of the rest, and then it ignores that range.
+    for _ in 0..2 {
+        assert_fault(store.bucket().get("a").await, Fault::CutBody, "is incomplete");
+    }
 }
 
 #[tokio::test]

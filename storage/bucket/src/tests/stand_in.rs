@@ -8,7 +8,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use weir_client::http::{Proxies, Url};
 
-use crate::{Bucket, BucketConfig, CredentialSource, Keys, PayloadCheck, S3Config};
+use crate::{Bucket, BucketConfig, CredentialSource, Keys, PayloadCheck, Retries, S3Config};
 
 #[derive(Clone, Debug)]
 pub(super) struct Request {
@@ -104,7 +104,7 @@ impl StandIn {
 }
 
 pub(super) fn open(config: S3Config) -> Bucket {
-    Bucket::open(&BucketConfig::S3(Box::new(config)), None).unwrap()
+    Bucket::open_with(&BucketConfig::S3(Box::new(config)), None, Retries::Quick).unwrap()
 }
 
 async fn read(socket: &mut BufReader<TcpStream>) -> Option<Request> {

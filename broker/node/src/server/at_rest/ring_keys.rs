@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use weir_broker::process::StartError;
-use weir_bucket::{Bucket, BucketConfig, BucketError, KeyWrap, RingKeys};
+use weir_bucket::{Bucket, BucketConfig, BucketError, KeyWrap, Retries, RingKeys};
 use weir_client::one_thread_runtime;
 use weir_config::BrokerConfig;
 use weir_copies::backup::is_taken_over;
@@ -38,7 +38,8 @@ pub(super) fn check_first_key(config: &BrokerConfig, patience: Duration) -> Resu
     }
     let (bucket, keys, (sender, answer)) = (settings.bucket.clone(), config.key_wrap()?, mpsc::channel());
     let ask = move |runtime: &tokio::runtime::Runtime| {
-        let _ = sender.send(runtime.block_on(async { Bucket::open(&bucket, keys)?.ring_keys().await }));
+        let count = async { Bucket::open_with(&bucket, keys, Retries::Quick)?.ring_keys().await };
+        let _ = sender.send(runtime.block_on(count));
     };
     spawn(ask).map_err(StartError::Thread)?;
     match answer.recv_timeout(patience) {

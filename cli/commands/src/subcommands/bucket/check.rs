@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use weir_admin::finding::{Finding, Outcome, Severity, counted, some};
-use weir_bucket::{Bucket, BucketConfig, BucketError, Step, TRIAL_BYTES, Trial};
+use weir_bucket::{Bucket, BucketConfig, BucketError, Retries, Step, TRIAL_BYTES, Trial};
 use weir_config::BrokerConfig;
 use weir_protocol::ordered::Ordered;
 use weir_storage::identity::{Owner, inspect};
@@ -82,7 +82,8 @@ pub(super) async fn run(arguments: Arguments) -> Result<(), CommandError> {
         return Err(CommandError::Usage(message.to_owned()));
     };
     let keys = config.key_wrap().map_err(|error| CommandError::Serve(error.to_string()))?;
-    let bucket = Bucket::open(&settings.bucket, keys).map_err(|error| CommandError::Serve(error.to_string()))?;
+    let bucket = Bucket::open_with(&settings.bucket, keys, Retries::Quick)
+        .map_err(|error| CommandError::Serve(error.to_string()))?;
     let owner = Owner { node_id: config.node_id, cluster_id: None, boot_id: None };
     let own_cluster = config.directories().iter().find_map(|dir| inspect(dir, &owner).ok()??.cluster_id);
     let report = Report::new(&settings.bucket, &Trial::of(&bucket).await, own_cluster.as_deref());

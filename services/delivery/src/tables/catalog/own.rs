@@ -4,12 +4,11 @@
 //! `version-hint.text` follows the pointer, for readers without a catalog. It is never ahead of it, except after a restore.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
-use weir_bucket::{BucketError, Fault, TABLES_FOLDER};
+use weir_bucket::{BucketError, TABLES_FOLDER};
 use weir_protocol::clock::now_ms;
 use weir_table::iceberg::metadata::{Metadata, NewTable};
 use weir_table::iceberg::update::{Commit, MAX_METADATA_LOG};
@@ -26,8 +25,6 @@ const HINT: &str = "metadata/version-hint.text";
 const MAX_HINT_BYTES: u64 = 256;
 /// The most times that one call writes the hint. If the pointer moves that often, the next commit writes it.
 const MAX_HINT_WRITES: usize = 3;
-/// The pause after a throttled write of the hint. Google accepts one write a second to an object, and nodes commit together.
-const HINT_PAUSE: Duration = Duration::from_secs(1);
 
 /// The name of a table's present metadata file.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,17 +119,11 @@ impl Own {
     /// Writes the hint, and again if the pointer has moved meanwhile: this write may have replaced a newer one.
     pub(super) async fn write_hint(&self) -> Result<(), Halt> {
         let mut written = None;
-        for writes in 1..=MAX_HINT_WRITES {
+        for _ in 0..MAX_HINT_WRITES {
             let pointer = self.pointer().await?;
             match pointer {
                 _ if pointer == written => break,
-                Some(pointer) => match self.folder.put(HINT, pointer.stem().into()).await {
-                    Err(BucketError::Store { fault: Fault::Busy, .. }) if writes < MAX_HINT_WRITES => {
-                        tokio::time::sleep(HINT_PAUSE).await;
-                        continue;
-                    }
-                    outcome => outcome?,
-                },
+                Some(pointer) => self.folder.put(HINT, pointer.stem().into()).await?,
                 None => self.discard(HINT.to_owned()).await,
             }
             written = pointer;

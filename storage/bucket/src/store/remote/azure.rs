@@ -14,7 +14,7 @@ use weir_client::http::{Method, Url};
 
 use super::connector::Connector;
 use super::credentials::Credentials;
-use super::{Dialect, Remote, invalid, no_retries, unpack};
+use super::{Dialect, Remote, invalid, unpack};
 use crate::config::{AzureSource, CloudConfig};
 use crate::error::{BucketError, Fault, StoreError};
 
@@ -37,7 +37,7 @@ pub(super) fn open(config: &CloudConfig, source: &AzureSource, connector: Connec
         .with_endpoint(endpoint.to_owned())
         .with_credentials(credentials.clone())
         .with_http_connector(connector.clone())
-        .with_retry(no_retries());
+        .with_retry(connector.retries().of_bodies());
     let dialect = Dialect::Azure(Azure { account: account.to_owned(), container, credentials });
     Remote::new(builder.build().map_err(invalid)?, dialect, &config.prefix, connector)
 }

@@ -1,7 +1,10 @@
 //! Sends the requests of `object_store` with the node's HTTP client. Every answer but a good one becomes a
 //! [`StoreError`] here, where its status, headers and body are at hand. A request for another host than the store's is not sent.
+//!
+//! Retries are made here and not by `object_store`, whose loop is private: Azure's deletions do not pass it.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
@@ -18,6 +21,7 @@ use super::checked_upload::CheckedUpload;
 use super::refusal::{self, Refusal};
 use crate::config::Provider;
 use crate::error::{Fault, StoreError};
+use crate::store::Retries;
 
 /// Enough for the ranges that readers fetch at once.
 const MAX_IDLE_CONNECTIONS: usize = 64;
@@ -35,16 +39,18 @@ struct Shared {
     address: String,
     /// Empty unless the store has S3's API.
     region: String,
+    retries: Retries,
     clock_ahead_s: Mutex<Option<i64>>,
 }
 
 impl Connector {
-    pub(super) fn new(provider: Provider, endpoint: &Url, region: &str, client: HttpClient) -> Self {
+    pub(super) fn new(provider: Provider, endpoint: &Url, region: &str, retries: Retries, client: HttpClient) -> Self {
         Self(Arc::new(Shared {
             client: client.keeping_idle(MAX_IDLE_CONNECTIONS),
             provider,
             address: endpoint.origin().ascii_serialization(),
             region: region.to_owned(),
+            retries,
             clock_ahead_s: Mutex::new(None),
         }))
     }
@@ -53,7 +59,27 @@ impl Connector {
         *self.0.clock_ahead_s.lock()
     }
 
+    pub(super) fn retries(&self) -> Retries {
+        self.0.retries
+    }
+
+    /// Sends `request`, and again while its error may pass.
     pub(super) async fn exchange(&self, request: &HttpRequest) -> Result<HttpResponse, StoreError> {
+        let start = Instant::now();
+        let mut earlier_retries = 0;
+        loop {
+            let error = match self.attempt(request).await {
+                Err(error) if matches!(&error, StoreError::Failed(fault, _) if fault.is_transient()) => error,
+                outcome => return outcome,
+            };
+            let Some(pause) = self.0.retries.pause(earlier_retries, start.elapsed()) else { return Err(error) };
+            tracing::debug!(%error, "a request to the bucket is retried");
+            tokio::time::sleep(pause).await;
+            earlier_retries += 1;
+        }
+    }
+
+    async fn attempt(&self, request: &HttpRequest) -> Result<HttpResponse, StoreError> {
         if !is_at(&self.0.address, &request.uri().to_string()) {
             let cause = format!("a request is not for the store at {}, and was not sent", self.0.address);
             return Err(StoreError::Failed(Fault::Unexpected, cause));
@@ -138,6 +164,7 @@ fn is_at(address: &str, url: &str) -> bool {
     url.strip_prefix(address).is_some_and(|rest| rest.starts_with('/'))
 }
 
+/// `object_store` does not retry an error of this kind.
 fn pack(error: StoreError) -> client::HttpError {
     client::HttpError::new(HttpErrorKind::Unknown, error)
 }

@@ -7,7 +7,7 @@ use object_store::gcp::{GcpSigningCredential, GoogleCloudStorageBuilder};
 
 use super::connector::Connector;
 use super::credentials::Credentials;
-use super::{Dialect, Remote, invalid, no_retries};
+use super::{Dialect, Remote, invalid};
 use crate::config::{CloudConfig, GoogleSource};
 use crate::error::BucketError;
 
@@ -23,6 +23,6 @@ pub(super) fn open(config: &CloudConfig, source: &GoogleSource, connector: Conne
         // Bulk deletions go to the JSON API. All other requests, and the errors that we understand, are of the XML API.
         .with_disable_bulk_delete(true)
         .with_http_connector(connector.clone())
-        .with_retry(no_retries());
+        .with_retry(connector.retries().of_bodies());
     Remote::new(builder.build().map_err(invalid)?, Dialect::Google, &config.prefix, connector)
 }

@@ -1,5 +1,5 @@
 //! A store behind HTTP: S3, Azure Blob Storage or Google Cloud Storage. `object_store` signs the requests and reads the
-//! listings, and never retries.
+//! listings. The connector retries each request, and `object_store` resumes a body that breaks off.
 //!
 //! A builder of `object_store` without credentials falls back to the cloud's metadata service. Each builder here gets our
 //! credentials, and its only connections are those of the connector, which dials no host but the store's.
@@ -9,7 +9,7 @@
 //! | file | owns |
 //! |---|---|
 //! | `s3`, `azure`, `google` | each store's builder, and its differences |
-//! | `connector` | the requests of `object_store`, on the node's HTTP client |
+//! | `connector` | the requests of `object_store`, on the node's HTTP client; their retries |
 //! | `checked_upload` | the checksum and the signature of an upload to S3 |
 //! | `refusal` | the meaning of a store's errors |
 //! | `credentials` | keys from their source, renewed in time |
@@ -31,12 +31,12 @@ use std::time::{Duration, UNIX_EPOCH};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
-use object_store::{GetOptions, GetRange, ObjectStore, PutOptions, PutPayload, RetryConfig};
+use object_store::{GetOptions, GetRange, ObjectStore, PutOptions, PutPayload};
 use weir_client::TlsConfig;
 use weir_client::http::{HttpClient, Limits, Proxies, Url, system_authorities};
 use weir_os::budget::SLICE_BYTES;
 
-use super::{Entry, MAX_LISTED, Stream, too_many_objects};
+use super::{Entry, MAX_LISTED, Retries, Stream, too_many_objects};
 use crate::config::{CloudConfig, CloudSource, Provider, S3Config};
 use crate::error::{BucketError, Fault, StoreError};
 use connector::{Connector, MAX_DOCUMENT_BYTES};
@@ -68,16 +68,20 @@ impl std::fmt::Debug for Remote {
 
 impl Remote {
     /// Without a `client`, trust, proxies and timeout are those of `config`.
-    pub(super) fn of_s3(config: &S3Config, client: Option<HttpClient>) -> Result<Self, BucketError> {
+    pub(super) fn of_s3(config: &S3Config, retries: Retries, client: Option<HttpClient>) -> Result<Self, BucketError> {
         let own = || own_client(&config.endpoint, config.ca_file.as_deref(), &config.proxies, config.timeout);
-        s3::open(config, client.map_or_else(own, Ok)?)
+        s3::open(config, retries, client.map_or_else(own, Ok)?)
     }
 
     /// The same for Azure and Google.
-    pub(super) fn of_cloud(config: &CloudConfig, client: Option<HttpClient>) -> Result<Self, BucketError> {
+    pub(super) fn of_cloud(
+        config: &CloudConfig,
+        retries: Retries,
+        client: Option<HttpClient>,
+    ) -> Result<Self, BucketError> {
         let own = || own_client(&config.endpoint, config.ca_file.as_deref(), &config.proxies, config.timeout);
         let client = client.map_or_else(own, Ok)?;
-        let connector = |provider| Connector::new(provider, &config.endpoint, "", client);
+        let connector = |provider| Connector::new(provider, &config.endpoint, "", retries, client);
         match &config.credentials {
             CloudSource::Azure(source) => azure::open(config, source, connector(Provider::Azure)),
             CloudSource::Google(source) => google::open(config, source, connector(Provider::Google)),
@@ -108,7 +112,10 @@ impl Remote {
     pub(super) async fn get(&self, name: &str, range: Option<Range<u64>>) -> Result<Stream, StoreError> {
         let options = GetOptions { range: range.map(GetRange::Bounded), ..GetOptions::default() };
         let answer = self.store.get_opts(&self.path(name), options).await.map_err(unpack)?;
-        Ok(Stream { size: answer.range.end - answer.range.start, chunks: answer.into_stream().map_err(unpack).boxed() })
+        Ok(Stream {
+            size: answer.range.end - answer.range.start,
+            chunks: answer.into_stream().map_err(unpack_of_body).boxed(),
+        })
     }
 
     pub(super) async fn list<T>(&self, folder: &str, pick: impl Fn(Entry) -> Option<T>) -> Result<Vec<T>, StoreError> {
@@ -167,10 +174,6 @@ async fn within_listing_timeout<T>(listing: impl Future<Output = Result<T, Store
     tokio::time::timeout(LISTING_TIMEOUT, listing).await.unwrap_or_else(|_| Err(endless()))
 }
 
-fn no_retries() -> RetryConfig {
-    RetryConfig { max_retries: 0, ..RetryConfig::default() }
-}
-
 fn invalid(cause: impl std::fmt::Display) -> BucketError {
     BucketError::Invalid(format!("bucket.url cannot be used: {cause}"))
 }
@@ -207,4 +210,14 @@ fn unpack(error: object_store::Error) -> StoreError {
         let complaint = refusal::printable(&outermost.source().unwrap_or(outermost).to_string());
         StoreError::Failed(Fault::Unexpected, format!("the store's answer is not understood ({complaint})"))
     })
+}
+
+/// The same for the body of an object. A wrong answer to the request for its rest says nothing about the object.
+fn unpack_of_body(error: object_store::Error) -> StoreError {
+    match unpack(error) {
+        StoreError::BeyondEnd | StoreError::Failed(Fault::Unexpected, _) => {
+            StoreError::Failed(Fault::CutBody, "an answer is incomplete, and the store does not send its rest".into())
+        }
+        error => error,
+    }
 }

@@ -14,9 +14,10 @@ use weir_client::http::{HttpClient, Url};
 use super::checked_upload::{CheckedUpload, Checksums};
 use super::connector::Connector;
 use super::credentials::Credentials;
-use super::{Dialect, Remote, delete, invalid, no_retries, put, unpack};
+use super::{Dialect, Remote, delete, invalid, put, unpack};
 use crate::config::{PayloadCheck, Provider, S3Config, ServerEncryption};
 use crate::error::{BucketError, Fault, StoreError};
+use crate::store::Retries;
 
 pub(super) struct S3 {
     /// The same store, without signatures: see [`CheckedUpload`].
@@ -28,9 +29,9 @@ pub(super) struct S3 {
     lacks_bulk_delete: AtomicBool,
 }
 
-pub(super) fn open(config: &S3Config, client: HttpClient) -> Result<Remote, BucketError> {
+pub(super) fn open(config: &S3Config, retries: Retries, client: HttpClient) -> Result<Remote, BucketError> {
     let endpoint = endpoint(config)?;
-    let connector = Connector::new(Provider::S3, &endpoint, &config.region, client);
+    let connector = Connector::new(Provider::S3, &endpoint, &config.region, retries, client);
     let credentials = Credentials::new(config.credentials.clone(), config.ca_file.as_deref(), &config.proxies)?;
     let mut builder = AmazonS3Builder::new()
         .with_bucket_name(&config.bucket)
@@ -39,7 +40,7 @@ pub(super) fn open(config: &S3Config, client: HttpClient) -> Result<Remote, Buck
         .with_virtual_hosted_style_request(!config.is_path_style)
         .with_credentials(Arc::new(credentials))
         .with_http_connector(connector.clone())
-        .with_retry(no_retries())
+        .with_retry(connector.retries().of_bodies())
         .with_unsigned_payload(config.payload_check != PayloadCheck::Sha256);
     if let Some(ServerEncryption { algorithm, kms_key_id }) = &config.server_encryption {
         // `object_store` exports these two keys only by their names.

@@ -43,11 +43,11 @@ pub(super) fn a_store_that_fails_every_other_request_loses_nothing(place: &Place
 }
 
 pub(super) fn a_new_cluster_does_not_take_its_late_markers_for_a_takeover(place: &Place<'_>) -> Outcome {
-    const ATTEMPTS: usize = 4;
+    const ATTEMPTS: usize = 3;
     let is_marker = |request: &Request| request.verb == Verb::Put && request.target.contains("/generations/");
     let proxy = Proxy::start(place.server()?)?;
     // Each marker arrives after the node has given it up, and has taken another generation.
-    proxy.cause(move |request| is_marker(request).then_some(Fault::Delay(Duration::from_secs(10))));
+    proxy.cause(move |request| is_marker(request).then_some(Fault::Delay(Duration::from_secs(20))));
     let site = Site::start_behind(place, &proxy, 1, &["bucket.request.timeout.ms=1000"])?;
     let markers = || proxy.requests().into_iter().filter(is_marker).map(|it| it.target).collect::<Vec<_>>();
     // On a very slow machine, a marker arrives in time, and backups begin.
