@@ -6,6 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Semaphore;
 use weir_client::http::{Proxies, Url};
 
 use crate::{Bucket, BucketConfig, CredentialSource, Keys, PayloadCheck, Retries, S3Config};
@@ -29,6 +30,8 @@ pub(super) enum Reply {
     Send(Vec<u8>),
     /// Sends these bytes, and closes the connection.
     Close(Vec<u8>),
+    /// Sends these bytes once the test has given a permit.
+    Hold(Arc<Semaphore>, Vec<u8>),
 }
 
 /// A whole answer. Each of `headers` ends with a line end.
@@ -61,7 +64,10 @@ impl StandIn {
                         let turn = requests.lock().len();
                         requests.lock().push(request.clone());
                         let reply = reply(turn, &request);
-                        let (Reply::Send(bytes) | Reply::Close(bytes)) = &reply;
+                        if let Reply::Hold(gate, _) = &reply {
+                            gate.acquire().await.unwrap().forget();
+                        }
+                        let (Reply::Send(bytes) | Reply::Close(bytes) | Reply::Hold(_, bytes)) = &reply;
                         if socket.write_all(bytes).await.is_err() || matches!(reply, Reply::Close(_)) {
                             break;
                         }
@@ -74,6 +80,15 @@ impl StandIn {
 
     pub(super) fn requests(&self) -> Vec<Request> {
         self.requests.lock().clone()
+    }
+
+    pub(super) async fn until_requests(&self, count: usize) {
+        let arrived = async {
+            while self.requests().len() < count {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), arrived).await.expect("the requests arrive");
     }
 
     pub(super) fn lines(&self) -> Vec<String> {

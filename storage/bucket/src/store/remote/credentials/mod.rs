@@ -1,5 +1,7 @@
-//! The credentials of requests. Temporary ones are fetched at the first request and renewed at half their lifetime. While
-//! their source fails, they serve until they expire. Keys in a file are read again at an interval.
+//! The credentials of requests. Temporary ones are fetched at the first request, and a task renews them at half their
+//! lifetime. While their source is slow or fails, they serve until they expire. Keys in a file are read again at an interval.
+//!
+//! A request waits for a server only if there are no valid keys, and its timeout never cancels the call to that server.
 //!
 //! | file | owns |
 //! |---|---|
@@ -18,7 +20,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use object_store::CredentialProvider;
-use tokio::sync::Mutex;
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
 use weir_client::http::{HttpClient, Limits, Proxies, Url};
 
 use super::refusal::now_s;
@@ -30,11 +33,13 @@ const LIMITS: Limits = Limits { max_body_bytes: 64 * 1024, timeout: Duration::fr
 const RETRY_AFTER_S: i64 = 2;
 /// The age at which keys from a lookup are read again.
 const LOOKUP_INTERVAL_S: i64 = 2;
+/// The longest sleep of the task that renews keys. Its timer does not run while the machine is suspended.
+const MAX_SLEEP_S: i64 = 60;
 
 /// The source of one cloud's credentials.
 #[async_trait]
-pub(super) trait CredentialIssuer: Send + Sync {
-    type Credential: Send + Sync;
+pub(super) trait CredentialIssuer: Send + Sync + 'static {
+    type Credential: Send + Sync + 'static;
 
     /// Its name in messages.
     fn label(&self) -> &'static str;
@@ -66,9 +71,17 @@ pub(super) struct Lease<C> {
 }
 
 pub(super) struct Credentials<S: CredentialIssuer> {
+    shared: Arc<Shared<S>>,
+    /// At most one task, which renews the keys. Dropping the set ends it.
+    renewals: Mutex<JoinSet<()>>,
+}
+
+struct Shared<S: CredentialIssuer> {
     source: S,
     client: HttpClient,
     state: Mutex<State<S::Credential>>,
+    /// Held while the source is asked.
+    asking: tokio::sync::Mutex<()>,
 }
 
 /// Times are those of the wall clock, which also runs while the machine is suspended.
@@ -80,7 +93,7 @@ struct State<C> {
 
 impl<S: CredentialIssuer> fmt::Debug for Credentials<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.source.label())
+        f.write_str(self.shared.source.label())
     }
 }
 
@@ -100,27 +113,76 @@ impl<S: CredentialIssuer> Credentials<S> {
     }
 
     fn asking(source: S, client: HttpClient) -> Self {
-        let state = State { current: Err(StoreError::Missing), expires_s: i64::MIN, ask_again_s: i64::MIN };
-        Self { source, client, state: state.into() }
+        let shared = Shared { source, client, state: Mutex::new(State::new()), asking: tokio::sync::Mutex::new(()) };
+        Self { shared: Arc::new(shared), renewals: Mutex::new(JoinSet::new()) }
     }
 
     pub(super) async fn current(&self) -> Result<Arc<S::Credential>, StoreError> {
-        let mut state = self.state.lock().await;
-        if now_s() >= state.ask_again_s {
-            let outcome = self.source.ask(&self.client).await.map_err(|cause| {
-                let source = self.source.label();
-                StoreError::Failed(Fault::NoCredentials, format!("the source {source} gives no credentials: {cause}"))
-            });
-            state.update(outcome, now_s());
-            if let Origin::Lookup { interval_s } = self.source.origin() {
-                state.ask_again_s = now_s() + if state.current.is_ok() { interval_s } else { RETRY_AFTER_S };
+        let shared = &self.shared;
+        if matches!(shared.source.origin(), Origin::Fixed | Origin::Lookup { .. }) {
+            shared.renew_if_due().await;
+        } else {
+            if !shared.is_valid() {
+                let shared = shared.clone();
+                // The task fails only if its runtime ends.
+                let _ = tokio::spawn(async move { shared.renew_if_due().await }).await;
             }
+            self.start_renewals();
         }
-        state.current.clone()
+        shared.state.lock().current.clone()
+    }
+
+    /// Starts the task unless it runs. It ends when the keys expire, and with the runtime of the request that has started it.
+    fn start_renewals(&self) {
+        let mut renewals = self.renewals.lock();
+        let _ = renewals.try_join_next();
+        if renewals.is_empty() {
+            renewals.spawn(self.shared.clone().renew_while_valid());
+        }
+    }
+}
+
+impl<S: CredentialIssuer> Shared<S> {
+    fn is_valid(&self) -> bool {
+        now_s() < self.state.lock().expires_s
+    }
+
+    /// Seconds until the source is asked again.
+    fn due_in_s(&self) -> i64 {
+        self.state.lock().ask_again_s.saturating_sub(now_s())
+    }
+
+    async fn renew_while_valid(self: Arc<Self>) {
+        while self.is_valid() {
+            let sleep_s = self.due_in_s().clamp(1, MAX_SLEEP_S);
+            tokio::time::sleep(Duration::from_secs(sleep_s.unsigned_abs())).await;
+            self.renew_if_due().await;
+        }
+    }
+
+    async fn renew_if_due(&self) {
+        let _one_at_a_time = self.asking.lock().await;
+        if self.due_in_s() > 0 {
+            return;
+        }
+        let outcome = self.source.ask(&self.client).await.map_err(|cause| {
+            let source = self.source.label();
+            StoreError::Failed(Fault::NoCredentials, format!("the source {source} gives no credentials: {cause}"))
+        });
+        let mut state = self.state.lock();
+        state.update(outcome, now_s());
+        if let Origin::Lookup { interval_s } = self.source.origin() {
+            state.ask_again_s = now_s() + if state.current.is_ok() { interval_s } else { RETRY_AFTER_S };
+        }
     }
 }
 
 impl<C> State<C> {
+    fn new() -> Self {
+        let unasked = StoreError::Failed(Fault::NoCredentials, "the source of credentials has not answered".into());
+        Self { current: Err(unasked), expires_s: i64::MIN, ask_again_s: i64::MIN }
+    }
+
     fn update(&mut self, outcome: Result<Lease<C>, StoreError>, now_s: i64) {
         match outcome {
             Ok(Lease { credential, expires_s }) => {
@@ -132,7 +194,6 @@ impl<C> State<C> {
                 if now_s < self.expires_s {
                     let left_s = (self.expires_s < i64::MAX).then(|| self.expires_s - now_s);
                     tracing::warn!(%error, left_s, "the bucket's credentials are not renewed");
-                    // Requests wait while the source is asked, so a source that hangs is asked seldom.
                     self.ask_again_s = (now_s + (self.expires_s - now_s) / 4).max(now_s + RETRY_AFTER_S);
                 } else {
                     self.current = Err(error);
@@ -159,7 +220,7 @@ mod tests {
     #[test]
     fn keys_are_renewed_at_half_their_lifetime_and_serve_to_their_end_while_the_source_fails() {
         let away = || Err(StoreError::Failed(Fault::NoCredentials, "away".into()));
-        let mut state = State { current: Err(StoreError::Missing), expires_s: i64::MIN, ask_again_s: i64::MIN };
+        let mut state = State::new();
         state.update(Ok(Lease { credential: Arc::new("key"), expires_s: Some(4600) }), 1000);
         assert_eq!(state.ask_again_s, 2800);
         state.update(away(), 2800);
