@@ -9,7 +9,7 @@ cargo_once() {
 # cargo_for TARGET COMMAND [OPTION...] : cargo for another platform, with the Rust of `rust_for`. It builds in target/cross.
 cargo_for() {
   local bin="${cache:?}/rust-$1/bin"
-  RUSTC="$bin/rustc" RUSTC_WORKSPACE_WRAPPER="$PWD/tests/runner/cross-rustc" \
+  RUSTC="$bin/rustc" RUSTC_WRAPPER="$PWD/tests/runner/cross-rustc" \
     "$bin/cargo" "$2" --locked --ignore-rust-version --target "$1" --target-dir target/cross "${@:3}"
 }
 
